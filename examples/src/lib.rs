@@ -36,3 +36,6 @@ mod tests {
         assert_eq!(tokio, blocking);
     }
 }
+
+#[cfg(doctest)]
+mod manual;

@@ -1,0 +1,8 @@
+//! Compiles the Rust code in the pages under `docs/` as doc tests.
+
+macro_rules! page {
+    ($module:ident, $file:literal) => {
+        #[doc = include_str!(concat!("../../docs/", $file))]
+        mod $module {}
+    };
+}

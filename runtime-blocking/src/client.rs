@@ -23,9 +23,7 @@
 //! # Ok::<(), informer_blocking::Error>(())
 //! ```
 
-use crate::http::Wire;
-use crate::socket::Handle;
-use crate::transport::{Limits, Transport, Watcher};
+use crate::transport::{Handle, Limits, Transport, Watcher, Wire};
 use informer_core::{Key, Object, Resource};
 use informer_runtime::api::{ApiRequest, Call, DEFAULT_TIMEOUT, DeleteOptions, Deletion};
 use informer_runtime::fault::Fault;

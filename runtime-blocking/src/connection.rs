@@ -10,9 +10,7 @@
 //! while it connects and is left behind runs no code of the user's, and delivers nothing.
 
 use crate::factory::{ForDriver, Inner};
-use crate::http::Wire;
-use crate::socket::Handle;
-use crate::transport::{Limits, Watcher};
+use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::{Head, Request, RequestId};
 use informer_runtime::factory::Life;

@@ -107,9 +107,7 @@ mod connection;
 mod controller;
 mod driver;
 mod factory;
-mod http;
 mod informer;
-mod socket;
 mod transport;
 
 pub use client::{Api, Client};

@@ -1,6 +1,6 @@
 //! [`Client`]: one API server, and who we are there; [`Api`]: reads and writes of single objects.
 
-use crate::connection::Connector;
+use crate::transport::Connector;
 use informer_core::{Key, Object, Resource};
 use informer_runtime::api::{ApiRequest, Call, DEFAULT_TIMEOUT, DeleteOptions, Deletion};
 use informer_runtime::fault::Fault;

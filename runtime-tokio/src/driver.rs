@@ -13,8 +13,8 @@
 //! rest of a runtime with few threads. A driver that is slower than its server stops reading through the bounded inbox,
 //! long before the core asks for a pause.
 
-use crate::connection::Answer;
 use crate::factory::Inner;
+use crate::transport::Answer;
 use bytes::Bytes;
 use informer_core::reflector::End;
 use informer_core::wire::{Head, Request, RequestId};

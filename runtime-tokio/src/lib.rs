@@ -132,12 +132,12 @@
 #![forbid(unsafe_code)]
 
 mod client;
-mod connection;
 mod controller;
 mod driver;
 mod factory;
 mod informer;
 mod items;
+mod transport;
 
 pub use client::{Api, Client};
 pub use controller::{Controller, RunningController};

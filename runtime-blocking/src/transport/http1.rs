@@ -8,7 +8,7 @@
 //! than [`TURN`] before the other has its turn: a server that answers before it has taken the whole request waits until
 //! its answer is read, and must not find us waiting for it.
 
-use crate::socket::{Handle, Socket};
+use super::socket::{Handle, Socket};
 use informer_core::wire::Head;
 use informer_runtime::fault::Fault;
 use informer_runtime::http1::{Exchange, Part};

@@ -1,7 +1,11 @@
 //! [`Transport`]: connections to one API server: name resolution, TCP, TLS, and those that wait idle.
 
-use crate::http::Wire;
-use crate::socket::{Handle, Socket};
+mod http1;
+mod socket;
+
+pub(crate) use http1::Wire;
+pub(crate) use socket::Handle;
+
 use informer_core::wire::Head;
 use informer_runtime::Error;
 use informer_runtime::addresses::{Refusals, shares};
@@ -14,6 +18,7 @@ use informer_runtime::sync::Arc;
 use informer_runtime::tls::{self, TlsSource};
 use rustls::ClientConnection;
 use rustls_pki_types::ServerName;
+use socket::Socket;
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Instant;

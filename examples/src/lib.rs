@@ -16,26 +16,5 @@ pub mod world;
 #[doc = include_str!("../../README.md")]
 struct Readme;
 
-#[cfg(test)]
-mod tests {
-    /// The words that a crate hands on from the core and the runtime.
-    fn handed_on(source: &str) -> Vec<String> {
-        source
-            .split(';')
-            .map(str::trim)
-            .filter(|item| item.starts_with("pub use informer_"))
-            .map(|item| item.split_whitespace().collect())
-            .collect()
-    }
-
-    #[test]
-    fn both_adapters_hand_on_the_same_words() {
-        let tokio = handed_on(include_str!("../../runtime-tokio/src/lib.rs"));
-        let blocking = handed_on(include_str!("../../runtime-blocking/src/lib.rs"));
-        assert!(tokio.len() > 10, "{tokio:?}");
-        assert_eq!(tokio, blocking);
-    }
-}
-
 #[cfg(doctest)]
 mod manual;

@@ -150,40 +150,10 @@ pub use informer_runtime as runtime;
 // What a task waits on has another name than what a thread waits on.
 pub use runtime::events::EventStream;
 
-pub use informer_core::controller::{
-    Counts, Finished, Itself, Keys, Mapped, Mapper, Outcome, Overdue, OwnerOf, OwnerScopeError, Predicate,
-    ReconcileError, Verdict, Vote, When, any, controller_of, generation_changed, itself, mapped, owners_of,
-    resource_version_changed, when,
-};
-pub use informer_core::factory::Conflict;
-pub use informer_core::fed::Change;
-pub use informer_core::fifo::QueueKind;
-pub use informer_core::informer::Notice;
-pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
-pub use informer_core::lister::{Objects, TokenError};
-pub use informer_core::object::{
-    DecodeError, DynamicObject, Identity, Key, KeyError, KeyRef, Meta, Obj, Object, ObjectMeta, OwnerRef,
-    OwnerReference, ParseResourceError, Resource, StringMap, Uid, UidRef, Version, VersionRef,
-};
-pub use informer_core::overlay::{OverlayError, Settled};
-pub use informer_core::queue::Limiter;
-pub use informer_core::reflector::{Failure, ListStrategy, Phase, Tuning};
-pub use informer_core::saved::{Saved, SavedError};
-pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
-pub use informer_core::store::{IndexError, IndexValue, IndexValues, Seen, Snapshot, Store};
-pub use informer_core::wire::{Limits, Request, Status};
-pub use informer_runtime::acknowledged::{Item, ItemOptions};
-pub use informer_runtime::api::{ApiError, DEFAULT_TIMEOUT, DeleteOptions, Deletion, Preconditions, PropagationPolicy};
-pub use informer_runtime::config::{ConfigError, ConfigErrorKind, HttpVersion, Pings, Secret, TokenSource};
-pub use informer_runtime::controller::{Awaited, Context, GATE_PATIENCE};
-pub use informer_runtime::factory::FactoryOptions;
-pub use informer_runtime::feeder::{FedSpec, Feeder, Refusal, Refused};
-pub use informer_runtime::handler::{HandlerOptions, Registration};
-pub use informer_runtime::informer::{InformerHandle, InformerSpec};
-pub use informer_runtime::lister::{Index, Lister};
-pub use informer_runtime::mutation::MutationCheck;
-pub use informer_runtime::observe::{Gate, Observed, Observer, WallClock};
-pub use informer_runtime::own_writes::OwnWrites;
-pub use informer_runtime::pages::{Page, PageToken, Pages};
-pub use informer_runtime::roster::Leased;
-pub use informer_runtime::{Behind, Config, Error, Lagging};
+pub use informer_runtime::exports::*;
+
+/// What a typical controller needs: `use informer_tokio::prelude::*;`.
+pub mod prelude {
+    pub use crate::{Api, Client, Controller, Factory, Informer};
+    pub use informer_runtime::prelude::*;
+}

@@ -5,16 +5,17 @@
 
 mod delete_options;
 mod deletion;
+mod outgoing;
 mod refused;
 
+pub use crate::error::ApiError;
 pub use delete_options::{DeleteOptions, Preconditions, PropagationPolicy};
 pub use deletion::Deletion;
-pub use refused::ApiError;
 
 use crate::Config;
 use crate::error::Error;
-use crate::fault::Fault;
-use crate::outgoing::Outgoing;
+use crate::transport::error::Fault;
+use crate::transport::request::Outgoing;
 use informer_core::decode::Codec;
 use informer_core::wire::Verb;
 use informer_core::{Key, Object, Resource};
@@ -254,7 +255,7 @@ impl ApiRequest {
 /// let first = call.outgoing(&config)?;
 /// assert!(call.answered(401).is_none(), "it is to be sent again");
 /// let second = call.outgoing(&config)?;
-/// # let mut part = || -> Result<(), informer_runtime::fault::Fault> {
+/// # let mut part = || -> Result<(), informer_runtime::transport::error::Fault> {
 /// call.part(b"{}")?;
 /// # Ok(()) };
 /// # part().unwrap();

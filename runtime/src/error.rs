@@ -1,9 +1,15 @@
 //! [`Error`]: what the runtimes return.
 
-use crate::api::ApiError;
-use crate::catch_up::Behind;
-use crate::config::ConfigError;
-use crate::feeder::Refusal;
+mod api;
+mod behind;
+mod config;
+mod feed;
+
+pub use api::ApiError;
+pub use behind::{Behind, Wanted, Why};
+pub use config::{ConfigError, ConfigErrorKind};
+pub use feed::Refusal;
+
 use informer_core::factory::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
@@ -72,7 +78,7 @@ pub enum Error {
 pub struct Lagging {
     /// What it reads.
     pub subject: String,
-    /// True if it reads no server, but is [fed](crate::feeder).
+    /// True if it reads no server, but is [fed](crate::informer::manual).
     pub fed: bool,
     /// False if the factory was not started since the informer was asked for.
     pub started: bool,
@@ -234,8 +240,8 @@ mod tests {
     use super::*;
     use crate::Config;
     use crate::api::ApiRequest;
-    use crate::catch_up::{Wanted, Why};
-    use crate::fault::Fault;
+    use crate::error::{Wanted, Why};
+    use crate::transport::error::Fault;
     use informer_core::controller::ReconcileError;
     use informer_core::factory::{Fingerprint, Registry, Scope};
     use informer_core::lister::PageToken;

@@ -33,82 +33,30 @@
 //! }
 //! ```
 
+pub mod acked;
+mod filter;
+mod iter;
 #[cfg(feature = "async")]
 mod stream;
 
+use filter::Filtering;
+#[doc(hidden)]
+pub use filter::filtered;
+#[cfg(feature = "async")]
+#[doc(hidden)]
+pub use filter::filtered_async;
+pub use iter::Events;
 #[cfg(feature = "async")]
 pub use stream::EventStream;
 
 use crate::guard::{self, Quiet};
 use crate::handler::{Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration};
 use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{Observer, random_seed, tell};
-use crate::replaced::drop_each;
+use crate::observe::{Observer, tell};
 #[cfg(feature = "async")]
 use crate::sync::Place;
-use crate::sync::deadline;
-use informer_core::filter::Filter;
 use informer_core::listener::{Delivery, Notification};
-use informer_core::{Key, Obj};
 use std::borrow::Cow;
-use std::fmt;
-use std::marker::PhantomData;
-use std::time::{Duration, Instant};
-
-/// A filter that drops what its handler was told of one by one.
-pub(crate) struct Filtering<T>(Quiet<Filter<T>>);
-
-impl<T> Filtering<T> {
-    pub(crate) fn new(keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
-        Filtering(Quiet::new(Filter::new(random_seed(), keep)))
-    }
-
-    pub(crate) fn apply<'a>(&mut self, notification: &'a Notification<T>) -> Option<Cow<'a, Notification<T>>> {
-        self.0.apply(notification)
-    }
-
-    /// What the handler has under this key.
-    pub(crate) fn get(&self, key: &Key) -> Option<&Obj<T>> {
-        self.0.get(key)
-    }
-}
-
-impl<T> Drop for Filtering<T> {
-    fn drop(&mut self) {
-        drop_each(self.0.take_objects());
-    }
-}
-
-/// A handler that is told of the objects for which `keep` holds, by the rules of [`Filter`]: one that crosses the border
-/// is added or deleted. A panic of `keep` counts as one of the handler.
-pub fn filtered<T>(
-    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
-    function: impl FnMut(&Notification<T>) + Send + 'static,
-) -> impl FnMut(&Notification<T>) + Send + 'static
-where
-    T: Send + Sync + 'static,
-{
-    let (mut filter, mut function) = (Filtering::new(keep), Quiet::new(function));
-    move |event: &Notification<T>| {
-        if let Some(event) = filter.apply(event) {
-            function(&event);
-        }
-    }
-}
-
-/// The same for a function that makes a future: none of what it is not to be told of.
-#[cfg(feature = "async")]
-pub fn filtered_async<T, Fut>(
-    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
-    mut function: impl FnMut(Notification<T>) -> Fut + Send + 'static,
-) -> impl FnMut(&Notification<T>) -> Option<Fut> + Send + 'static
-where
-    T: Send + Sync + 'static,
-    Fut: Future<Output = ()>,
-{
-    let mut filter = Filtering::new(keep);
-    move |event: &Notification<T>| filter.apply(event).map(|event| function(event.into_owned()))
-}
 
 /// What comes out of an [`Events`] or `EventStream`: notifications alone, or the end of the initial state as well.
 pub trait Event<T>: sealed::Event<T> {}
@@ -213,80 +161,5 @@ impl<T> Drop for Feed<T> {
         #[cfg(feature = "async")]
         self.deliveries.signal().leave(&mut self.place);
         self.registration.remove();
-    }
-}
-
-/// What a handler would be told, as a blocking iterator. Dropping it removes the handler.
-///
-/// The iterator ends when the informer stops or the [registration](Self::registration) is removed; what was not taken
-/// until then is not delivered. The registration counts as synced when the event after the initial state is asked for.
-#[must_use = "notifications pile up until they are taken, and dropping this removes it"]
-pub struct Events<T, E = Notification<T>> {
-    feed: Feed<T>,
-    event: PhantomData<fn() -> E>,
-}
-
-impl<T: Send + Sync + 'static> Events<T> {
-    /// The events of an informer.
-    pub fn new(informer: &InformerHandle<T>, options: HandlerOptions) -> Self {
-        Events { feed: Feed::new(informer, options, None), event: PhantomData }
-    }
-
-    /// The events of the objects for which `keep` holds, by the rules of [`Filter`]: one that crosses the border is
-    /// added or deleted. A panic of `keep` is counted and reported as a handler's, and the notification passed over.
-    pub fn filtered(
-        informer: &InformerHandle<T>,
-        options: HandlerOptions,
-        keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
-    ) -> Self {
-        let filter = Filtering::new(keep);
-        Events { feed: Feed::new(informer, options, Some(filter)), event: PhantomData }
-    }
-
-    /// The same with [`Delivery::Synced`] in its place, once, also for an empty collection.
-    pub fn with_synced(self) -> Events<T, Delivery<T>> {
-        Events { feed: self.feed, event: PhantomData }
-    }
-}
-
-impl<T, E: Event<T>> Events<T, E> {
-    /// The next event, waiting for it at most for `within`. `None` if none came, or if there will be none any more.
-    pub fn next_within(&mut self, within: Duration) -> Option<E> {
-        self.wait(Some(deadline(Instant::now(), within)))
-    }
-
-    fn wait(&mut self, deadline: Option<Instant>) -> Option<E> {
-        loop {
-            match self.feed.next() {
-                NextEvent::Event(event) => return Some(event),
-                NextEvent::Closed => return None,
-                NextEvent::Empty(seen) => {
-                    if !self.feed.deliveries.signal().wait_past(seen, deadline) {
-                        return None;
-                    }
-                }
-            }
-        }
-    }
-}
-
-impl<T, E> Events<T, E> {
-    /// How it stands.
-    pub fn registration(&self) -> &Registration {
-        &self.feed.registration
-    }
-}
-
-impl<T, E: Event<T>> Iterator for Events<T, E> {
-    type Item = E;
-
-    fn next(&mut self) -> Option<E> {
-        self.wait(None)
-    }
-}
-
-impl<T, E> fmt::Debug for Events<T, E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "events of {:?}", self.registration())
     }
 }

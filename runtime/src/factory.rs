@@ -1,76 +1,36 @@
 //! [`FactoryCore`]: the informers of one client, without threads or tasks.
 
+mod options;
+mod refcount;
+pub(crate) mod registry;
+
+#[doc(hidden)]
+pub use crate::sync::{Life, Lives};
+pub use options::FactoryOptions;
+#[doc(hidden)]
+pub use refcount::Lease;
+pub use refcount::Leased;
+
+use crate::clock::{Clock, random_seed, system_wall_clock};
 use crate::config::Config;
-use crate::controller::ControllerCore;
-use crate::driver::Drive;
 use crate::error::{Error, Lagging};
-use crate::feeder::{FedSpec, Feeder};
+use crate::factory::registry::InformerRegistry;
 use crate::guard;
-use crate::helpers::Helpers;
-use crate::informer::{InformerHandle, InformerSpec, Status};
-use crate::observe::{AsyncRuntime, Clock, Gate, Observed, Observer, WallClock, random_seed, system_wall_clock, tell};
-use crate::roster::{Lease, Roster};
-use crate::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use crate::informer::decode_pool::DecodePool;
+use crate::informer::driver::Drive;
+use crate::informer::manual::{FedSpec, Feeder};
+use crate::informer::{InformerHandle, InformerSpec, Shared, Status};
+use crate::observe::{Gate, Observed, Observer};
+use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Signal, Weak, deadline};
 use informer_core::factory::Scope;
 use informer_core::wire::Request;
 use std::io;
 use std::time::{Duration, Instant};
 
-/// Options of a factory.
-#[derive(Clone, Default)]
-#[non_exhaustive]
-pub struct FactoryOptions {
-    /// Is told what happens.
-    pub observer: Option<Observer>,
-    /// Asked before each request: fault injection. One that panics refuses the request.
-    pub gate: Option<Gate>,
-    /// Drives all jitter: for tests that must repeat. Random by default.
-    pub seed: Option<u64>,
-    /// How many threads may decode large batches beside the driver, or for it if drivers are tasks; 0 for none. By
-    /// default as many as there are other processors, at most seven, and one more if drivers are tasks. They are
-    /// started when a batch of more than 16 KiB comes, and wait, once there are, for the next one. Decoders, transforms
-    /// and index functions run on them.
-    pub decode_threads: Option<usize>,
-    /// The wall clock, in place of the system's: for tests of a suspend. A panic of it counts as no answer.
-    pub wall_clock: Option<WallClock>,
-    /// The asynchronous runtime whose tasks drive the informers. For adapters.
-    #[doc(hidden)]
-    pub async_runtime: Option<AsyncRuntime>,
-}
-
-impl FactoryOptions {
-    /// With an observer.
-    pub fn observed(observer: Observer) -> Self {
-        FactoryOptions { observer: Some(observer), ..FactoryOptions::default() }
-    }
-}
-
-impl std::fmt::Debug for FactoryOptions {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("FactoryOptions")
-    }
-}
-
-/// What all parts of one factory share.
-pub(crate) struct Shared {
-    /// Wakes the driver: commands wait, or the factory stops.
-    pub(crate) wake: Signal,
-    /// Something that a waiter may be waiting for has changed.
-    pub(crate) changed: Arc<Signal>,
-    pub(crate) observer: Option<Observer>,
-    pub(crate) seed: u64,
-    pub(crate) fixed_seed: Option<u64>,
-    pub(crate) clock: Clock,
-    pub(crate) wall_clock: WallClock,
-    pub(crate) in_async_runtime: Option<fn() -> bool>,
-    pub(crate) helpers: Arc<Helpers>,
-}
-
-impl Shared {
-    pub(crate) fn observe(&self, observed: &Observed<'_>) {
-        tell(self.observer.as_ref(), observed);
-    }
+/// Something that stops when its factory does.
+pub(crate) trait Stoppable: Send + Sync {
+    fn stop(&self);
 }
 
 /// The informers of one client.
@@ -78,9 +38,9 @@ pub struct FactoryCore {
     config: Config,
     shared: Arc<Shared>,
     gate: Option<Gate>,
-    roster: Arc<Roster>,
+    registry: Arc<InformerRegistry>,
     /// Those that run; their workers keep them.
-    controllers: Mutex<Vec<Weak<ControllerCore>>>,
+    controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
     held: AtomicBool,
     lives: Arc<Lives>,
 }
@@ -90,8 +50,8 @@ impl FactoryCore {
     pub fn new(config: Config, options: FactoryOptions) -> Self {
         let lives = Arc::new(Lives::default());
         let of_tasks = options.async_runtime.is_some();
-        let helpers = options.decode_threads.unwrap_or_else(|| Helpers::by_default(of_tasks));
-        let make = if of_tasks { Helpers::of_tasks } else { Helpers::new };
+        let helpers = options.decode_threads.unwrap_or_else(|| DecodePool::by_default(of_tasks));
+        let make = if of_tasks { DecodePool::of_tasks } else { DecodePool::new };
         let core = FactoryCore {
             config,
             shared: Arc::new(Shared {
@@ -103,10 +63,10 @@ impl FactoryCore {
                 fixed_seed: options.seed,
                 wall_clock: options.wall_clock.unwrap_or_else(|| Arc::new(system_wall_clock)),
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),
-                helpers: Arc::new(make(helpers, Arc::clone(&lives))),
+                decode_pool: Arc::new(make(helpers, Arc::clone(&lives))),
             }),
             gate: options.gate,
-            roster: Arc::new(Roster::new()),
+            registry: Arc::new(InformerRegistry::new()),
             controllers: Mutex::default(),
             held: AtomicBool::new(false),
             lives,
@@ -148,8 +108,8 @@ impl FactoryCore {
         &self.lives
     }
 
-    pub(crate) fn roster(&self) -> &Arc<Roster> {
-        &self.roster
+    pub(crate) fn registry(&self) -> &Arc<InformerRegistry> {
+        &self.registry
     }
 
     pub(crate) fn observer(&self) -> Option<Observer> {
@@ -174,7 +134,7 @@ impl FactoryCore {
     /// [is no server](Config::offline).
     pub fn informer<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<InformerHandle<T>, Error> {
         self.refuse_offline(&spec)?;
-        self.roster.informer(spec, &self.shared, false)
+        self.registry.informer(spec, &self.shared, false)
     }
 
     /// The same, counted: the informer stops when the last lease on it is dropped, unless somebody asked for it without
@@ -185,7 +145,7 @@ impl FactoryCore {
     /// As [`informer`](Self::informer).
     pub fn lease<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<(InformerHandle<T>, Lease), Error> {
         self.refuse_offline(&spec)?;
-        let handle = self.roster.informer(spec, &self.shared, true)?;
+        let handle = self.registry.informer(spec, &self.shared, true)?;
         let lease = Lease::counted(&handle);
         Ok((handle, lease))
     }
@@ -197,32 +157,32 @@ impl FactoryCore {
         }
     }
 
-    /// An informer that is given its objects by hand, and what gives them: see [`crate::feeder`]. It can be fed at once; the
+    /// An informer that is given its objects by hand, and what gives them: see [`crate::informer::manual`]. It can be fed at once; the
     /// next start starts what happens while nobody feeds.
     ///
     /// # Errors
     ///
     /// If there is an informer of this type and resource, for one has one source; if the factory was stopped.
     pub fn fed<T: Send + Sync + 'static>(&self, spec: FedSpec<T>) -> Result<(InformerHandle<T>, Feeder<T>), Error> {
-        self.roster.fed(spec, &self.shared)
+        self.registry.fed(spec, &self.shared)
     }
 
     /// True if [`take_unstarted`](Self::take_unstarted) has something to take. Who needs a thread for it gets that
     /// first: of what was taken and nobody drives, waiters would hear that it has started.
     pub fn has_unstarted(&self) -> bool {
-        self.roster.has_unstarted()
+        self.registry.has_unstarted()
     }
 
     /// The informers that were asked for since the last start. The caller drives them; none after a stop.
     pub fn take_unstarted(&self) -> Vec<Box<dyn Drive>> {
-        self.roster.take_unstarted()
+        self.registry.take_unstarted()
     }
 
     /// The informers that have no complete list yet or whose driver died, and why.
     pub fn lagging(&self) -> Vec<Lagging> {
-        // An informer that is asked to stop leaves the roster first.
+        // An informer that is asked to stop leaves the registry first.
         let dead = |status: &Status| status.stopped.load(Ordering::Acquire) && !self.is_stopping();
-        self.roster.statuses().iter().filter_map(|status| status.lagging(dead(status))).collect()
+        self.registry.statuses().iter().filter_map(|status| status.lagging(dead(status))).collect()
     }
 
     /// Looks whether all informers have their first list: `Ok(None)` if so, else the generation of
@@ -268,7 +228,7 @@ impl FactoryCore {
     }
 
     /// Takes a controller along when the factory stops.
-    pub(crate) fn adopt(&self, controller: &Arc<ControllerCore>) {
+    pub(crate) fn adopt(&self, controller: &Arc<dyn Stoppable>) {
         let mut controllers = self.controllers.lock();
         controllers.retain(|known| known.strong_count() > 0);
         controllers.push(Arc::downgrade(controller));
@@ -281,8 +241,8 @@ impl FactoryCore {
 
     /// Asks everything to stop, controllers too; does not wait.
     pub fn request_stop(&self) {
-        self.roster.close();
-        self.shared.helpers.close();
+        self.registry.close();
+        self.shared.decode_pool.close();
         self.shared.wake.notify();
         self.shared.changed.notify();
         let controllers = std::mem::take(&mut *self.controllers.lock());
@@ -303,60 +263,6 @@ impl FactoryCore {
 
     /// True once a stop was asked for.
     pub fn is_stopping(&self) -> bool {
-        self.roster.is_stopping()
-    }
-}
-
-/// Counts threads, tasks and calls that must end before a stop is done.
-#[derive(Default)]
-pub struct Lives {
-    count: AtomicUsize,
-    signal: Signal,
-}
-
-/// One counted life; it ends when this is dropped.
-pub struct Life(Arc<Lives>);
-
-impl Lives {
-    /// Counts one more.
-    pub fn enter(self: &Arc<Self>) -> Life {
-        self.count.fetch_add(1, Ordering::AcqRel);
-        Life(Arc::clone(self))
-    }
-
-    /// How many live.
-    pub fn count(&self) -> usize {
-        self.count.load(Ordering::Acquire)
-    }
-
-    /// Told when one ends.
-    pub fn signal(&self) -> &Signal {
-        &self.signal
-    }
-
-    /// Waits on this thread until none lives, at most for `within`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::StillRunning`] when the time is over.
-    pub fn wait_none(&self, within: Duration) -> Result<(), Error> {
-        let deadline = deadline(Instant::now(), within);
-        loop {
-            let seen = self.signal.generation();
-            match self.count() {
-                0 => return Ok(()),
-                left if Instant::now() >= deadline => return Err(Error::StillRunning(left)),
-                _ => {
-                    self.signal.wait_past(seen, Some(deadline));
-                }
-            }
-        }
-    }
-}
-
-impl Drop for Life {
-    fn drop(&mut self) {
-        self.0.count.fetch_sub(1, Ordering::AcqRel);
-        self.0.signal.notify();
+        self.registry.is_stopping()
     }
 }

@@ -2,19 +2,21 @@
 //!
 //! `panic = "abort"` disables the isolation: the process ends with the panic.
 
-pub(crate) mod section;
+mod drop;
+pub(crate) mod lock_order;
 #[cfg(feature = "async")]
 mod task;
 
 #[cfg(feature = "async")]
 pub use task::{Guarded, guarded};
 
-pub use crate::replaced::Quiet;
+pub use drop::Quiet;
+pub(crate) use drop::{drop_each, drop_quietly};
 
 use crate::error::Error;
 use crate::sync::thread_local;
 use informer_core::decode::Guard;
-use section::Level;
+use lock_order::Level;
 use std::any::Any;
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -44,7 +46,7 @@ pub fn refuse_inside(what: &'static str) -> Result<(), Error> {
 ///
 /// [`Error::WouldDeadlock`] with the name of what waits.
 pub(crate) fn refuse_held(level: Level, what: &'static str) -> Result<(), Error> {
-    section::inside(level).map_or(Ok(()), |place| Err(Error::WouldDeadlock { what, place: place.into() }))
+    lock_order::inside(level).map_or(Ok(()), |place| Err(Error::WouldDeadlock { what, place: place.into() }))
 }
 
 /// Calls user code and turns a panic into its text.

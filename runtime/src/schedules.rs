@@ -7,8 +7,8 @@
 
 use crate::Config;
 use crate::factory::{FactoryCore, FactoryOptions};
-use crate::feeder::{FedSpec, Feeder};
 use crate::informer::InformerHandle;
+use crate::informer::manual::{FedSpec, Feeder};
 use informer_core::fed::Change;
 use informer_core::{Key, Obj, Resource, Uid, Version};
 use shuttle::Runner;

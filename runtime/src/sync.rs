@@ -36,13 +36,19 @@
 //! thread.join().unwrap();
 //! ```
 
+#[doc(hidden)]
+pub mod deferred_spawn;
+#[doc(hidden)]
+pub mod mailbox;
 #[cfg(all(test, shuttle))]
 mod schedules;
 #[cfg(feature = "async")]
 mod task;
+mod wait_group;
 
 #[cfg(feature = "async")]
 pub use task::Place;
+pub use wait_group::{Life, Lives};
 
 use std::fmt;
 use std::time::{Duration, Instant};

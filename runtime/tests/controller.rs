@@ -4,12 +4,13 @@
 use informer_core::controller::{Verdict, mapped};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 use informer_runtime::Config;
+use informer_runtime::clock::AsyncRuntime;
 use informer_runtime::controller::{ControllerBuilder, ControllerCore, GATE_PATIENCE, Work};
 use informer_runtime::factory::{FactoryCore, FactoryOptions};
-use informer_runtime::feeder::{FedSpec, Feeder};
 use informer_runtime::handler::{HandlerLoop, Step};
+use informer_runtime::informer::manual::{FedSpec, Feeder};
 use informer_runtime::informer::{InformerHandle, InformerSpec};
-use informer_runtime::observe::{AsyncRuntime, Observed};
+use informer_runtime::observe::Observed;
 use informer_runtime::sync::{Arc, Mutex};
 use std::cell::Cell;
 use std::time::{Duration, Instant};

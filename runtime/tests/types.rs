@@ -1,18 +1,19 @@
 //! What the compiler promises to users of the shared parts: which types may cross threads, and which are errors.
 
 use informer_core::DynamicObject;
-use informer_runtime::acknowledged::{Item, ItemSource, Items};
+use informer_runtime::cache::lister::{Index, Lister};
+use informer_runtime::cache::pages::{Page, PageToken, Pages};
+use informer_runtime::cache::store::SharedStore;
+use informer_runtime::clock::Clock;
 use informer_runtime::config::{Config, ConfigError};
 use informer_runtime::controller::{Context, ControllerCore, Work};
 use informer_runtime::events::Events;
-use informer_runtime::factory::{FactoryCore, FactoryOptions, Life, Lives};
+use informer_runtime::events::acked::{Item, ItemSource, Items};
+use informer_runtime::factory::{FactoryCore, FactoryOptions};
 use informer_runtime::handler::{Deliveries, HandlerOptions, Next, Registration};
 use informer_runtime::informer::{InformerHandle, InformerSpec};
-use informer_runtime::lister::{Index, Lister};
-use informer_runtime::observe::Clock;
-use informer_runtime::pages::{Page, PageToken, Pages};
-use informer_runtime::store::SharedStore;
 use informer_runtime::sync::Signal;
+use informer_runtime::sync::{Life, Lives};
 use informer_runtime::{Error, Lagging};
 
 fn crosses_threads<T: Send + Sync + 'static>() {}

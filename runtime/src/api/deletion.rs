@@ -23,7 +23,7 @@ const ACCEPTED: u16 = 202;
 
 /// What came of a deletion that the server took.
 ///
-/// To read on as if the cache had it already, give it to [`OwnWrites::answered`](crate::own_writes::OwnWrites::answered).
+/// To read on as if the cache had it already, give it to [`OwnWrites::answered`](crate::cache::own_writes::OwnWrites::answered).
 #[derive(Clone, PartialEq, Eq)]
 #[must_use = "an object that waits for its finalizers or a grace period is still there"]
 pub struct Deletion<T> {

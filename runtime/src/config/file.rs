@@ -1,6 +1,6 @@
 //! Reading small files with a bound.
 
-use super::error::{ConfigError, ConfigErrorKind};
+use crate::error::{ConfigError, ConfigErrorKind};
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;

@@ -1,9 +1,9 @@
 //! The service account that the kubelet mounts into every pod.
 
-use super::error::{ConfigError, ConfigErrorKind};
 use super::{
     Config, DEFAULT_NAMESPACE, Endpoint, HttpVersion, Pings, Surroundings, TlsFiles, TlsSettings, TokenSource, file,
 };
+use crate::error::{ConfigError, ConfigErrorKind};
 
 /// Where the kubelet mounts token, CA and namespace.
 pub(crate) const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

@@ -3,11 +3,11 @@
 //! The parser's own messages are never shown: they quote the file, and the file is full of secrets. An error gives the
 //! line, the column and, if the line starts with a field that we know, its name.
 
-use super::error::{ConfigError, ConfigErrorKind};
 use super::{
     BasicAuth, Config, DEFAULT_NAMESPACE, Endpoint, HttpVersion, Pings, Scheme, Secret, TlsFiles, TlsSettings,
     TokenFile, TokenSource, file,
 };
+use crate::error::{ConfigError, ConfigErrorKind};
 use base64::{DecodeError, Engine};
 use serde::Deserialize;
 use std::collections::BTreeMap;

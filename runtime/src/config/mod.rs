@@ -20,7 +20,6 @@
 //! # Ok::<(), informer_runtime::config::ConfigError>(())
 //! ```
 
-mod error;
 mod file;
 mod http_version;
 mod in_cluster;
@@ -32,8 +31,8 @@ mod secret;
 mod token;
 mod url;
 
-pub use crate::tls::{TlsFiles, TlsSettings};
-pub use error::{ConfigError, ConfigErrorKind};
+pub use crate::error::{ConfigError, ConfigErrorKind};
+pub use crate::transport::tls::{TlsFiles, TlsSettings};
 pub(crate) use file::read as read_file;
 pub use file::{MAX_CREDENTIAL_FILE, MAX_KUBECONFIG};
 pub use http_version::{ALPN_HTTP2, HttpVersion, Pings};
@@ -42,7 +41,7 @@ pub use token::{TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
 pub use url::{Endpoint, Scheme};
 
 use crate::sync::Arc;
-use crate::tls::TlsSource;
+use crate::transport::tls::TlsSource;
 use base64::Engine;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -327,11 +326,11 @@ impl Config {
     }
 
     /// What rustls needs to reach this server as its files are now, or none for http. It offers `http/1.1` alone.
-    /// [`crate::tls::TlsSource`] follows the files.
+    /// [`crate::transport::tls::TlsSource`] follows the files.
     ///
     /// # Errors
     ///
-    /// As [`crate::tls::client_config`], with the origin of this configuration in front.
+    /// As [`crate::transport::tls::client_config`], with the origin of this configuration in front.
     pub fn tls_config(&self) -> Result<Option<Arc<rustls::ClientConfig>>, ConfigError> {
         Ok(TlsSource::new(self, HttpVersion::Http1)?.map(|source| source.current()))
     }

@@ -7,9 +7,9 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use super::error::{ConfigError, ConfigErrorKind};
 use super::file;
 use super::secret::Secret;
+use crate::error::{ConfigError, ConfigErrorKind};
 use crate::sync::{Arc, Mutex};
 use std::fmt;
 use std::path::{Path, PathBuf};

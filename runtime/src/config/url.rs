@@ -15,7 +15,7 @@
 //! # Ok::<(), informer_runtime::config::ConfigError>(())
 //! ```
 
-use super::error::{ConfigError, ConfigErrorKind};
+use crate::error::{ConfigError, ConfigErrorKind};
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};

@@ -2,9 +2,9 @@
 
 use super::{ControllerBuilder, ControllerCore, Work};
 use crate::factory::FactoryCore;
-use crate::feeder::{FedSpec, Feeder};
 use crate::handler::HandlerLoop;
 use crate::informer::InformerHandle;
+use crate::informer::manual::{FedSpec, Feeder};
 use crate::schedules::{factory, finds, seldom};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};

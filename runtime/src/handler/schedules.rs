@@ -1,8 +1,9 @@
 //! [`Channel`]: nothing is delivered twice, out of order or after a removal, and nobody waits for ever.
 
-use super::{Channel, Deliveries, HandlerOptions, Lent, NOTHING_LENT, Next, Pushed, Registration};
+use super::channel::NOTHING_LENT;
+use super::{Channel, Deliveries, HandlerOptions, Lent, Next, Pushed, Registration};
+use crate::cache::store::SharedStore;
 use crate::schedules::{finds, often};
-use crate::store::SharedStore;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Signal};
 use informer_core::fifo::InOrderQueue;

@@ -1,9 +1,9 @@
 //! The mailbox: whatever comes beside a stop, nobody is left waiting.
 
 use super::{Command, ForAdapters, InformerHandle, InformerSpec};
-use crate::driver::{Drive, IoAction, IoEvent};
 use crate::factory::FactoryCore;
 use crate::handler::{Deliveries, HandlerOptions, Lent};
+use crate::informer::driver::{Drive, IoAction, IoEvent};
 use crate::schedules::{self, finds, seldom};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};

@@ -2,11 +2,11 @@
 
 use super::*;
 use informer_core::{Uid, Version};
-use informer_runtime::acknowledged::{ItemOptions, ItemSource, NextItem};
+use informer_runtime::cache::lister::Lister;
+use informer_runtime::cache::mutation_detector::{MutationCheck, SLICE};
+use informer_runtime::events::acked::{ItemOptions, ItemSource, NextItem};
 use informer_runtime::events::{Events, filtered};
-use informer_runtime::lister::Lister;
-use informer_runtime::mutation::{MutationCheck, SLICE};
-use informer_runtime::roster::Leased;
+use informer_runtime::factory::Leased;
 use std::panic::resume_unwind;
 
 type Hook = Arc<Mutex<Option<Box<dyn Fn() + Send + Sync>>>>;

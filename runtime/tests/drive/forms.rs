@@ -4,7 +4,7 @@ use super::*;
 use informer_core::controller::Verdict;
 use informer_core::listener::{Delivery, Overflow};
 use informer_core::queue::Limiter;
-use informer_runtime::acknowledged::{Item, ItemOptions, ItemSource, Items, NextItem};
+use informer_runtime::events::acked::{Item, ItemOptions, ItemSource, Items, NextItem};
 use informer_runtime::events::{Events, filtered};
 use informer_runtime::handler::HandlerLoop;
 

@@ -1,8 +1,8 @@
 //! Handlers that panic, block, come and go: what they see of the cache, and that none of it is another one's business.
 
 use super::*;
-use informer_runtime::acknowledged::{ItemOptions, ItemSource, NextItem};
 use informer_runtime::events::Events;
+use informer_runtime::events::acked::{ItemOptions, ItemSource, NextItem};
 use std::panic::resume_unwind;
 use std::sync::mpsc;
 

@@ -7,8 +7,9 @@
 use super::*;
 use informer_core::fed::Change;
 use informer_core::{ObjectMeta, Uid, Version};
-use informer_runtime::feeder::{FedSpec, Feeder, Refusal};
-use informer_runtime::mutation::MutationCheck;
+use informer_runtime::cache::mutation_detector::MutationCheck;
+use informer_runtime::error::Refusal;
+use informer_runtime::informer::manual::{FedSpec, Feeder};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::mpsc::channel;

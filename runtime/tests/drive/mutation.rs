@@ -1,7 +1,7 @@
 //! Objects that are changed in the cache are found by their key.
 
 use super::*;
-use informer_runtime::mutation::{MutationCheck, SLICE};
+use informer_runtime::cache::mutation_detector::{MutationCheck, SLICE};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// An object that can be changed behind a shared reference.

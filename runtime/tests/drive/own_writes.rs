@@ -5,8 +5,8 @@ use informer_core::Version;
 use informer_core::object::{Meta, Object};
 use informer_core::store::Seen;
 use informer_runtime::api::{ApiRequest, DeleteOptions};
-use informer_runtime::catch_up::{Behind, Why};
-use informer_runtime::lister::Lister;
+use informer_runtime::cache::lister::Lister;
+use informer_runtime::error::{Behind, Why};
 use std::thread;
 
 /// Far longer than anything takes; a test that needs it has failed.

@@ -3,7 +3,7 @@
 use super::*;
 use informer_core::Version;
 use informer_core::store::Seen;
-use informer_runtime::lister::Lister;
+use informer_runtime::cache::lister::Lister;
 use std::collections::BTreeSet;
 
 fn nodes() -> Resource {

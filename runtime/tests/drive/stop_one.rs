@@ -1,7 +1,7 @@
 //! One informer leaves, and the others go on.
 
 use super::*;
-use informer_runtime::roster::Leased;
+use informer_runtime::factory::Leased;
 
 /// The actions of a driver that looks for what to do.
 fn actions(drive: &mut dyn Drive, event: IoEvent<'_>) -> Vec<&'static str> {

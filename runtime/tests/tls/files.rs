@@ -2,7 +2,7 @@
 
 use super::*;
 use informer_runtime::config::HttpVersion;
-use informer_runtime::tls::TlsSource;
+use informer_runtime::transport::tls::TlsSource;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 

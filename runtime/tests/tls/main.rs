@@ -3,7 +3,7 @@
 mod files;
 
 use informer_runtime::config::{Config, Secret};
-use informer_runtime::tls::{explain, server_name};
+use informer_runtime::transport::tls::{explain, server_name};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd,
 };

@@ -1,0 +1,25 @@
+//! Turns an [`ApiRequest`] into an HTTP request.
+
+use crate::api::ApiRequest;
+use crate::transport::request::Outgoing;
+use crate::{Config, Error};
+use http::header::{CONTENT_TYPE, HeaderValue};
+
+impl Outgoing {
+    /// A call of the write client. `refresh` after the server refused the credentials.
+    ///
+    /// # Errors
+    ///
+    /// As [`Config::authorization`]; if there [is no server](Config::offline).
+    pub fn call(config: &Config, request: &ApiRequest, refresh: bool) -> Result<Self, Error> {
+        let accepts = ["application/json", "identity"];
+        let mut outgoing = Self::new(config, request.verb, &request.target, accepts, refresh)?;
+        if !request.body.is_empty() {
+            let headers = outgoing.head.headers_mut();
+            headers.insert(CONTENT_TYPE, HeaderValue::from_static(request.content_type));
+            outgoing.body = request.body.clone();
+        }
+        outgoing.repeatable = request.is_repeatable();
+        Ok(outgoing)
+    }
+}

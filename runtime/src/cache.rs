@@ -1,0 +1,9 @@
+//! The cache behind its lock, and the ways to read it.
+
+pub mod lister;
+pub mod mutation_detector;
+pub mod own_writes;
+mod page_views;
+pub mod pages;
+#[doc(hidden)]
+pub mod store;

@@ -1,0 +1,151 @@
+//! [`Context`]: what a reconciler receives with its key.
+
+use crate::cache::lister::Lister;
+use informer_core::{Key, Obj};
+use std::fmt;
+use std::time::Instant;
+
+/// What a reconciler is given beside the key.
+///
+/// A reconciler is a function of the two, so a test calls it as one, with a context [of its own](Self::new):
+///
+/// ```
+/// use informer_core::controller::{Outcome, ReconcileError};
+/// use informer_core::time::Duration;
+/// use informer_core::{Key, Obj, Uid, Version};
+/// use informer_runtime::controller::Context;
+/// use informer_runtime::cache::lister::Lister;
+///
+/// struct Widget {
+///     size: u32,
+/// }
+///
+/// /// What a controller is started with: `controller.start(reconcile)`.
+/// fn reconcile(key: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
+///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
+///     match widget.size {
+///         0 => Err(ReconcileError::give_up("spec.size is 0")),
+///         size if size > 9 && cx.attempt() < 3 => Err("too large for now".into()),
+///         _ => Ok(Outcome::requeue_after(Duration::from_secs(60))),
+///     }
+/// }
+///
+/// let widget = |name: &str, size: u32| Obj::new(Key::new("web", name), Uid::new(name), Version::new("1"), Widget { size });
+/// let cx = Context::new(Lister::of([widget("none", 0), widget("large", 10)]));
+///
+/// assert_eq!(reconcile(Key::new("web", "gone"), cx.clone()), Ok(Outcome::done()));
+/// assert!(reconcile(Key::new("web", "none"), cx.clone()).unwrap_err().gives_up());
+/// let large = Key::new("web", "large");
+/// assert_eq!(reconcile(large.clone(), cx.clone()).unwrap_err().message(), "too large for now");
+/// let third = reconcile(large, cx.with_attempt(3));
+/// assert_eq!(third, Ok(Outcome::requeue_after(Duration::from_secs(60))));
+/// ```
+///
+/// What calls for which key, and how runs are spaced, is the controller's part, which [a fed informer](crate::informer::manual) tests.
+pub struct Context<T> {
+    pub(super) lister: Lister<T>,
+    pub(super) attempt: u32,
+    pub(super) deadline: Option<Instant>,
+}
+
+impl<T> Clone for Context<T> {
+    fn clone(&self) -> Self {
+        Context { lister: self.lister.clone(), attempt: self.attempt, deadline: self.deadline }
+    }
+}
+
+impl<T: Send + Sync + 'static> Context<T> {
+    /// A context for a call by hand: of a first attempt, without a deadline. `lister` is one [of given objects](Lister::of),
+    /// or that of an informer.
+    pub fn new(lister: Lister<T>) -> Self {
+        Context { lister, attempt: 1, deadline: None }
+    }
+
+    /// As of the attempt of this number.
+    ///
+    /// # Panics
+    ///
+    /// If it is 0: the first attempt has the number 1.
+    #[must_use]
+    #[track_caller]
+    pub fn with_attempt(mut self, attempt: u32) -> Self {
+        assert!(attempt > 0, "attempts of a reconcile count from 1: there is none of number 0");
+        self.attempt = attempt;
+        self
+    }
+
+    /// With a deadline, as of a controller that has one.
+    #[must_use]
+    pub fn with_deadline(mut self, deadline: Instant) -> Self {
+        self.deadline = Some(deadline);
+        self
+    }
+
+    /// The object as the cache has it; `None` if it is gone.
+    pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
+        self.lister.get(key)
+    }
+
+    /// True if the cache could not decode a newer version of this object: see [`Lister::is_stale`].
+    pub fn is_stale(&self, key: &Key<impl AsRef<str>>) -> bool {
+        self.lister.is_stale(key)
+    }
+
+    /// The cache of the controller's own type.
+    pub fn lister(&self) -> &Lister<T> {
+        &self.lister
+    }
+
+    /// How often this key has failed in a row, this run included; 1 for the first try.
+    pub fn attempt(&self) -> u32 {
+        self.attempt
+    }
+
+    /// When this reconcile is to have ended, if its controller has a deadline. For the time limits of what it waits for: on
+    /// threads nothing else ends it.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+}
+
+impl<T> fmt::Debug for Context<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "attempt {}, with a {:?}", self.attempt, self.lister)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use informer_core::{Uid, Version};
+
+    fn light(name: &str, version: &str, on: bool) -> Obj<bool> {
+        Obj::new(Key::new("hall", name), Uid::new(name), Version::new(version), on)
+    }
+
+    #[test]
+    fn a_context_made_by_hand_has_the_objects_the_attempt_and_the_deadline_that_it_is_given() {
+        let cx = Context::new(Lister::of([light("a", "1", false), light("b", "2", false), light("a", "3", true)]));
+        assert_eq!((cx.attempt(), cx.deadline()), (1, None), "a first attempt without a deadline");
+        let (a, gone) = (Key::new("hall", "a"), Key::new("hall", "c"));
+        assert!(
+            cx.get(&a).is_some_and(|light| *light && light.version().as_str() == "3"),
+            "the last one of a key counts"
+        );
+        assert!(cx.get(&gone).is_none());
+        assert_eq!((cx.lister().len(), cx.lister().version().as_str()), (2, ""));
+        assert_eq!(format!("{cx:?}"), "attempt 1, with a lister of 2 objects");
+
+        let until = Instant::now();
+        let later = cx.clone().with_attempt(7).with_deadline(until);
+        assert_eq!((later.attempt(), later.deadline()), (7, Some(until)));
+        assert!(later.get(&a).is_some());
+        assert_eq!((cx.attempt(), cx.deadline()), (1, None), "a clone is another one");
+    }
+
+    #[test]
+    #[should_panic(expected = "attempts of a reconcile count from 1")]
+    fn there_is_no_attempt_of_number_0() {
+        drop(Context::new(Lister::<bool>::of([])).with_attempt(0));
+    }
+}

@@ -1,0 +1,86 @@
+//! [`Behind`]: a cache did not reach a resource version.
+
+use informer_core::reflector::Failure;
+use informer_core::store::Unreachable;
+use informer_core::{Key, Version};
+use std::fmt;
+
+/// A cache did not come to a version that was waited for.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Behind {
+    /// What the informer reads.
+    pub subject: String,
+    /// What was waited for.
+    pub wanted: Wanted,
+    /// The version for which the cache stands; empty before the first list, or if that was fed without one.
+    pub stands_for: Version,
+    /// True if the cache has had a complete list.
+    pub populated: bool,
+    /// Why the wait ended.
+    pub why: Why,
+    /// The handlers for which the informer itself waits: see [`InformerHandle::held_up_by`](crate::informer::InformerHandle::held_up_by).
+    pub held_up_by: Vec<String>,
+    /// What failed since the informer's last success, if anything.
+    pub failure: Option<Failure>,
+}
+
+/// What was waited for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wanted {
+    /// The object, if it was one.
+    pub key: Option<Key>,
+    /// The version.
+    pub version: Version,
+}
+
+/// Why a wait ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Why {
+    /// The time was over.
+    Late,
+    /// The informer was not started since it was asked for: there is nothing to wait for yet.
+    NotStarted,
+    /// The informer was stopped, or its factory.
+    Stopped,
+    /// Nobody can say, or it is not to be expected any more.
+    Unreachable(Unreachable),
+}
+
+impl fmt::Display for Wanted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            Some(key) => write!(f, "{key} at version {}", self.version),
+            None => write!(f, "version {}", self.version),
+        }
+    }
+}
+
+impl fmt::Display for Behind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the cache of {} has not come to {}: ", self.subject, self.wanted)?;
+        match &self.why {
+            Why::Late => f.write_str("the time is over")?,
+            Why::NotStarted => f.write_str("it is not started; call start() after asking for an informer")?,
+            Why::Stopped => f.write_str("it was stopped")?,
+            Why::Unreachable(why) => why.fmt(f)?,
+        }
+        match (self.stands_for.is_empty(), self.populated) {
+            (false, _) => write!(f, "; it stands for version {}", self.stands_for)?,
+            (true, true) => f.write_str("; it stands for no version")?,
+            (true, false) => f.write_str("; it has no complete list yet")?,
+        }
+        for handler in &self.held_up_by {
+            write!(f, "; it waits for handler {handler}, which is full")?;
+        }
+        match &self.failure {
+            Some(failure) => write!(f, "; last failure: {failure}"),
+            None => Ok(()),
+        }
+    }
+}
+
+informer_core::debug_is_display!(Behind);
+
+impl std::error::Error for Behind {}

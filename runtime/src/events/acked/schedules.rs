@@ -1,0 +1,207 @@
+//! [`Items`](super::Items): a key is with one consumer at a time, and comes until its newest state is dealt with.
+
+use super::{Item, ItemOptions, Items, NextItem};
+use crate::error::Refusal;
+use crate::factory::FactoryCore;
+use crate::handler::{HandlerOptions, Registration};
+use crate::informer::manual::Feeder;
+use crate::schedules::{applied, fed, finds, object, seldom};
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Mutex};
+use informer_core::controller::Verdict;
+use informer_core::fed::Change;
+use informer_core::listener::Overflow;
+use informer_core::queue::Limiter;
+use informer_core::{Key, Obj, Version};
+use shuttle::thread::spawn;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A stream of what is fed by hand, with retries that wait for no time: under the checker none passes.
+fn stream(handler: HandlerOptions) -> (FactoryCore, Feeder<u32>, Items<u32>) {
+    let (factory, informer, feeder) = fed();
+    let limiter = Limiter::exponential(Duration::ZERO, Duration::ZERO);
+    let items = Items::new(&informer, ItemOptions { handler, limiter });
+    (factory, feeder, items)
+}
+
+/// What consumers know together.
+#[derive(Default)]
+struct Seen {
+    in_hand: Mutex<BTreeSet<Key>>,
+    done: Mutex<BTreeMap<Key, u32>>,
+}
+
+/// Deals with each key at its third attempt, until `wanted` is dealt with; whoever sees that ends the stream for all.
+fn consume(items: Items<u32>, seen: &Seen, wanted: &[Obj<u32>]) {
+    let registration = items.source().registration().clone();
+    for item in items {
+        let (key, n) = (item.key().clone(), **item.object().expect("nothing is deleted"));
+        assert!(seen.in_hand.lock().insert(key.clone()), "{key} is with two at once");
+        let attempt = item.attempt();
+        seen.in_hand.lock().remove(&key);
+        match attempt {
+            1 => item.retry("on purpose"),
+            2 => drop(item),
+            _ => {
+                let mut done = seen.done.lock();
+                assert!(done.insert(key, n).is_none_or(|before| before < n), "it comes again only if it changed");
+                let all = wanted.iter().all(|object| done.get(object.key().as_str()) == Some(&**object));
+                drop(done);
+                item.done();
+                if all {
+                    registration.remove();
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn consumers_that_fail_and_drop_items_beside_a_writer_end_with_the_newest_state_of_each_key() {
+    seldom(|| {
+        let (_factory, feeder, items) = stream(HandlerOptions::default());
+        feeder.list([object("a", 1), object("b", 1)], Version::new("1")).unwrap();
+        let seen = Arc::new(Seen::default());
+        let consumers = [items.clone(), items].map(|items| {
+            let seen = Arc::clone(&seen);
+            spawn(move || consume(items, &seen, &[object("a", 2), object("b", 3)]))
+        });
+        feeder.apply(applied("a", 2)).unwrap();
+        feeder.apply(applied("b", 3)).unwrap();
+        consumers.into_iter().for_each(|consumer| consumer.join().unwrap());
+    });
+}
+
+/// Whoever takes an item has the filter meanwhile, and the others wait for it: none of them misses what comes next, and
+/// what is judged in order is told in order.
+#[test]
+fn consumers_of_a_filtered_stream_beside_a_writer_end_with_what_passes() {
+    seldom(|| {
+        let (_factory, informer, feeder) = fed();
+        let items = Items::filtered(&informer, ItemOptions::default(), |object| **object % 2 == 1);
+        feeder.list([object("a", 1), object("b", 2)], Version::new("2")).unwrap();
+        let has = Arc::new(Mutex::new(BTreeMap::new()));
+        let consumers = [items.clone(), items].map(|items| {
+            let (has, registration) = (Arc::clone(&has), items.source().registration().clone());
+            spawn(move || {
+                for item in items {
+                    let (key, n) = (item.key().clone(), item.object().map(|object| **object));
+                    assert!(n.is_none_or(|n| n % 2 == 1), "{item:?} does not pass");
+                    let mut has = has.lock();
+                    match n {
+                        Some(n) => _ = has.insert(key, n),
+                        None => assert!(has.remove(&key).is_some(), "{key} was never given"),
+                    }
+                    let all = has.values().eq([&5]) && has.contains_key("b");
+                    drop(has);
+                    item.done();
+                    if all {
+                        registration.remove();
+                    }
+                }
+            })
+        });
+        feeder.apply(applied("a", 4)).unwrap();
+        feeder.apply(applied("b", 5)).unwrap();
+        consumers.into_iter().for_each(|consumer| consumer.join().unwrap());
+    });
+}
+
+/// Whoever was given an object is told of its end, with what was given, until that is dealt with; then nothing is kept.
+#[test]
+fn a_deletion_beside_retries_is_told_until_it_is_dealt_with() {
+    seldom(|| {
+        let (_factory, feeder, mut items) = stream(HandlerOptions::default());
+        feeder.list([object("a", 1)], Version::new("1")).unwrap();
+        let first = items.next().unwrap();
+        let writer = spawn(move || feeder.apply(Change::Deleted(object("a", 2))).unwrap());
+        first.retry("on purpose");
+        let gone = loop {
+            let item = items.next().unwrap();
+            assert_eq!(item.last().map(|last| **last), Some(1));
+            match item.object() {
+                Some(_) => item.give_up("on purpose"),
+                None => break item,
+            }
+        };
+        gone.retry("on purpose");
+        items.next().unwrap().done();
+        writer.join().unwrap();
+        assert!(matches!(items.source().next_item(), NextItem::Wait(..)));
+        assert_eq!((items.source().waiting(), items.0.0.0.machine.lock().given()), (0, 0));
+    });
+}
+
+/// The writer, whom the full stream holds up, goes on; and who waits for the end waits for the item in hand.
+#[test]
+fn a_stream_that_is_dropped_beside_its_writer_and_an_item_in_hand_holds_up_nobody() {
+    seldom(|| {
+        let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 1 });
+        let (_factory, feeder, mut items) = stream(options);
+        feeder.list([object("a", 1)], Version::new("1")).unwrap();
+        let registration = items.source().registration().clone();
+        let item = items.next().unwrap();
+        let writer = spawn(move || {
+            for n in 2..6 {
+                while let Err(refused) = feeder.apply(applied("a", n)) {
+                    assert!(matches!(refused.why, Refusal::Full { .. }));
+                    feeder.wait_room(Duration::MAX).unwrap();
+                }
+            }
+        });
+        let answered = Arc::new(AtomicBool::new(false));
+        let answers = Arc::clone(&answered);
+        let answers = spawn(move || {
+            answers.store(true, Ordering::Release);
+            item.done();
+        });
+        drop(items);
+        registration.wait_finished().unwrap();
+        assert!(answered.load(Ordering::Acquire), "it was in hand");
+        writer.join().unwrap();
+        answers.join().unwrap();
+    });
+}
+
+/// [`HandlerOptions::on_synced`] is a call as any other: who has waited for the end has waited for it, too.
+#[test]
+fn nothing_is_called_for_a_stream_that_is_finished() {
+    fn check(initial: &[Obj<u32>]) {
+        let (registration, late) =
+            (Arc::new(Mutex::<Option<Registration>>::default()), Arc::new(AtomicBool::new(false)));
+        let (known, tells) = (Arc::clone(&registration), Arc::clone(&late));
+        let on_synced = move || {
+            let finished = known.lock().as_ref().is_some_and(Registration::is_finished);
+            tells.fetch_or(finished, Ordering::AcqRel);
+        };
+        let options = HandlerOptions { on_synced: Some(Arc::new(on_synced)), ..HandlerOptions::default() };
+        let (_factory, feeder, items) = stream(options);
+        let removes = items.source().registration().clone();
+        *registration.lock() = Some(removes.clone());
+        feeder.list(initial.iter().cloned(), Version::new("1")).unwrap();
+        let removes = spawn(move || removes.remove());
+        items.for_each(Item::done);
+        removes.join().unwrap();
+        *registration.lock() = None;
+        assert!(!late.load(Ordering::Acquire), "called after the end");
+    }
+    seldom(|| check(&[]));
+    seldom(|| check(&[object("a", 1)]));
+}
+
+#[test]
+fn an_answer_that_wakes_nobody_leaves_a_change_of_its_key_with_a_consumer_that_sleeps() {
+    finds(|| {
+        let (_factory, feeder, mut items) = stream(HandlerOptions::default());
+        feeder.list([object("a", 1)], Version::new("1")).unwrap();
+        let mut item = items.next().unwrap();
+        let mut other = items.clone();
+        let other = spawn(move || other.next().unwrap().done());
+        feeder.apply(applied("a", 2)).unwrap();
+        let given = item.given.take().unwrap();
+        let shared = &items.0.0.0;
+        _ = shared.machine.lock().answer(shared.clock.now(), given, Verdict::Done);
+        other.join().unwrap();
+    });
+}

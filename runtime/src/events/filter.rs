@@ -1,0 +1,63 @@
+//! Wraps a handler so that it sees only the objects that pass a filter.
+
+use crate::clock::random_seed;
+use crate::guard::{Quiet, drop_each};
+use informer_core::filter::Filter;
+use informer_core::listener::Notification;
+use informer_core::{Key, Obj};
+use std::borrow::Cow;
+
+/// A filter that drops what its handler was told of one by one.
+pub(crate) struct Filtering<T>(Quiet<Filter<T>>);
+
+impl<T> Filtering<T> {
+    pub(crate) fn new(keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
+        Filtering(Quiet::new(Filter::new(random_seed(), keep)))
+    }
+
+    pub(crate) fn apply<'a>(&mut self, notification: &'a Notification<T>) -> Option<Cow<'a, Notification<T>>> {
+        self.0.apply(notification)
+    }
+
+    /// What the handler has under this key.
+    pub(crate) fn get(&self, key: &Key) -> Option<&Obj<T>> {
+        self.0.get(key)
+    }
+}
+
+impl<T> Drop for Filtering<T> {
+    fn drop(&mut self) {
+        drop_each(self.0.take_objects());
+    }
+}
+
+/// A handler that is told of the objects for which `keep` holds, by the rules of [`Filter`]: one that crosses the border
+/// is added or deleted. A panic of `keep` counts as one of the handler.
+pub fn filtered<T>(
+    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+    function: impl FnMut(&Notification<T>) + Send + 'static,
+) -> impl FnMut(&Notification<T>) + Send + 'static
+where
+    T: Send + Sync + 'static,
+{
+    let (mut filter, mut function) = (Filtering::new(keep), Quiet::new(function));
+    move |event: &Notification<T>| {
+        if let Some(event) = filter.apply(event) {
+            function(&event);
+        }
+    }
+}
+
+/// The same for a function that makes a future: none of what it is not to be told of.
+#[cfg(feature = "async")]
+pub fn filtered_async<T, Fut>(
+    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+    mut function: impl FnMut(Notification<T>) -> Fut + Send + 'static,
+) -> impl FnMut(&Notification<T>) -> Option<Fut> + Send + 'static
+where
+    T: Send + Sync + 'static,
+    Fut: Future<Output = ()>,
+{
+    let mut filter = Filtering::new(keep);
+    move |event: &Notification<T>| filter.apply(event).map(|event| function(event.into_owned()))
+}

@@ -1,0 +1,40 @@
+//! The names that every adapter re-exports at its root.
+
+pub use crate::api::{ApiError, DEFAULT_TIMEOUT, DeleteOptions, Deletion, Preconditions, PropagationPolicy};
+pub use crate::cache::lister::{Index, Lister};
+pub use crate::cache::mutation_detector::MutationCheck;
+pub use crate::cache::own_writes::OwnWrites;
+pub use crate::cache::pages::{Page, PageToken, Pages};
+pub use crate::clock::WallClock;
+pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Pings, Secret, TokenSource};
+pub use crate::controller::{Context, GATE_PATIENCE};
+pub use crate::error::Refusal;
+pub use crate::events::acked::{Item, ItemOptions};
+pub use crate::factory::{FactoryOptions, Leased};
+pub use crate::handler::{HandlerOptions, Registration};
+pub use crate::informer::manual::{FedSpec, Feeder, Refused};
+pub use crate::informer::{InformerHandle, InformerSpec};
+pub use crate::observe::{Awaited, Gate, Observed, Observer};
+pub use crate::{Behind, Config, Error, Lagging};
+pub use informer_core::controller::{
+    Counts, Finished, Itself, Keys, Mapped, Mapper, Outcome, Overdue, OwnerOf, OwnerScopeError, Predicate,
+    ReconcileError, Verdict, Vote, When, any, controller_of, generation_changed, itself, mapped, owners_of,
+    resource_version_changed, when,
+};
+pub use informer_core::factory::Conflict;
+pub use informer_core::fed::Change;
+pub use informer_core::fifo::QueueKind;
+pub use informer_core::informer::Notice;
+pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
+pub use informer_core::lister::{Objects, TokenError};
+pub use informer_core::object::{
+    DecodeError, DynamicObject, Identity, Key, KeyError, KeyRef, Meta, Obj, Object, ObjectMeta, OwnerRef,
+    OwnerReference, ParseResourceError, Resource, StringMap, Uid, UidRef, Version, VersionRef,
+};
+pub use informer_core::overlay::{OverlayError, Settled};
+pub use informer_core::queue::Limiter;
+pub use informer_core::reflector::{Failure, ListStrategy, Phase, Tuning};
+pub use informer_core::saved::{Saved, SavedError};
+pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
+pub use informer_core::store::{IndexError, IndexValue, IndexValues, Seen, Snapshot, Store};
+pub use informer_core::wire::{Limits, Request, Status};

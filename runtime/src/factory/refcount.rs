@@ -1,0 +1,77 @@
+//! [`Leased`]: a reference-counted informer that stops with its last user.
+
+use crate::informer::{InformerHandle, Inner};
+use crate::sync::Arc;
+use std::fmt;
+use std::ops::Deref;
+
+/// Keeps an informer going, among others: see [`Leased`].
+pub struct Lease(Arc<dyn Leasable + Send + Sync>);
+
+pub(super) trait Leasable {
+    fn add(self: Arc<Self>);
+    fn release(self: Arc<Self>);
+}
+
+impl<T: Send + Sync + 'static> Leasable for Inner<T> {
+    fn add(self: Arc<Self>) {
+        if let Some(owner) = self.owner.upgrade() {
+            owner.retain(&self);
+        }
+    }
+
+    fn release(self: Arc<Self>) {
+        if let Some(owner) = self.owner.upgrade() {
+            owner.release(&self);
+        }
+    }
+}
+
+impl Lease {
+    /// For a lease that the registry has counted.
+    pub(crate) fn counted<T: Send + Sync + 'static>(handle: &InformerHandle<T>) -> Self {
+        Lease(Arc::clone(&handle.0) as Arc<dyn Leasable + Send + Sync>)
+    }
+}
+
+impl Clone for Lease {
+    fn clone(&self) -> Self {
+        Arc::clone(&self.0).add();
+        Lease(Arc::clone(&self.0))
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        Arc::clone(&self.0).release();
+    }
+}
+
+/// An informer `I` that stops when the last of its leases is dropped, and nobody asked for it without one: for a scope
+/// that is wanted for a time, as in one namespace of many. Handlers and listers do not keep it going.
+#[derive(Clone)]
+pub struct Leased<I> {
+    informer: I,
+    _lease: Lease,
+}
+
+impl<I> Leased<I> {
+    /// Joins an adapter's informer and its lease.
+    pub fn new(informer: I, lease: Lease) -> Self {
+        Leased { informer, _lease: lease }
+    }
+}
+
+impl<I> Deref for Leased<I> {
+    type Target = I;
+
+    fn deref(&self) -> &I {
+        &self.informer
+    }
+}
+
+impl<I: fmt::Debug> fmt::Debug for Leased<I> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "leased {:?}", self.informer)
+    }
+}

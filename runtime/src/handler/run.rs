@@ -1,0 +1,100 @@
+//! [`HandlerLoop`]: what delivers to one handler, a step at a time. Whose thread or task takes the steps, and how it waits,
+//! is an adapter's.
+
+use super::{Deliveries, Lent, Next, OnSynced};
+use crate::guard::{self, Quiet};
+use crate::observe::{Observer, tell};
+use crate::sync::Life;
+use crate::sync::Signal;
+use informer_core::listener::Notification;
+
+/// The loop of one handler, without its thread or task.
+pub trait HandlerLoop: Send {
+    /// Delivers one thing, if there is one, and with a notification the few that were claimed together with it.
+    fn step(&mut self) -> Step;
+    /// What to wait on after [`Step::Empty`].
+    fn signal(&self) -> &Signal;
+
+    /// Delivers until the handler ends: the whole life of a thread that has nothing else to do.
+    fn run(&mut self) {
+        loop {
+            match self.step() {
+                Step::Delivered => {}
+                Step::Empty(seen) => _ = self.signal().wait_past(seen, None),
+                Step::Closed => return,
+            }
+        }
+    }
+}
+
+/// What a [`HandlerLoop`] did.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Delivered something.
+    Delivered,
+    /// There is nothing: wait past this generation of the signal.
+    Empty(u64),
+    /// The handler was removed or the informer stopped: drop the loop.
+    Closed,
+}
+
+/// The loop of a handler that is a function. In this order: who has waited until the deliveries are over has waited for the drop
+/// of the functions, too.
+pub(crate) struct FunctionLoop<T, F> {
+    function: Quiet<F>,
+    on_synced: Option<OnSynced>,
+    deliveries: Deliveries<T>,
+    observer: Option<Observer>,
+    _life: Life,
+}
+
+impl<T, F> FunctionLoop<T, F> {
+    pub(crate) fn new(
+        deliveries: Deliveries<T>,
+        function: Quiet<F>,
+        on_synced: Option<OnSynced>,
+        observer: Option<Observer>,
+        life: Life,
+    ) -> Self {
+        FunctionLoop { function, on_synced, deliveries, observer, _life: life }
+    }
+
+    fn panicked(&self, text: &str) {
+        self.deliveries.mark_panic(text, |panic| tell(self.observer.as_ref(), panic));
+    }
+}
+
+impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for FunctionLoop<T, F> {
+    fn step(&mut self) -> Step {
+        match self.deliveries.try_next() {
+            Next::Empty(seen) => return Step::Empty(seen),
+            Next::Closed => return Step::Closed,
+            Next::Delivery(Lent::Notification(_)) => {
+                let (function, deliveries) = (&mut *self.function, &mut self.deliveries);
+                // One guard for all that are claimed; after a panic the next step goes on behind the one that it was about.
+                let mut last = 0;
+                let delivered = guard::call(|| {
+                    for (number, notification) in deliveries.claimed().iter().enumerate() {
+                        if number > 0 && deliveries.is_closed() {
+                            break;
+                        }
+                        last = number;
+                        function(notification);
+                    }
+                });
+                deliveries.go_to(last);
+                if let Err(text) = delivered {
+                    self.panicked(&text);
+                }
+            }
+            Next::Delivery(Lent::Synced) => {
+                self.deliveries.synced(self.on_synced.take(), |panic| tell(self.observer.as_ref(), panic));
+            }
+        }
+        Step::Delivered
+    }
+
+    fn signal(&self) -> &Signal {
+        self.deliveries.signal()
+    }
+}

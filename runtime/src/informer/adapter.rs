@@ -1,0 +1,124 @@
+//! [`ForAdapters`]: the informer methods that only adapters need.
+
+use super::handle::InformerHandle;
+use super::state::{Command, Inner};
+use super::wait::CatchUp;
+use crate::cache::lister::Lister;
+use crate::error::Error;
+use crate::guard::Quiet;
+use crate::handler::{Channel, Deliveries, FunctionLoop, HandlerLoop, HandlerOptions, Registration, Report};
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Lives, Weak};
+use informer_core::informer::HandlerId;
+use informer_core::listener::Notification;
+use informer_core::store::Seen;
+use informer_core::time::Duration;
+use informer_core::{Key, Version};
+
+/// What adapters have of an informer, and whoever drives one by hand. A trait, so that it is not among the methods of an
+/// adapter's informer, which derefs to the handle.
+pub trait ForAdapters<T> {
+    /// Counts what must end before a stop is done: its driver, requests and handlers. Not a loop of the user's own over
+    /// its events.
+    fn lives(&self) -> &Arc<Lives>;
+
+    /// Adds a handler's channel; the caller runs the loop that empties it.
+    fn channel(&self, options: HandlerOptions) -> (Registration, Deliveries<T>);
+
+    /// Adds a handler that is a plain function; the caller runs the loop.
+    fn handler<F>(&self, options: HandlerOptions, function: F) -> (Registration, Box<dyn HandlerLoop>)
+    where
+        F: FnMut(&Notification<T>) + Send + 'static;
+
+    /// Begins to wait until the cache stands for `version` or a later one.
+    fn catch_up_to(&self, version: &Version) -> CatchUp<T>;
+
+    /// Begins to wait until the cache has the object of `key` at `version` or a later one, or stands for one.
+    fn catch_up_with(&self, key: &Key, version: &Version) -> CatchUp<T, Seen<T>>;
+
+    /// Waits on this thread, at most for `within`, until the cache stands for `version` or a later one, and gives its lister:
+    /// what it reads is at least as new.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Behind`] says what it has come to, and why it is of no use to wait on, or that the time is over.
+    /// [`Error::WouldDeadlock`] on a thread of an asynchronous runtime, and inside code that an informer waits for.
+    fn wait_at_least(&self, version: &Version, within: Duration) -> Result<Lister<T>, Error>;
+
+    /// Waits on this thread, at most for `within`, until the cache has the object of `key` at `version` or a later one, or
+    /// stands for one: then the object may be gone, and [`Seen`] says so.
+    ///
+    /// # Errors
+    ///
+    /// As [`wait_at_least`](Self::wait_at_least).
+    fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error>;
+}
+
+impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
+    fn lives(&self) -> &Arc<Lives> {
+        &self.0.status.lives
+    }
+
+    fn channel(&self, options: HandlerOptions) -> (Registration, Deliveries<T>) {
+        let id = HandlerId(self.0.next_handler.fetch_add(1, Ordering::Relaxed));
+        let mut options = options;
+        if options.name.is_empty() {
+            options.name = format!("{}-{}", self.0.resource, id.0);
+        }
+        let inner: Weak<Inner<T>> = Arc::downgrade(&self.0);
+        let driven = Weak::clone(&inner);
+        let driver = move |report| {
+            if let Some(inner) = driven.upgrade() {
+                _ = inner.post(match report {
+                    Report::HasRoom => Command::Room(id),
+                    Report::Closed => Command::Remove(id),
+                });
+            }
+        };
+        let channel = Arc::new(Channel::new(id, &options, Arc::clone(&self.0.shared.changed), Box::new(driver)));
+        let held = Arc::downgrade(&channel);
+        let remove = move |id| {
+            if let Some(channel) = held.upgrade() {
+                channel.close();
+            }
+            if let Some(inner) = inner.upgrade() {
+                _ = inner.post(Command::Remove(id));
+            }
+        };
+        let registration = Registration::new(Arc::clone(&channel), Arc::new(remove), self.0.shared.in_async_runtime);
+        let deliveries = Deliveries::new(Arc::clone(&channel));
+        let resync = options.resync.unwrap_or(self.0.resync);
+        let resync = Some(resync).filter(|period| !period.is_zero());
+        if !self.0.post(Command::Add { channel: Arc::clone(&channel), resync }) {
+            channel.close();
+        }
+        (registration, deliveries)
+    }
+
+    fn handler<F>(&self, options: HandlerOptions, function: F) -> (Registration, Box<dyn HandlerLoop>)
+    where
+        F: FnMut(&Notification<T>) + Send + 'static,
+    {
+        let (function, on_synced) = (Quiet::new(function), options.on_synced.clone().map(Quiet::new));
+        let (registration, deliveries) = self.channel(options);
+        let life = self.lives().enter();
+        (registration, Box::new(FunctionLoop::new(deliveries, function, on_synced, self.observer(), life)))
+    }
+
+    fn catch_up_to(&self, version: &Version) -> CatchUp<T> {
+        CatchUp::to(&self.0, version)
+    }
+
+    fn catch_up_with(&self, key: &Key, version: &Version) -> CatchUp<T, Seen<T>> {
+        CatchUp::with(&self.0, key, version)
+    }
+
+    fn wait_at_least(&self, version: &Version, within: Duration) -> Result<Lister<T>, Error> {
+        self.catch_up_to(version).wait(within)?;
+        Ok(self.lister())
+    }
+
+    fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error> {
+        self.catch_up_with(key, version).wait(within)
+    }
+}

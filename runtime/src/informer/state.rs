@@ -1,0 +1,139 @@
+//! The state that an informer's handles share with its driver.
+
+use super::context::Shared;
+use super::spec::InformerSpec;
+use super::status::Status;
+use crate::cache::store::SharedStore;
+use crate::handler::Channel;
+use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::sync::{Arc, Mutex, Weak};
+use informer_core::Resource;
+use informer_core::factory::Scope;
+use informer_core::informer::HandlerId;
+use informer_core::store::IndexDef;
+use informer_core::time::Duration;
+
+/// A command to an informer's driver.
+pub(crate) enum Command<T> {
+    Add {
+        channel: Arc<Channel<T>>,
+        resync: Option<Duration>,
+    },
+    Remove(HandlerId),
+    /// The handler's ring was full and is not any more.
+    Room(HandlerId),
+    Refresh,
+}
+
+/// The registry that an informer belongs to.
+pub(crate) trait Owner<T>: Send + Sync {
+    /// Removes the informer from the registry and stops it.
+    fn stop(&self, inner: &Arc<Inner<T>>);
+    /// Counts one more reference-counted handle.
+    fn retain(&self, inner: &Arc<Inner<T>>);
+    /// Counts one less, and stops the informer if that was its last user.
+    fn release(&self, inner: &Arc<Inner<T>>);
+    /// True once the whole factory was asked to stop.
+    fn is_stopping(&self) -> bool;
+}
+
+pub(crate) struct Inner<T> {
+    pub(crate) resource: Resource,
+    pub(crate) store: Arc<SharedStore<T>>,
+    pub(crate) status: Arc<Status>,
+    pub(crate) mailbox: Mutex<Vec<Command<T>>>,
+    pub(crate) resync: Duration,
+    /// Its key in the registry.
+    pub(crate) scope: Scope,
+    pub(crate) owner: Weak<dyn Owner<T>>,
+    /// The form of what is saved.
+    pub(super) schema: String,
+    pub(super) next_handler: AtomicU64,
+    pub(super) shared: Arc<Shared>,
+}
+
+impl<T: 'static> Inner<T> {
+    pub(crate) fn new(
+        spec: &InformerSpec<T>,
+        scope: Scope,
+        status: Arc<Status>,
+        shared: &Arc<Shared>,
+        owner: Weak<dyn Owner<T>>,
+    ) -> Self {
+        let resource = spec.config.reflector.resource.clone();
+        let store = if resource.namespaced {
+            SharedStore::new(&status.subject, shared.seed, [IndexDef::namespace()])
+        } else {
+            SharedStore::new(&status.subject, shared.seed, []).cluster_scoped()
+        };
+        Inner {
+            resource,
+            store: Arc::new(store),
+            status,
+            mailbox: Mutex::new(Vec::new()),
+            resync: spec.resync,
+            scope,
+            owner,
+            schema: spec.saved_as().to_string(),
+            next_handler: AtomicU64::new(1),
+            shared: Arc::clone(shared),
+        }
+    }
+}
+
+impl<T> Inner<T> {
+    /// Leaves a command for the driver; false if there will be none any more. So the mailbox holds at most three commands
+    /// per handler that is there and one refresh, however long the informer is not started.
+    ///
+    /// The stop takes the lock of the mailbox after it raised its flag, and before it closes what it finds: either it
+    /// finds this command, or the flag is seen here.
+    pub(crate) fn post(&self, command: Command<T>) -> bool {
+        let mut mailbox = self.mailbox.lock();
+        if self.status.stopped.load(Ordering::Acquire) {
+            return false;
+        }
+        let mut cancelled = None; // dropped behind the lock
+        if let Command::Remove(gone) = &command {
+            let of_it = |known: &Command<T>| matches!(known, Command::Add { channel, .. } if channel.id() == *gone);
+            // One that comes and goes before the driver looks leaves nothing behind.
+            cancelled = mailbox.iter().position(of_it).map(|at| mailbox.remove(at));
+        }
+        let again = |known: &Command<T>| match (known, &command) {
+            (Command::Refresh, Command::Refresh) => true,
+            (Command::Room(known), Command::Room(id)) => known == id,
+            (Command::Add { .. } | Command::Remove(_) | Command::Room(_) | Command::Refresh, _) => false,
+        };
+        if cancelled.is_none() && !mailbox.iter().any(again) {
+            mailbox.push(command);
+        }
+        drop(mailbox);
+        drop(cancelled);
+        self.shared.wake.notify();
+        true
+    }
+
+    /// Marks the end: no command is taken any more, and no handler is left waiting.
+    pub(crate) fn end(&self, attached: impl Iterator<Item = Arc<Channel<T>>>) {
+        self.status.stopped.store(true, Ordering::Release);
+        let commands = std::mem::take(&mut *self.mailbox.lock());
+        let added = commands.into_iter().filter_map(|command| match command {
+            Command::Add { channel, .. } => Some(channel),
+            Command::Remove(_) | Command::Room(_) | Command::Refresh => None,
+        });
+        added.chain(attached).for_each(|channel| channel.close());
+        self.status.full.lock().clear();
+        self.status.moved.notify();
+        self.shared.changed.notify();
+    }
+
+    /// Asks the driver to end.
+    pub(crate) fn leave(&self) {
+        self.status.leaving.store(true, Ordering::Release);
+        self.shared.wake.notify();
+        self.shared.changed.notify();
+    }
+
+    pub(crate) fn in_async_runtime(&self) -> bool {
+        self.shared.in_async_runtime.is_some_and(|inside| inside())
+    }
+}

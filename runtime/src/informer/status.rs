@@ -1,0 +1,113 @@
+//! An informer's phase, health and lifecycle flags.
+
+use crate::error::Lagging;
+use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use crate::sync::{Arc, Lives, Mutex, Signal};
+use informer_core::informer::HandlerId;
+use informer_core::reflector::{Failure, Health, Phase};
+use informer_core::time::Time;
+
+/// The part of an informer that does not depend on its type.
+pub(crate) struct Status {
+    pub(crate) subject: Arc<str>,
+    /// It is given its objects by hand.
+    pub(crate) fed: bool,
+    pub(crate) started: AtomicBool,
+    pub(crate) synced: AtomicBool,
+    pub(crate) stopped: AtomicBool,
+    pub(crate) phase: Mutex<Phase>,
+    pub(crate) failure: Mutex<Option<Failure>>,
+    pub(crate) health: SharedHealth,
+    /// Handlers that the machine waits for, in the order in which they became full.
+    pub(super) full: Mutex<Vec<(HandlerId, String)>>,
+    /// The informer was asked to stop; its factory goes on.
+    pub(crate) leaving: AtomicBool,
+    /// Told of each change of the store while somebody waits for one, and of the end.
+    pub(crate) moved: Signal,
+    /// How many wait for a change.
+    pub(crate) waiters: AtomicUsize,
+    /// What must end before the informer has stopped: its driver, requests and handlers.
+    pub(crate) lives: Arc<Lives>,
+}
+
+/// The machine's [`Health`] for whoever asks: nanoseconds of the driver's clock. Written after every step.
+pub(crate) struct SharedHealth {
+    pub(super) last_contact: AtomicU64,
+    pub(super) last_event: AtomicU64,
+    pub(super) degraded_since: AtomicU64,
+}
+
+/// No time: 584 years after the start.
+pub(super) const NEVER: u64 = u64::MAX;
+
+impl Default for SharedHealth {
+    fn default() -> Self {
+        let never = || AtomicU64::new(NEVER);
+        SharedHealth { last_contact: never(), last_event: never(), degraded_since: never() }
+    }
+}
+
+impl SharedHealth {
+    pub(crate) fn set(&self, health: Health) {
+        let Health { last_contact, last_event, degraded_since, .. } = health;
+        for (cell, time) in
+            [(&self.last_contact, last_contact), (&self.last_event, last_event), (&self.degraded_since, degraded_since)]
+        {
+            cell.store(time.map_or(NEVER, Time::as_nanos), Ordering::Relaxed);
+        }
+    }
+}
+
+impl Status {
+    pub(crate) fn new(subject: &str, fed: bool) -> Self {
+        Status {
+            subject: subject.into(),
+            fed,
+            started: AtomicBool::new(false),
+            synced: AtomicBool::new(false),
+            stopped: AtomicBool::new(false),
+            phase: Mutex::new(Phase::Idle),
+            failure: Mutex::new(None),
+            health: SharedHealth::default(),
+            full: Mutex::default(),
+            leaving: AtomicBool::new(false),
+            moved: Signal::new(),
+            waiters: AtomicUsize::new(0),
+            lives: Arc::default(),
+        }
+    }
+
+    /// The store has changed.
+    pub(crate) fn store_moved(&self) {
+        if self.waiters.load(Ordering::Relaxed) > 0 {
+            self.moved.notify();
+        }
+    }
+
+    /// The machine waits for this handler from now on.
+    pub(crate) fn waits_for(&self, id: HandlerId, name: &str) {
+        let mut full = self.full.lock();
+        if full.iter().all(|(known, _)| *known != id) {
+            full.push((id, name.to_string()));
+        }
+    }
+
+    /// It does not any more.
+    pub(crate) fn goes_on_without(&self, id: HandlerId) {
+        self.full.lock().retain(|(known, _)| *known != id);
+    }
+
+    pub(crate) fn held_up_by(&self) -> Vec<String> {
+        self.full.lock().iter().map(|(_, name)| name.clone()).collect()
+    }
+
+    /// Why it is not up to date, if it is not. `dead` if nobody drives it any more.
+    pub(crate) fn lagging(&self, dead: bool) -> Option<Lagging> {
+        if !dead && self.synced.load(Ordering::Acquire) {
+            return None;
+        }
+        let failure = self.failure.lock().clone();
+        let started = self.started.load(Ordering::Acquire);
+        Some(Lagging { subject: self.subject.to_string(), fed: self.fed, started, dead, failure })
+    }
+}

@@ -1,0 +1,270 @@
+//! [`Observed`]: the events that an observer receives.
+
+use crate::error::Lagging;
+use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
+use informer_core::informer::Notice;
+use informer_core::listener::Notification;
+use informer_core::wire::Request;
+use informer_core::{KeyRef, VersionRef};
+use std::fmt;
+
+/// Something that happened. `Display` is the line for a log.
+///
+/// Nothing is printed by itself. The least that a program should do:
+///
+/// ```
+/// use informer_runtime::factory::FactoryOptions;
+/// use informer_runtime::sync::Arc;
+///
+/// let options = FactoryOptions::observed(Arc::new(|observed| {
+///     if observed.is_failure() {
+///         eprintln!("{observed}");
+///     }
+/// }));
+/// # drop(options);
+/// ```
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Observed<'a> {
+    /// A request is about to be sent.
+    Request(&'a Request),
+    /// An informer moved on, failed, or synced.
+    Notice {
+        /// What the informer reads.
+        subject: &'a str,
+        /// What happened.
+        notice: &'a Notice,
+    },
+    /// A handler panicked; what it was told was passed over.
+    HandlerPanic {
+        /// Its name.
+        handler: &'a str,
+        /// What it was about.
+        call: HandlerCall<'a>,
+        /// The text of the panic.
+        text: &'a str,
+    },
+    /// A reconcile ended: how, and when its key runs again.
+    Reconcile(&'a Finished),
+    /// A reconcile is over its deadline and goes on: it cannot be stopped, and keeps its key and its worker. Told once; how
+    /// it ends is told, too.
+    Overdue(&'a Overdue),
+    /// A controller has not begun, and waits for some of its sources while another one is ready, or for one that nobody starts
+    /// or feeds, longer than [`GATE_PATIENCE`](crate::controller::GATE_PATIENCE): perhaps `start()` was not called on the
+    /// factory of that informer, or not since it was asked for. Told once for each controller, which begins nevertheless
+    /// when they are ready.
+    ControllerWaits {
+        /// What it reconciles.
+        controller: &'a str,
+        /// What it waits for, and why; at least one.
+        sources: &'a [Awaited],
+    },
+    /// A controller has stopped because one of its sources did: it would act on a cache that stands still. Told once, and not
+    /// if the controller or its factory was asked to stop. Of informers of two factories, stop the controllers before the
+    /// factory that they borrow from.
+    ControllerStopped {
+        /// What it reconciles.
+        controller: &'a str,
+        /// What the source reads.
+        source: &'a str,
+        /// True if nobody asked for the end of the source: its driver panicked, or ended with its runtime.
+        died: bool,
+    },
+    /// An object names an owner that cannot be, so no key is called for. Told with each change that a controller which
+    /// [owns](crate::controller::ControllerBuilder::owns) such objects sees of it.
+    OwnerScope(&'a OwnerScopeError),
+    /// A cached object is not what it was: a [`MutationCheck`](crate::cache::mutation_detector::MutationCheck) found it.
+    Mutated {
+        /// What the informer reads.
+        subject: &'a str,
+        /// The object.
+        key: KeyRef<'a>,
+        /// Its version, which is that of its first content.
+        version: VersionRef<'a>,
+    },
+    /// An informer begins to wait for handlers that are full under `Overflow::Pause`: it takes no event, and its cache
+    /// stands still for everybody. Told once, until it is [`Resumed`](Self::Resumed); for longer than a moment only if
+    /// a handler is stuck or too slow for what comes. [`held_up_by`](crate::informer::InformerHandle::held_up_by) has
+    /// the names of each moment.
+    HeldUp {
+        /// What the informer reads.
+        subject: &'a str,
+        /// The names of the handlers that were full when it began.
+        handlers: &'a [String],
+    },
+    /// An informer that was [held up](Self::HeldUp) goes on: its handlers have room, or those that had none are gone.
+    /// Not told of one that stops instead.
+    Resumed {
+        /// What the informer reads.
+        subject: &'a str,
+    },
+    /// A handler fell behind under `Overflow::Disconnect` and was removed.
+    HandlerDisconnected {
+        /// Its name.
+        handler: &'a str,
+    },
+    /// Something that the environment asks for and this version passes over, told when a factory is made: see
+    /// [`Config::ignored`](crate::Config::ignored).
+    Ignored(&'a str),
+}
+
+/// What a call of a handler was about: the change as the informer has it. A handler with a filter may be told of an update as
+/// of an addition or a deletion, and the filter itself may be what panicked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HandlerCall<'a> {
+    /// An object that was added.
+    Added(KeyRef<'a>),
+    /// One that was updated, or is told again.
+    Updated(KeyRef<'a>),
+    /// One that is gone.
+    Deleted(KeyRef<'a>),
+    /// The end of the initial state: [`HandlerOptions::on_synced`](crate::handler::HandlerOptions::on_synced).
+    Synced,
+}
+
+impl<'a> HandlerCall<'a> {
+    /// The call about a notification.
+    pub fn of<T>(notification: &'a Notification<T>) -> Self {
+        let key = notification.key();
+        match notification {
+            Notification::Added { .. } => HandlerCall::Added(key),
+            Notification::Deleted { .. } => HandlerCall::Deleted(key),
+            // A kind to come is news of an object that was there, or it would be one of the two.
+            Notification::Updated { .. } | _ => HandlerCall::Updated(key),
+        }
+    }
+}
+
+impl fmt::Display for HandlerCall<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            HandlerCall::Added(key) => write!(f, "the addition of {key}"),
+            HandlerCall::Updated(key) => write!(f, "an update of {key}"),
+            HandlerCall::Deleted(key) => write!(f, "the deletion of {key}"),
+            HandlerCall::Synced => f.write_str("its sync"),
+        }
+    }
+}
+
+impl Observed<'_> {
+    /// True if something failed that a person may have to see to: a request, a reconcile, a handler. That an informer is
+    /// [held up](Self::HeldUp) is none: who asked for `Overflow::Pause` asked for that.
+    pub fn is_failure(&self) -> bool {
+        match self {
+            Observed::Notice { notice, .. } => matches!(notice, Notice::Failure(_)),
+            Observed::Reconcile(finished) => !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_)),
+            Observed::HandlerPanic { .. }
+            | Observed::HandlerDisconnected { .. }
+            | Observed::Mutated { .. }
+            | Observed::Overdue(_)
+            | Observed::ControllerWaits { .. }
+            | Observed::ControllerStopped { .. }
+            | Observed::OwnerScope(_)
+            | Observed::Ignored(_) => true,
+            Observed::Request(_) | Observed::HeldUp { .. } | Observed::Resumed { .. } => false,
+        }
+    }
+}
+
+impl fmt::Display for Observed<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Observed::Request(request) => write!(f, "{} {}", request.verb, request.target()),
+            Observed::Notice { notice: Notice::Failure(failure), .. } => write!(f, "{failure}"),
+            Observed::Notice { subject, notice } => write!(f, "{subject}: {notice}"),
+            Observed::HandlerPanic { handler, call, text } => {
+                write!(f, "handler {handler} panicked about {call}: {text}; that was passed over")
+            }
+            Observed::Reconcile(finished) => write!(f, "{finished}"),
+            Observed::Overdue(overdue) => write!(f, "{overdue}"),
+            Observed::ControllerWaits { controller, sources } => {
+                write!(f, "controller of {controller} waits for ")?;
+                for (at, source) in sources.iter().enumerate() {
+                    write!(f, "{}{source}", if at > 0 { " | " } else { "" })?;
+                }
+                Ok(())
+            }
+            Observed::ControllerStopped { controller, source, died: false } => {
+                write!(f, "controller of {controller} stopped: its source {source} was stopped")
+            }
+            Observed::ControllerStopped { controller, source, died: true } => write!(
+                f,
+                "controller of {controller} stopped: the driver of its source {source} ended by a panic, or with its \
+                 runtime; ask the factory for the informer again, start another controller with it, and call start()"
+            ),
+            Observed::OwnerScope(fault) => write!(f, "{fault}"),
+            Observed::Mutated { subject, key, version } => write!(
+                f,
+                "{subject}: {key} at version {version} was changed in the cache: whoever reads it must copy it before changing it"
+            ),
+            Observed::HeldUp { subject, handlers: [handler] } => {
+                write!(f, "{subject}: held up by handler {handler}, which is full")
+            }
+            Observed::HeldUp { subject, handlers } => {
+                write!(f, "{subject}: held up by handlers {}, which are full", handlers.join(", "))
+            }
+            Observed::Resumed { subject } => write!(f, "{subject}: held up no more"),
+            Observed::HandlerDisconnected { handler } => write!(f, "handler {handler} fell behind and was removed"),
+            Observed::Ignored(line) => f.write_str(line),
+        }
+    }
+}
+
+/// What a controller waits for, and why. `Display` begins with what a source reads.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Awaited {
+    /// The start of its factory, without which nothing of this controller runs, although its own informer is
+    /// [fed](crate::informer::manual) and needs none. On tokio only: threads run at once.
+    Start,
+    /// Its informer is not synced.
+    Informer(Lagging),
+    /// Its informer is synced, and the controller's predicate or mapper has not taken all of the initial state. What it reads.
+    Delivery(String),
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Awaited::Start => f.write_str("the start of its factory: call start()"),
+            Awaited::Informer(lagging) => write!(f, "{lagging}"),
+            Awaited::Delivery(subject) => {
+                write!(f, "{subject}: a predicate or mapper has not come to the end of its initial state")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use informer_core::Key;
+    use informer_core::controller::{Controller, ControllerConfig, ReconcileError};
+    use informer_core::time::Time;
+
+    #[test]
+    fn a_failed_reconcile_and_a_panic_are_failures_with_a_line_for_the_log() {
+        let finished = |result: Result<_, ReconcileError>| {
+            let mut machine = Controller::new(ControllerConfig::new(1));
+            machine.open();
+            machine.enqueue(Time::ZERO, Key::new("ns", "a"));
+            let run = machine.next(Time::ZERO).unwrap();
+            machine.finished(Time::ZERO, run, Verdict::from(result))
+        };
+        let failed = finished(Err(ReconcileError::retry("the cloud does not answer")));
+        let failed = Observed::Reconcile(&failed);
+        assert!(failed.is_failure());
+        assert_eq!(failed.to_string(), "ns/a: attempt 1 failed: the cloud does not answer; retrying in 5ms");
+        let done = finished(Ok(informer_core::controller::Outcome::done()));
+        assert!(!Observed::Reconcile(&done).is_failure());
+        let key = Key::new("web", "a");
+        let call = HandlerCall::Updated(key.borrowed());
+        let panicked = Observed::HandlerPanic { handler: "h0", call, text: "boom" };
+        assert!(panicked.is_failure());
+        let line = "handler h0 panicked about an update of web/a: boom; that was passed over";
+        assert_eq!(panicked.to_string(), line);
+        let synced = Observed::Notice { subject: "pods", notice: &Notice::Synced };
+        assert!(!synced.is_failure());
+        assert_eq!(synced.to_string(), "pods: synced");
+    }
+}

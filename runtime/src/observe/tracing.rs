@@ -1,0 +1,89 @@
+//! Spans and events for `tracing`.
+//!
+//! Each informer has a span that names its collection. Fields hold phases, codes, reasons and delays, never a header, a token
+//! or an object.
+
+use crate::error::ConfigError;
+use crate::guard;
+use crate::observe::Observed;
+use informer_core::informer::Notice;
+use informer_core::reflector::Failure;
+use informer_core::wire::Request;
+
+/// The target of release 0.1.0, which log filters match.
+const TARGET: &str = "informer_runtime::trace::on";
+
+/// Ignores a panic of the subscriber. The panic hook has printed it.
+fn quietly(trace: impl FnOnce()) {
+    _ = guard::call(trace);
+}
+
+/// What is no informer's: reconciles and handlers.
+pub(crate) fn observed(observed: &Observed<'_>) {
+    match observed {
+        Observed::Request(_) | Observed::Notice { .. } => {} // in the informer's span
+        Observed::HeldUp { .. } | Observed::Resumed { .. } => quietly(|| tracing::info!(target: TARGET, "{observed}")),
+        Observed::Reconcile(_)
+        | Observed::Overdue(_)
+        | Observed::ControllerWaits { .. }
+        | Observed::ControllerStopped { .. }
+        | Observed::OwnerScope(_)
+        | Observed::HandlerPanic { .. }
+        | Observed::HandlerDisconnected { .. }
+        | Observed::Ignored(_)
+        | Observed::Mutated { .. } => {
+            quietly(|| {
+                if observed.is_failure() {
+                    tracing::warn!(target: TARGET, "{observed}");
+                } else {
+                    tracing::debug!(target: TARGET, "{observed}");
+                }
+            });
+        }
+    }
+}
+
+/// Certificates that have changed and cannot be used.
+pub(crate) fn credentials(error: &ConfigError) {
+    quietly(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
+}
+
+/// An informer's span.
+pub(crate) struct Span(tracing::Span);
+
+impl Span {
+    pub(crate) fn new(subject: &str) -> Self {
+        Span(
+            guard::call(|| tracing::info_span!(target: TARGET, "informer", reads = subject))
+                .unwrap_or_else(|_| tracing::Span::none()),
+        )
+    }
+
+    pub(crate) fn request(&self, request: &Request) {
+        quietly(|| {
+            self.0.in_scope(
+                || tracing::debug!(target: TARGET, verb = %request.verb, target = request.target(), "request"),
+            );
+        });
+    }
+
+    #[allow(clippy::wildcard_enum_match_arm)] // a notice to come is traced in full
+    pub(crate) fn notice(&self, notice: &Notice) {
+        quietly(|| {
+            self.0.in_scope(|| match notice {
+                Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
+                Notice::Synced => tracing::info!(target: TARGET, "synced"),
+                Notice::Failure(Failure { code, reason, message, repeats, retry_in, .. }) => {
+                    tracing::warn!(target: TARGET, code, reason, message, repeats, ?retry_in, "failure");
+                }
+                other => tracing::info!(target: TARGET, notice = ?other),
+            });
+        });
+    }
+}
+
+impl Drop for Span {
+    fn drop(&mut self) {
+        quietly(|| self.0 = tracing::Span::none());
+    }
+}

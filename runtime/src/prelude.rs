@@ -1,0 +1,7 @@
+//! The part of each adapter's prelude that does not depend on the runtime.
+
+pub use crate::exports::{
+    Config, Context, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector, Lister,
+    Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
+};
+pub use std::time::Duration;

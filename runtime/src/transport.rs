@@ -1,0 +1,11 @@
+//! HTTP and TLS logic that all adapters share. The adapters own the sockets.
+
+pub mod blocking_call;
+pub mod connect;
+pub mod error;
+pub mod flow_control;
+pub mod http1;
+pub mod idle_pool;
+pub mod request;
+pub mod stream_limit;
+pub mod tls;

@@ -1,0 +1,99 @@
+//! [`Streams`]: how many requests a connection carries that several share, and why it takes no more.
+//!
+//! ```
+//! use informer_runtime::transport::stream_limit::Streams;
+//!
+//! let streams = Streams::default();
+//! let stream = streams.enter(1).expect("it has room for one");
+//! assert!(streams.enter(1).is_none() && !streams.end_unused("it lay idle"));
+//! drop(stream);
+//! assert!(streams.end_unused("it lay idle") && streams.enter(1).is_none());
+//! streams.end("the server closed it".into());
+//! assert_eq!(streams.ended().as_deref(), Some("it lay idle"));
+//! ```
+
+#[cfg(all(test, shuttle))]
+mod schedules;
+
+use crate::sync::{Arc, Mutex};
+use std::fmt;
+
+/// The streams of one connection. Clones are of the same one, and equal.
+#[derive(Clone, Default)]
+pub struct Streams(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    open: usize,
+    /// No stream is begun any more, and why those that are open break.
+    ended: Option<String>,
+}
+
+/// A stream, which counts while it lives.
+#[derive(Debug)]
+pub struct Stream(Streams);
+
+impl Streams {
+    /// Begins a stream, if fewer than `most` are open and the connection has not ended.
+    pub fn enter(&self, most: usize) -> Option<Stream> {
+        let mut state = self.0.lock();
+        if state.open >= most || state.ended.is_some() {
+            return None;
+        }
+        state.open += 1;
+        Some(Stream(self.clone()))
+    }
+
+    /// True if there is a stream.
+    pub fn are_open(&self) -> bool {
+        self.0.lock().open > 0
+    }
+
+    /// No stream is begun any more. The first reason counts.
+    pub fn end(&self, why: String) {
+        self.0.lock().ended.get_or_insert(why);
+    }
+
+    /// The same if there is no stream; false if there is one.
+    pub fn end_unused(&self, why: &str) -> bool {
+        let mut state = self.0.lock();
+        if state.open > 0 {
+            return false;
+        }
+        state.ended.get_or_insert_with(|| why.to_owned());
+        true
+    }
+
+    /// Why the connection has ended, if it has.
+    pub fn ended(&self) -> Option<String> {
+        self.0.lock().ended.clone()
+    }
+}
+
+impl PartialEq for Streams {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Streams {}
+
+impl fmt::Debug for Streams {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = self.0.lock();
+        write!(f, "{} streams{}", state.open, if state.ended.is_some() { ", ended" } else { "" })
+    }
+}
+
+impl Stream {
+    /// Those of its connection.
+    pub fn of(&self) -> &Streams {
+        &self.0
+    }
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.0.0.lock().open -= 1;
+    }
+}

@@ -37,26 +37,24 @@ macro_rules! debug_is_display {
     };
 }
 
-pub mod acknowledged;
+mod compat;
 pub mod controller;
 pub mod decode;
-pub mod factory;
-pub mod fed;
+mod event;
 pub mod fifo;
-pub mod filter;
+mod guard;
 pub mod informer;
 pub mod listener;
 pub mod lister;
 pub mod object;
-pub mod overlay;
 pub mod queue;
 pub mod reflector;
 pub mod rng;
-pub mod saved;
 pub mod selector;
-pub mod shown;
 pub mod store;
 pub mod time;
 pub mod wire;
 
+#[doc(hidden)]
+pub use compat::{acknowledged, factory, fed, filter, overlay, saved, shown};
 pub use object::{DynamicObject, Key, KeyRef, Obj, Object, ObjectMeta, Resource, Uid, UidRef, Version, VersionRef};

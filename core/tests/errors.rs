@@ -1,11 +1,11 @@
 //! What every error of the crate owes to whoever prints it: a `main` that returns one, and a reporter that joins sources.
 
 use informer_core::Version;
+use informer_core::lister::overlay::OverlayError;
 use informer_core::lister::{PageToken, TokenError};
 use informer_core::object::{DecodeError, Key, Resource};
-use informer_core::overlay::OverlayError;
-use informer_core::saved::SavedError;
 use informer_core::selector::{FieldSelector, LabelSelector, MatchesNothing, SelectorProblem};
+use informer_core::store::checkpoint::SavedError;
 use informer_core::store::{IndexError, Unreachable};
 use informer_core::wire::{GzipError, Status, WireError};
 use std::error::Error;

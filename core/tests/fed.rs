@@ -1,8 +1,8 @@
 //! An informer that is fed by hand, against a map: what is in the store, what handlers are told, what is not.
 
 use informer_core::decode::{Guard, NoGuard};
-use informer_core::fed::{Change, Fed};
 use informer_core::fifo::QueueKind;
+use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output};
 use informer_core::listener::{Delivery, Notification, Overflow, Ring};
 use informer_core::reflector::Phase;

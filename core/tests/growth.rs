@@ -2,11 +2,11 @@
 //! memory once they are gone, counted at the allocator. What is kept for the next ones is what was in use at once.
 
 use allocation_counter::measure;
-use informer_core::acknowledged::Acknowledged;
+use informer_core::controller::acked::Acknowledged;
 use informer_core::controller::{Controller, ControllerConfig, Verdict};
-use informer_core::filter::Filter;
+use informer_core::listener::filter::Filter;
 use informer_core::listener::{Cause, Notification};
-use informer_core::overlay::Overlay;
+use informer_core::lister::overlay::Overlay;
 use informer_core::queue::{Bucket, Limiter, QueueConfig, WorkQueue};
 use informer_core::store::{IndexDef, Store};
 use informer_core::time::{Duration, Time};

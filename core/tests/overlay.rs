@@ -1,8 +1,8 @@
 //! The overlay of own writes, beside an oracle that knows the whole history of the server.
 
 use informer_core::fifo::InOrderQueue;
+use informer_core::lister::overlay::{How, MAX_ENTRIES, Overlay, OverlayError};
 use informer_core::object::{DynamicObject, Object, Resource};
-use informer_core::overlay::{How, MAX_ENTRIES, Overlay, OverlayError};
 use informer_core::store::Store;
 use informer_core::wire::ItemKind;
 use informer_core::{Key, Obj, Uid, Version};

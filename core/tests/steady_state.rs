@@ -3,7 +3,7 @@
 
 use allocation_counter::measure;
 use informer_core::decode::{Codec, DecodeJob, NoGuard};
-use informer_core::fed::{Change, Fed};
+use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, Output};
 use informer_core::listener::{Batches, Overflow, Ring, Turn};
 use informer_core::reflector::{End, ListStrategy};

@@ -1,14 +1,15 @@
 //! What the compiler promises to users: which types may cross threads, and which foreign types an informer can hold.
 
-use informer_core::acknowledged::{Acknowledged, Given};
+use informer_core::controller::acked::{Acknowledged, Given};
 use informer_core::controller::{
     Controller, Counts, Finished, Keys, Outcome, OwnerOf, OwnerScopeError, ReconcileError, Run,
 };
 use informer_core::decode::{BadItem, Codec, DecodeJob, Decoded, Indexers, NoGuard};
-use informer_core::factory::{Conflict, Fingerprint, Registry, Scope};
 use informer_core::fifo::{Delta, DeltaFifo, Deltas, InOrderQueue};
-use informer_core::filter::Filter;
+use informer_core::informer::registry::{Conflict, Fingerprint, Registry, Scope};
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output, Stats};
+use informer_core::listener::filter::Filter;
+use informer_core::listener::last_delivered::Shown;
 use informer_core::listener::{Delivery, Notification, Ring};
 use informer_core::lister::{Detached, ListId, Lister, NamespaceLister, Page, PageToken, Selection, TokenError, View};
 use informer_core::object::{DecodeError, KeyError, OwnerReference, ParseResourceError};
@@ -16,7 +17,6 @@ use informer_core::queue::{Bucket, Limiter, QueueConfig, Ticket, WorkQueue};
 use informer_core::reflector::{End, Failure, Phase, ReflectorConfig, Tuning};
 use informer_core::rng::Rng;
 use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
-use informer_core::shown::Shown;
 use informer_core::store::{
     Commit, Committed, IndexBuild, IndexDef, IndexError, PreparedIndex, Receipt, RemovedIndex, Snapshot, Staged, Store,
 };

@@ -81,6 +81,7 @@
 //! assert!(controller.is_stopped() && controller.next_deadline().is_none());
 //! ```
 
+pub mod acked;
 mod dispatch;
 mod outcome;
 mod overdue;

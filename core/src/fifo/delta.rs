@@ -65,11 +65,10 @@
 //! # Ok::<(), informer_core::decode::BadItem>(())
 //! ```
 
-use super::lines::{End, Happened, Line, Lines};
-use crate::decode::BadItem;
-use crate::listener::{Cause, Notification};
-use crate::object::{DecodeError, Key, KeyRef, Obj};
-use crate::store::{Store, same_incarnation};
+use super::keyed_deltas::{End, Happened, Line, Lines};
+use crate::event::{Cause, Notification};
+use crate::object::{DecodeError, Key, KeyRef, Obj, same_incarnation};
+use crate::store::{BadItem, Store};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -27,16 +27,12 @@
 //! assert_eq!(store.version().as_str(), "8");
 //! ```
 
-use crate::decode::{Gone, Item};
 use crate::object::{Obj, Version};
-use crate::store::{Change, Commit, Fresh, Moves, Spare, Staged, Store};
+use crate::store::{COMMIT_EVENTS, Change, Commit, Fresh, Gone, Item, Moves, Spare, Staged, Store};
 use crate::wire::ItemKind;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-
-/// The most events that one commit applies: the writer holds its lock for a few microseconds and no longer.
-pub const COMMIT_EVENTS: usize = 64;
 
 /// The most items or notifications that memory is kept for between two commits: an event makes two notifications at most.
 const KEPT: usize = 2 * COMMIT_EVENTS;

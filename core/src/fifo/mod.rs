@@ -30,14 +30,15 @@
 
 mod delta;
 mod in_order;
-mod lines;
+mod keyed_deltas;
 mod per_key;
 mod queue;
 
+pub use crate::store::COMMIT_EVENTS;
 pub use delta::{
     Delta, DeltaFifo, DeltaKind, DeltaObject, Deltas, EXACT_DELTAS, KeyOf, KnownObjects, NothingKnown, Tombstone,
 };
-pub use in_order::{COMMIT_EVENTS, InOrderQueue};
+pub use in_order::InOrderQueue;
 pub use queue::QueueKind;
 
 pub(crate) use queue::Queue;

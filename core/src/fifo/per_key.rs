@@ -10,11 +10,9 @@
 //! Invariants: a list is taken before anything is queued behind it; the store's version moves with the last change that
 //! is queued, for before that an older one of another key is missing. Bounded by what an informer decodes at a time.
 
-use super::in_order::COMMIT_EVENTS;
-use super::lines::{End, Happened, Lines};
-use crate::decode::{Gone, Item};
+use super::keyed_deltas::{End, Happened, Lines};
 use crate::object::{Key, Obj, Version};
-use crate::store::{Change, Commit, Moves, Staged};
+use crate::store::{COMMIT_EVENTS, Change, Commit, Gone, Item, Moves, Staged};
 use alloc::vec::{self, Vec};
 
 pub(crate) struct PerKeyQueue<T> {

@@ -2,9 +2,8 @@
 
 use super::in_order::InOrderQueue;
 use super::per_key::PerKeyQueue;
-use crate::decode::Item;
 use crate::object::{Obj, Version};
-use crate::store::{Commit, Spare, Staged};
+use crate::store::{Commit, Item, Spare, Staged};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;

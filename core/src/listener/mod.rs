@@ -39,21 +39,23 @@
 //! ```
 
 mod batch;
-mod merge;
-mod notification;
+mod coalesce;
+mod cursor;
+mod entry;
+pub mod filter;
+pub mod last_delivered;
 mod overflow;
 mod recreated;
 mod ring;
-mod walk;
 
 #[cfg(test)]
 mod model;
 #[cfg(test)]
 mod tests;
 
+pub use crate::event::{Cause, Notification};
 pub use batch::{Batch, Batches};
-pub use notification::{Cause, Notification};
+pub use cursor::Walk;
 pub use overflow::{DEFAULT_LIMIT, Overflow};
 pub use recreated::Recreated;
 pub use ring::{Delivery, Ring, RingStats, Turn};
-pub use walk::Walk;

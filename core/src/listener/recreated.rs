@@ -41,7 +41,7 @@
 //! ```
 
 use super::Notification;
-use crate::store::same_incarnation;
+use crate::object::same_incarnation;
 
 /// How a handler is told of an object that was deleted and made again unseen: its uid is another one.
 ///

@@ -11,11 +11,12 @@
 //! - while the first entry is lent, no other entry is taken, and nothing is merged: what would begin to merge, make the
 //!   ring full or empty it wants the lent entry back first ([`Ring::recall`]).
 
-use super::merge::{Joined, join};
+use super::coalesce::{Joined, join};
+use super::cursor::{objects, repeated, replayed};
+use super::entry::{Entry, Place};
 use super::overflow::{DEFAULT_LIMIT, Overflow};
-use super::walk::{objects, repeated, replayed};
 use super::{Batch, Notification, Recreated, Walk};
-use crate::object::{Key, KeyRef, Obj};
+use crate::object::{KeyRef, Obj};
 use crate::store::Snapshot;
 use alloc::collections::VecDeque;
 use core::fmt;
@@ -41,27 +42,6 @@ pub enum Turn<T> {
     Walk(Walk<T>),
     /// As [`Delivery::Synced`].
     Synced,
-}
-
-pub(super) enum Entry<T> {
-    /// What is left of a batch.
-    Batch {
-        batch: Batch<T>,
-        at: usize,
-    },
-    Change(Notification<T>),
-    /// The initial state.
-    Replay(Place<T>),
-    Resync(Place<T>),
-    Synced,
-    /// Added and deleted before the handler looked; the place is used again if the key comes back.
-    Nothing(Key),
-}
-
-/// How far a snapshot was walked.
-pub(super) struct Place<T> {
-    snapshot: Snapshot<T>,
-    at: usize,
 }
 
 /// What one handler has still to be told.
@@ -590,16 +570,6 @@ impl<T> Ring<T> {
     #[cfg(test)]
     pub(super) fn counted(&self) -> usize {
         self.behind()
-    }
-}
-
-impl<T> Entry<T> {
-    fn key(&self) -> Option<KeyRef<'_>> {
-        match self {
-            Entry::Change(notification) => Some(notification.key()),
-            Entry::Nothing(key) => Some(key.borrowed()),
-            Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced => None,
-        }
     }
 }
 

@@ -496,6 +496,11 @@ impl<S: AsRef<str>> fmt::Debug for Version<S> {
     }
 }
 
+/// A uid that either side lacks says nothing.
+pub(crate) fn same_incarnation(a: UidRef<'_>, b: UidRef<'_>) -> bool {
+    a == b || a.is_empty() || b.is_empty()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -36,8 +36,8 @@
 //! assert_eq!(widget.spec.size, 3);
 //! ```
 
-mod answer;
 mod dynamic;
+mod from_value;
 mod identity;
 #[cfg(feature = "k8s-openapi")]
 mod interop;
@@ -47,6 +47,7 @@ mod string_map;
 mod tail;
 
 pub use dynamic::DynamicObject;
+pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub use meta::{Identity, Meta, ObjectMeta, OwnerRef, OwnerReference};
 pub use resource::{ParseResourceError, Resource};

@@ -55,10 +55,10 @@ pub use failure::{Failure, check_installed, reason};
 pub use health::Health;
 pub use tuning::{Tuning, why};
 
-use crate::decode::foreign;
 use crate::object::{Resource, Version};
 use crate::rng::Rng;
 use crate::time::{Deadline, Duration, Time};
+use crate::wire::foreign;
 use crate::wire::{Head, Limits, RawBatch, RawItem, Request, RequestId, Verb};
 use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};

@@ -31,32 +31,37 @@
 //! assert_eq!(**store.get("ns/2").unwrap(), 2);
 //! ```
 
-mod def;
+mod bitset;
+pub mod checkpoint;
+mod commit;
 mod freshness;
 mod index;
-mod postings;
+mod item;
+mod slot;
 mod slots;
 mod staged;
-mod value;
-mod walk;
-mod word;
 
-pub use def::{IndexDef, IndexError, LABEL_PREFIX, NAMESPACE};
+pub use commit::COMMIT_EVENTS;
+pub use commit::{Commit, Committed, Receipt};
 pub use freshness::{Goal, Seen, Unreachable};
-pub use slots::{Slot, Snapshot};
+pub use index::Indexers;
+pub use index::{
+    IndexBuild, IndexDef, IndexError, IndexValue, IndexValues, LABEL_PREFIX, NAMESPACE, PreparedIndex, RemovedIndex,
+    ValueText, ValueWalk, Values,
+};
+pub use item::BadItem;
+pub use item::Fresh;
+pub use slot::Slot;
+pub use slots::Snapshot;
 pub use staged::Staged;
-pub use value::{IndexValue, IndexValues, ValueText, Values};
-pub use walk::ValueWalk;
 
-pub(crate) use def::{Lent, Source};
-pub(crate) use index::{Index, Span};
+pub(crate) use bitset::{Word, Words, merge};
+pub(crate) use commit::{Change, Moves, Spare};
+pub(crate) use index::{AllValues, Index, Lent, Source, Span};
+pub(crate) use item::{Gone, Item};
 pub(crate) use slots::{Part, PartIter};
-pub(crate) use word::{Word, Words, merge};
 
-use crate::decode::{BadItem, Gone, Guard, Indexers, Item, NoGuard, drop_guarded};
-use crate::fifo::COMMIT_EVENTS;
-use crate::listener::{Cause, Notification};
-use crate::object::{Key, Obj, UidRef, Version, VersionRef};
+use crate::object::{Key, Obj, Version, VersionRef};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -65,211 +70,9 @@ use core::hint;
 use foldhash::SharedSeed;
 use foldhash::fast::SeedableRandomState;
 use hashbrown::HashTable;
+use index::ValueType;
 use slots::{SlotSet, Slots};
 use smallvec::SmallVec;
-use value::ValueType;
-
-/// An object on its way into the store, with its index values.
-pub struct Fresh<T> {
-    pub(crate) object: Obj<T>,
-    /// Of each index but those of namespaces, in the order of the indexes.
-    pub(crate) values: AllValues,
-    /// Which set of index functions made `values`.
-    pub(crate) generation: u64,
-    /// Where the version alone may not say that the store has this object already: what compares contents.
-    pub(crate) same: Option<fn(&T, &T) -> bool>,
-}
-
-/// The values of an object in each index whose function computes some.
-pub(crate) type AllValues = SmallVec<[Values; 2]>;
-
-impl<T> Fresh<T> {
-    /// An object whose index values the store computes itself.
-    pub(crate) fn bare(object: Obj<T>) -> Self {
-        Fresh { object, values: SmallVec::new(), generation: u64::MAX, same: None }
-    }
-
-    /// Computes the values anew if other index functions made them.
-    pub(crate) fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) -> Result<(), BadItem> {
-        if self.generation == indexers.generation {
-            return Ok(());
-        }
-        if !indexers.run_user_code() {
-            self.values.clear();
-            self.generation = indexers.generation;
-            return Ok(());
-        }
-        let (mut values, mut has_run) = (AllValues::new(), false);
-        let ran = guard.run(&mut || {
-            indexers.values(&self.object, &mut values);
-            has_run = true;
-        });
-        match (ran, has_run) {
-            (Ok(()), true) => {
-                (self.values, self.generation) = (values, indexers.generation);
-                Ok(())
-            }
-            (ran, _) => {
-                let panic = ran.err().unwrap_or_else(|| String::from("it did not run"));
-                let reason = indexers.panicked(&values, &panic);
-                Err(BadItem::new(Some(self.object.key().to_key()), self.object.version().to_version(), reason))
-            }
-        }
-    }
-}
-
-/// A change that the machine decided on. Carried out by [`Store::commit`].
-pub struct Commit<T> {
-    pub(crate) change: Change<T>,
-    /// The version that the store stands for afterwards.
-    pub(crate) version: Moves,
-    /// Where notifications are to go.
-    pub(crate) told: Vec<Notification<T>>,
-}
-
-/// Where the version of the store moves to with a commit.
-pub(crate) enum Moves {
-    /// To that of the last event that has one: all that came before it is applied.
-    WithEvents,
-    To(Version),
-    /// It stays: an older change waits.
-    No,
-}
-
-pub(crate) enum Change<T> {
-    /// Events of a watch.
-    Events(Vec<Item<T>>),
-    /// A complete list.
-    Replace(Staged<T>),
-    /// Only the version moves (a bookmark).
-    Nothing,
-}
-
-impl<T> Commit<T> {
-    /// True for a list: a driver may then build the result aside and swap it in.
-    pub fn is_list(&self) -> bool {
-        matches!(self.change, Change::Replace(_))
-    }
-
-    /// The objects that it brings in, in order, before anybody can see them.
-    pub fn objects(&self) -> impl Iterator<Item = &Obj<T>> {
-        let (items, listed) = match &self.change {
-            Change::Events(items) => (items.as_slice(), &[][..]),
-            Change::Replace(staged) => (&[][..], staged.fresh.as_slice()),
-            Change::Nothing => (&[][..], &[][..]),
-        };
-        let events = items.iter().filter_map(|item| match item {
-            Item::Fresh { fresh, .. } => Some(&fresh.object),
-            Item::Unchanged(_) | Item::Gone { .. } | Item::Bad { .. } => None,
-        });
-        events.chain(listed.iter().flatten().map(|fresh| &fresh.object))
-    }
-
-    /// All objects that were built for it: for a change that is given up, whose objects are dropped one by one.
-    pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
-        let (items, listed) = match self.change {
-            Change::Events(items) => (items, None),
-            Change::Replace(staged) => (Vec::new(), Some(staged.into_objects())),
-            Change::Nothing => (Vec::new(), None),
-        };
-        items.into_iter().filter_map(Item::into_object).chain(listed.into_iter().flatten())
-    }
-
-    /// The staged list, if it is one.
-    pub fn staged(&self) -> Option<&Staged<T>> {
-        match &self.change {
-            Change::Replace(staged) => Some(staged),
-            Change::Events(_) | Change::Nothing => None,
-        }
-    }
-
-    /// Drops from a list what the store turns out to have already, after a server was set back or might have been. May
-    /// compare contents, which is user code: call it under no lock that a reader takes, with what gives the store's object
-    /// of a key and its place; then [`Store::commit`] compares none. A comparison that panics counts as a difference.
-    pub fn settle(&mut self, guard: &dyn Guard, known: impl Fn(&str) -> Option<(Slot, Obj<T>)>) {
-        if let Change::Replace(staged) = &mut self.change {
-            staged.settle(guard, known);
-        }
-    }
-
-    /// Computes the index values of objects that were decoded before `indexers` were in force. User code: call it under
-    /// no lock that a reader takes, then [`Store::commit`] runs none. An object on which an index function panics is
-    /// quarantined.
-    pub fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) {
-        match &mut self.change {
-            Change::Events(items) => {
-                for item in items {
-                    let Item::Fresh { known, fresh } = item else { continue };
-                    if let Err(bad) = fresh.reindex(indexers, guard) {
-                        let bad = Item::Bad { known: *known, bad };
-                        drop_guarded(guard, core::mem::replace(item, bad));
-                    }
-                }
-            }
-            Change::Replace(staged) => staged.reindex(indexers, guard),
-            Change::Nothing => {}
-        }
-    }
-}
-
-/// The memory of a commit, which goes around: out of the machine with a [`Commit`], and back with its [`Receipt`].
-pub(crate) struct Spare<T> {
-    pub(crate) items: Vec<Item<T>>,
-    pub(crate) told: Vec<Notification<T>>,
-}
-
-impl<T> Default for Spare<T> {
-    fn default() -> Self {
-        Spare { items: Vec::new(), told: Vec::new() }
-    }
-}
-
-/// What a commit did.
-#[must_use = "handlers must be told"]
-pub struct Committed<T> {
-    /// What changed, in the order in which handlers are told. If it is drained rather than consumed, its memory serves
-    /// the next commit: see [`into_receipt`](Self::into_receipt).
-    pub notifications: Vec<Notification<T>>,
-    /// Last states of objects that the store did not have, and objects of a list that had a later word about their key.
-    /// Nobody is told of them; they are here so that they are dropped behind the lock of the store and not under it.
-    pub dropped: Vec<Obj<T>>,
-    /// What the machine must hear.
-    pub receipt: Receipt<T>,
-}
-
-impl<T> Committed<T> {
-    /// What the machine must hear, and with it the memory of the notifications, so that the next commit needs none.
-    /// Notifications that are still there are dropped.
-    pub fn into_receipt(mut self) -> Receipt<T> {
-        self.notifications.clear();
-        self.receipt.spare.told = self.notifications;
-        self.receipt
-    }
-}
-
-/// The machine's part of a [`Committed`].
-#[must_use = "the machine waits for it"]
-pub struct Receipt<T> {
-    /// True if this was the first complete list of an empty store: handlers get the whole store as their initial
-    /// state, and there are no notifications.
-    pub(crate) first_list: bool,
-    /// Items that could not be built, each reported once per version.
-    pub(crate) quarantined: Vec<BadItem>,
-    pub(crate) spare: Spare<T>,
-}
-
-impl<T> Default for Receipt<T> {
-    fn default() -> Self {
-        Receipt { first_list: false, quarantined: Vec::new(), spare: Spare::default() }
-    }
-}
-
-impl<T> core::fmt::Debug for Receipt<T> {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        let Receipt { first_list, quarantined, spare: _ } = self;
-        f.debug_struct("Receipt").field("first_list", first_list).field("quarantined", quarantined).finish()
-    }
-}
 
 /// The cache.
 pub struct Store<T> {
@@ -458,69 +261,6 @@ impl<T> Store<T> {
         self.find(key).is_some_and(|slot| self.stale.contains(slot))
     }
 
-    /// Adds an index and fills it with what is there. Runs the index function on every object; a runtime that wants no
-    /// user code under its lock takes the three steps one by one, the second of them under no lock.
-    ///
-    /// # Errors
-    ///
-    /// If the name is taken; nothing changes then.
-    pub fn add_index(&mut self, def: IndexDef<T>) -> Result<(), IndexError> {
-        let prepared = self.begin_index(def)?.build(&NoGuard)?;
-        self.install_index(prepared)
-    }
-
-    /// The first step to a new index: what is there now.
-    ///
-    /// # Errors
-    ///
-    /// If the name is taken.
-    pub fn begin_index(&self, def: IndexDef<T>) -> Result<IndexBuild<T>, IndexError> {
-        self.check_index_name(&def)?;
-        Ok(IndexBuild { def, snapshot: self.snapshot(), hasher: self.hasher.clone() })
-    }
-
-    /// The last step: the index is there. It costs a look at each chunk of objects; what changed since the first step is
-    /// computed here.
-    ///
-    /// # Errors
-    ///
-    /// If the name was taken meanwhile; nothing changes then.
-    pub fn install_index(&mut self, prepared: PreparedIndex<T>) -> Result<(), IndexError> {
-        let PreparedIndex { def, mut index, snapshot } = prepared;
-        self.check_index_name(&def)?;
-        for (slot, object) in self.slots.changed_since(&snapshot) {
-            index.clear(slot);
-            if let Some(object) = object {
-                index.add(slot, object, &def.values(object));
-            }
-        }
-        self.indexes.push(index);
-        let list = self.indexers.list.iter().cloned().chain([def]).collect();
-        self.indexers = Indexers { generation: self.indexers.generation + 1, list };
-        self.check();
-        Ok(())
-    }
-
-    fn check_index_name(&self, def: &IndexDef<T>) -> Result<(), IndexError> {
-        if self.has_index(def.name()) { Err(IndexError::Exists(String::from(def.name()))) } else { Ok(()) }
-    }
-
-    /// Takes an index away, and gives it back: to drop a large one takes time, which no reader should wait for, and what its
-    /// function has captured is the user's.
-    ///
-    /// # Errors
-    ///
-    /// If there is none of this name.
-    pub fn remove_index(&mut self, name: &str) -> Result<RemovedIndex<T>, IndexError> {
-        let at = self.indexes.iter().position(|index| index.name() == name);
-        let at = at.ok_or_else(|| IndexError::Unknown(String::from(name)))?;
-        let index = self.indexes.remove(at);
-        let list = self.indexers.list.iter().filter(|def| def.name() != name).cloned().collect();
-        let generation = self.indexers.generation + 1;
-        let before = core::mem::replace(&mut self.indexers, Indexers { generation, list });
-        Ok(RemovedIndex { _index: index, _functions: before })
-    }
-
     /// Puts an object in by hand: for a store without an informer. Gives back what was there.
     pub fn upsert(&mut self, object: Obj<T>) -> Option<Obj<T>> {
         // Looked up first: what that reads of memory is on its way while values are computed.
@@ -630,158 +370,6 @@ impl<T> Store<T> {
         let old = self.take(slot);
         self.check();
         Some(old)
-    }
-
-    /// Looks at what a commit of events is about to change, so that it lies in the processor's caches by then: a driver that
-    /// does this under the read lock holds the write lock for a fraction of the time, and most of that is waiting for
-    /// memory. It changes nothing.
-    pub fn warm(&self, commit: &Commit<T>) {
-        let Change::Events(items) = &commit.change else { return };
-        for item in items {
-            let known = match item {
-                Item::Fresh { known, .. } | Item::Gone { known, .. } => *known,
-                Item::Unchanged(_) | Item::Bad { .. } => None,
-            };
-            let Some(slot) = known else { continue };
-            hint::black_box(self.slots.get(slot).map(|object| Obj::key_bytes(object).first().copied()));
-            for index in &self.indexes {
-                hint::black_box(index.value(slot).map(str::len));
-            }
-        }
-    }
-
-    /// Carries out what the machine decided. Runs no user code unless an index was added since the objects were
-    /// decoded; [`Commit::reindex`] sees to that before.
-    pub fn commit(&mut self, mut commit: Commit<T>) -> Committed<T> {
-        commit.settle(&NoGuard, |key| self.fresh_slot(key));
-        let mut done = Committed { notifications: commit.told, dropped: Vec::new(), receipt: Receipt::default() };
-        match commit.change {
-            Change::Nothing => {}
-            Change::Events(mut items) => {
-                if let Moves::WithEvents = commit.version {
-                    let newest = items.iter().rev().filter_map(Item::version).find(|version| !version.is_empty());
-                    if let Some(newest) = newest {
-                        self.version.set(newest);
-                    }
-                }
-                done.notifications.reserve(items.len());
-                for item in items.drain(..) {
-                    self.apply(item, &mut done);
-                }
-                done.receipt.spare.items = items;
-            }
-            Change::Replace(staged) => {
-                let set_back = matches!(&commit.version, Moves::To(version) if version.is_before(&self.version));
-                self.set_backs += u64::from(set_back);
-                self.replace(staged, &mut done);
-            }
-        }
-        if let Moves::To(version) = commit.version {
-            self.version.set(version.borrowed());
-        }
-        self.check();
-        done
-    }
-
-    fn apply(&mut self, item: Item<T>, done: &mut Committed<T>) {
-        match item {
-            // Only a list is probed for unchanged objects.
-            Item::Unchanged(_) => {}
-            Item::Fresh { known, fresh } => {
-                let known = self.find_near(known, Obj::key_bytes(&fresh.object));
-                self.upsert_and_tell(known, fresh, Cause::Watch, done);
-            }
-            Item::Gone { known, gone } => {
-                if !self.quarantine.is_empty() {
-                    self.quarantine.remove(gone.key().as_str());
-                }
-                let Some(slot) = self.find_near(known, gone.key().as_str().as_bytes()) else {
-                    if let Gone::Last(last) = gone {
-                        done.dropped.push(last);
-                    }
-                    return;
-                };
-                let old = self.take(slot);
-                // Also of another incarnation than ours: the server said how the key ended, and nothing was missed.
-                let (object, final_state_known) = match gone {
-                    Gone::Last(last) => (last, true),
-                    Gone::Named { .. } => (old.clone(), false),
-                };
-                done.notifications.push(Notification::Deleted { object, old, cause: Cause::Watch, final_state_known });
-            }
-            Item::Bad { bad, .. } => self.put_aside(bad, done),
-        }
-    }
-
-    /// Deletions first, then what is new or changed in the list's order, as client-go does it today.
-    fn replace(&mut self, mut staged: Staged<T>, done: &mut Committed<T>) {
-        staged.probe(|key| self.find_bytes(key));
-        done.receipt.first_list = !self.populated && !self.preloaded && self.is_empty();
-        self.populated = true;
-        let gone: Vec<Slot> =
-            self.slots.iter().map(|(slot, _)| slot).filter(|slot| !staged.survivors.contains(*slot)).collect();
-        for slot in gone {
-            let old = self.take(slot);
-            let (object, cause) = (old.clone(), Cause::Relist);
-            done.notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });
-        }
-        // What the list does not have is no longer in quarantine; what is still bad is put back below, unreported.
-        let before = core::mem::take(&mut self.quarantine);
-        done.dropped.extend(staged.passed_over);
-        // Growing step by step would look at every key again and again.
-        let (slots, hasher) = (&self.slots, &self.hasher);
-        self.by_key.reserve(staged.fresh.len().saturating_sub(self.by_key.len()), |slot| hash_of(slots, hasher, *slot));
-        for fresh in staged.fresh.into_iter().flatten() {
-            let known = self.find_bytes(Obj::key_bytes(&fresh.object));
-            if done.receipt.first_list {
-                self.put(known, fresh);
-            } else {
-                self.upsert_and_tell(known, fresh, Cause::Relist, done);
-            }
-        }
-        // After the good ones: what is bad here is the last word of the list about its key.
-        for bad in staged.bad {
-            if let Some(known) =
-                bad.key.as_ref().and_then(|key| before.get(key)).filter(|known| known.version == bad.version)
-            {
-                self.quarantine.insert(known.key.clone().expect("it was found by its key"), known.clone());
-            }
-            self.put_aside(bad, done);
-        }
-    }
-
-    fn upsert_and_tell(&mut self, known: Option<Slot>, fresh: Fresh<T>, cause: Cause, done: &mut Committed<T>) {
-        if !self.quarantine.is_empty() {
-            self.quarantine.remove(fresh.object.key().as_str());
-        }
-        let new = fresh.object.clone();
-        let added = |object| Notification::Added { object, initial: false, cause };
-        match self.put(known, fresh) {
-            None => done.notifications.push(added(new)),
-            Some(old) if same_incarnation(old.uid(), new.uid()) => {
-                done.notifications.push(Notification::Updated { old, new, cause });
-            }
-            // Deleted and made again, unseen (I17).
-            Some(old) => {
-                let object = old.clone();
-                done.notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });
-                done.notifications.push(added(new));
-            }
-        }
-    }
-
-    fn put_aside(&mut self, bad: BadItem, done: &mut Committed<T>) {
-        let Some(key) = bad.key.clone() else {
-            done.receipt.quarantined.push(bad);
-            return;
-        };
-        if let Some(slot) = self.find(key.as_str()) {
-            self.stale.insert(slot);
-        }
-        if self.quarantine.get(&key).is_none_or(|known| known.version != bad.version) {
-            done.receipt.quarantined.push(bad.clone());
-        }
-        self.quarantine.insert(key, bad);
     }
 
     pub(crate) fn slot_of(&self, namespace: &str, name: &str) -> Option<(Slot, &Obj<T>)> {
@@ -948,52 +536,6 @@ fn in_use<T>(slots: &Slots<T>, slot: u32) -> &Obj<T> {
 
 fn hash_of<T>(slots: &Slots<T>, hasher: &SeedableRandomState, slot: u32) -> u64 {
     hasher.hash_one(Obj::key_bytes(in_use(slots, slot)))
-}
-
-/// A uid that either side lacks says nothing.
-pub(crate) fn same_incarnation(a: UidRef<'_>, b: UidRef<'_>) -> bool {
-    a == b || a.is_empty() || b.is_empty()
-}
-
-/// A new index that is to be filled with what was there when it was [begun](Store::begin_index).
-pub struct IndexBuild<T> {
-    def: IndexDef<T>,
-    snapshot: Snapshot<T>,
-    hasher: SeedableRandomState,
-}
-
-impl<T> IndexBuild<T> {
-    /// The second step: runs the index function on every object, while readers go on.
-    ///
-    /// # Errors
-    ///
-    /// [`IndexError::Panicked`] names the first object on which it panicked, if the guard catches panics.
-    pub fn build(self, guard: &dyn Guard) -> Result<PreparedIndex<T>, IndexError> {
-        let IndexBuild { def, snapshot, hasher } = self;
-        let mut index = Index::new(&def, hasher);
-        for (slot, object) in snapshot.slots() {
-            let mut values = Values::new();
-            if let Err(reason) = guard.run(&mut || values = def.values(object)) {
-                let (index, key) = (String::from(def.name()), object.key().to_key());
-                return Err(IndexError::Panicked { index, key, reason });
-            }
-            index.add(slot, object, &values);
-        }
-        Ok(PreparedIndex { def, index, snapshot })
-    }
-}
-
-/// A new index that is filled, and not yet [installed](Store::install_index).
-pub struct PreparedIndex<T> {
-    def: IndexDef<T>,
-    index: Index,
-    snapshot: Snapshot<T>,
-}
-
-/// An index that was taken away.
-pub struct RemovedIndex<T> {
-    _index: Index,
-    _functions: Indexers<T>,
 }
 
 #[cfg(test)]

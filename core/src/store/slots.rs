@@ -3,24 +3,11 @@
 //! A chunk is written in place unless a snapshot holds it; then it is copied once (64 counted pointers). So a reader
 //! that walks 100,000 objects holds up nobody, and a writer without readers pays nothing for the possibility.
 
-use super::word::{Bits, Word};
+use super::bitset::{Bits, Word};
+use super::slot::{CHUNK, Slot};
 use crate::object::Obj;
 use alloc::vec::Vec;
 use triomphe::{Arc, UniqueArc};
-
-/// Objects per chunk. 64 pointers are 512 bytes: a copy is cheaper than the clone of a small object, and 100,000
-/// objects make 1,600 counts per snapshot.
-pub(super) const CHUNK: usize = 64;
-
-/// Where an object lies in its store; stable while it lives there, used again afterwards.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Slot(pub(crate) u32);
-
-impl Slot {
-    pub(crate) fn index(self) -> usize {
-        self.0 as usize
-    }
-}
 
 struct Chunk<T>([Option<Obj<T>>; CHUNK]);
 

@@ -3,9 +3,12 @@
 //! Nothing of it shows before the commit (I5). It holds the slots of the store's objects that the list still has, and
 //! the objects that are new or changed; what stands in neither is gone.
 
-use super::slots::{Slot, SlotSet};
-use super::{Fresh, Store};
-use crate::decode::{BadItem, Gone, Guard, Indexers, Item};
+use super::Store;
+use super::index::Indexers;
+use super::item::{BadItem, Fresh, Gone, Item};
+use super::slot::Slot;
+use super::slots::SlotSet;
+use crate::guard::Guard;
 use crate::object::{Key, Obj};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;

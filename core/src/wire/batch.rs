@@ -14,10 +14,13 @@
 //! assert_eq!(item.key(), Some(Key::new("web", "a")));
 //! ```
 
+use super::excerpt::excerpt;
+use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
+use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
-use super::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
-use super::unit::Json;
-use crate::object::Key;
+use crate::object::{Key, Resource};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Range;
@@ -227,10 +230,22 @@ impl fmt::Debug for RawItem<'_> {
     }
 }
 
+/// Why an item that names its kind is not of this resource, if it is not (B063). A resource whose kind is unknown takes
+/// any.
+pub(crate) fn foreign(raw: &RawItem<'_>, resource: &Resource) -> Option<String> {
+    let wrong_kind = !raw.object_kind.is_empty() && !resource.kind.is_empty() && raw.object_kind != resource.kind;
+    let wrong_version = !raw.api_version.is_empty() && !resource.is_api_version(raw.api_version);
+    (wrong_kind || wrong_version).then(|| {
+        let kind = if resource.kind.is_empty() { "an object".into() } else { format!("a {}", resource.kind) };
+        let of = resource.api_version();
+        let [its_kind, its_version] = [raw.object_kind, raw.api_version].map(|text| excerpt(text.as_bytes()));
+        format!("it is a {its_kind} of {its_version}, not {kind} of {of}")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::format;
 
     fn batch(json: &str) -> RawBatch {
         let mut batch = RawBatch::new();

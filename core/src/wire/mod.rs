@@ -15,7 +15,7 @@
 //! | `request`, `percent` | what is sent, and how its target is encoded |
 //! | `head`, `date` | the head of what comes back, and the dates in it |
 //! | `body`, `gzip`, `crc32` | the content encoding |
-//! | `list`, `frames` | the two kinds of bodies; `unit` and `scan` under them, `opening` for what is no JSON |
+//! | `json` | list and watch bodies |
 //! | `batch` | objects as they came, with their identity |
 //! | `status`, `error`, `excerpt`, `limits` | what can go wrong, in words |
 //!
@@ -41,33 +41,30 @@ mod crc32;
 mod date;
 mod error;
 mod excerpt;
-mod frames;
 mod gzip;
 mod head;
+mod json;
 mod limits;
-mod list;
-mod opening;
 mod percent;
 mod request;
-mod scan;
 mod status;
 #[cfg(test)]
 mod tests;
-mod unit;
 
+pub(crate) use batch::foreign;
 pub use batch::{ItemKind, RawBatch, RawItem};
 pub use body::Body;
 pub use crc32::Crc32;
 pub use date::{rfc3339, rfc3339_seconds};
 pub use error::WireError;
 pub(crate) use excerpt::{clip, excerpt};
-pub use frames::{Control, FrameDecoder, Progress};
 #[cfg(test)]
 pub(crate) use gzip::tests::member as gzip_member;
 pub use gzip::{Gunzip, GzipError};
 pub use head::Head;
+pub use json::frames::{Control, FrameDecoder, Progress};
+pub use json::list::{ListDecoder, ListEnd};
 pub use limits::Limits;
-pub use list::{ListDecoder, ListEnd};
 pub use percent::{percent_decode, query_pairs};
 pub use request::{Request, RequestId, Verb};
 pub use status::{Status, standard_reason};

@@ -1,7 +1,6 @@
 //! [`Notification`]: what a handler is told.
 
-use crate::object::{KeyRef, Obj};
-use crate::store::same_incarnation;
+use crate::object::{KeyRef, Obj, same_incarnation};
 use core::fmt;
 
 /// How the informer learned of a change.
@@ -34,7 +33,7 @@ pub enum Notification<T> {
         cause: Cause,
     },
     /// The handler had this key, in the same incarnation; in another one only if it asked for that
-    /// ([`Recreated::Flagged`](super::Recreated)), and then [`is_recreation`](Notification::is_recreation) says so.
+    /// ([`Recreated::Flagged`](crate::listener::Recreated)), and then [`is_recreation`](Notification::is_recreation) says so.
     Updated {
         /// What it was given last.
         old: Obj<T>,
@@ -128,7 +127,7 @@ impl<T> Notification<T> {
     }
 
     /// True for an update between two incarnations: the object was deleted and made again unseen, and its uid is another
-    /// one. Only a handler that asked for [`Recreated::Flagged`](super::Recreated) is told so; for others it is a deletion
+    /// one. Only a handler that asked for [`Recreated::Flagged`](crate::listener::Recreated) is told so; for others it is a deletion
     /// and an addition.
     ///
     /// A handler must do what it does at a deletion of `old` and at an addition of `new`, though it may do it in one

@@ -17,7 +17,7 @@
 //! written in another form is refused, and never half understood.
 //!
 //! ```
-//! use informer_core::saved::Saved;
+//! use informer_core::store::checkpoint::Saved;
 //! use informer_core::store::Store;
 //! use informer_core::{DynamicObject, Obj, Object, Resource, Version};
 //!
@@ -38,7 +38,7 @@
 //! Of a type that serde writes and reads:
 //!
 //! ```
-//! use informer_core::saved::{Saved, SavedError};
+//! use informer_core::store::checkpoint::{Saved, SavedError};
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! #[derive(serde::Serialize, serde::Deserialize)]
@@ -58,9 +58,8 @@
 //!
 //! [`InformerConfig::preloaded`]: crate::informer::InformerConfig::preloaded
 
-use crate::decode::BadItem;
+use super::{BadItem, Store};
 use crate::object::{DecodeError, Key, Obj, Uid, Version};
-use crate::store::Store;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
@@ -120,7 +119,7 @@ struct Read<'a> {
 
 impl<T> Saved<T> {
     /// The objects that a collection had at `version`. `of` says which collection, as an informer's
-    /// [`Scope`](crate::factory::Scope) prints; empty if nobody is to check it.
+    /// [`Scope`](crate::informer::registry::Scope) prints; empty if nobody is to check it.
     pub fn new(of: &str, objects: impl IntoIterator<Item = Obj<T>>, version: Version) -> Self {
         let schema = type_name::<T>().to_string();
         Saved { of: of.to_string(), schema, objects: objects.into_iter().collect(), version }

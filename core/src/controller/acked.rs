@@ -24,7 +24,7 @@
 //! for each key that waits.
 //!
 //! ```
-//! use informer_core::acknowledged::Acknowledged;
+//! use informer_core::controller::acked::Acknowledged;
 //! use informer_core::controller::Verdict;
 //! use informer_core::listener::{Cause, Notification};
 //! use informer_core::queue::QueueConfig;
@@ -49,12 +49,12 @@
 //! ```
 
 use crate::controller::{Controller, ControllerConfig, Counts, Finished, Run, Verdict};
+use crate::listener::last_delivered::Shown;
 use crate::listener::{Cause, Notification};
 use crate::object::{Key, Obj};
 #[cfg(debug_assertions)]
 use crate::queue::CHECKED;
 use crate::queue::QueueConfig;
-use crate::shown::Shown;
 use crate::time::{Deadline, Time};
 use core::fmt;
 use foldhash::fast::FixedState;

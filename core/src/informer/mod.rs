@@ -74,260 +74,39 @@
 //! assert!(store.get("web/a").is_some() && ring.has_work() && informer.has_synced());
 //! ```
 
-use crate::decode::{DecodeJob, Decoded, Item, Ticket, Trust};
-use crate::fed::{Change, Fed, FedWork};
-use crate::fifo::{Queue, QueueKind};
+mod backpressure;
+mod config;
+mod handlers;
+mod io;
+pub mod manual;
+pub mod registry;
+
+pub use config::{IN_FLIGHT_BYTES, InformerConfig, MIN_RESYNC};
+pub use io::{HandlerId, Input, Notice, Output};
+
+use crate::decode::{DecodeJob, Decoded, Ticket, Trust};
+use crate::fifo::Queue;
 use crate::object::{Obj, Resource, Version};
 use crate::reflector::failure::subject;
-use crate::reflector::{Effect, End, Failure, Health, Phase, Reflector, ReflectorConfig, reason, why};
+use crate::reflector::{Effect, Failure, Health, Phase, Reflector, ReflectorConfig, reason, why};
 use crate::rng::Rng;
-use crate::store::{Commit, Receipt, Staged};
+use crate::store::{Item, Receipt, Staged};
 use crate::time::{Clock, Deadline, Duration, Time};
-use crate::wire::{Head, RawBatch, Request, RequestId};
+use crate::wire::{RawBatch, RequestId};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::vec::Vec;
+use backpressure::Held;
 use core::fmt;
-
-/// Raw bytes that wait to be decoded before the machine asks for a pause of the body, unless
-/// [configured](InformerConfig::in_flight_bytes): some thousand objects, so that a driver always has work.
-pub const IN_FLIGHT_BYTES: usize = 4 * 1024 * 1024;
+use handlers::Handler;
+use manual::{Change, Fed, FedWork};
 
 /// Raw bytes that are decoded at a time. What arrives in small pieces while a batch waits or is decoded is one batch, so that
 /// a driver can share it among threads; one of this size takes a thread two milliseconds. An item is never cut.
 pub const DECODE_BYTES: usize = 256 * 1024;
 
-/// Steps that wait for an effect before what is held of a compressed body is left alone: bookmarks are no bytes to decode,
-/// and still take room.
-const WAITING_WORK: usize = 1024;
-
 /// Of a list that no attempt of the reflector has read.
 const NO_ATTEMPT: u64 = 0;
-
-/// The least resync period, client-go's, unless [configured](InformerConfig::min_resync): a smaller one is raised to it.
-pub const MIN_RESYNC: Duration = Duration::from_secs(1);
-
-/// Names a handler of one informer; the driver picks the number.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct HandlerId(pub u64);
-
-/// What an informer reads, and how strictly.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct InformerConfig {
-    /// The collection and how it is read.
-    pub reflector: ReflectorConfig,
-    /// A list with an object that does not decode fails as a whole, as client-go's does, and is tried again.
-    pub strict_decode: bool,
-    /// In which order the changes of a watch are applied: that of the wire by default.
-    pub queue: QueueKind,
-    /// Raw bytes that wait to be decoded before the body is paused; it goes on at half of that.
-    pub in_flight_bytes: usize,
-    /// The least resync period: a smaller one is raised to it.
-    pub min_resync: Duration,
-    /// The driver's store was [preloaded](crate::store::Store::preload) with the state that this version stands for.
-    pub preloaded: Option<Version>,
-    /// It is given its objects by hand ([`Input::Fed`]) and reads nothing: no request is ever sent.
-    pub fed: bool,
-}
-
-impl InformerConfig {
-    /// The defaults, for `resource` in all namespaces.
-    pub fn new(resource: Resource) -> Self {
-        InformerConfig {
-            reflector: ReflectorConfig::new(resource),
-            strict_decode: false,
-            in_flight_bytes: IN_FLIGHT_BYTES,
-            min_resync: MIN_RESYNC,
-            queue: QueueKind::default(),
-            preloaded: None,
-            fed: false,
-        }
-    }
-}
-
-/// What a driver tells the machine.
-#[non_exhaustive]
-pub enum Input<'a, T> {
-    /// Begin. What is [fed](Self::Fed) needs no beginning.
-    Start,
-    /// End for good: the request in flight is cancelled, nothing is sent any more, and no resync falls due.
-    Stop,
-    /// The connection for a request stands. A head implies it.
-    Connected {
-        /// Which request.
-        id: RequestId,
-    },
-    /// Status code and headers came.
-    Head {
-        /// Which request.
-        id: RequestId,
-        /// What came.
-        head: &'a Head,
-    },
-    /// A part of the body came, cut anywhere.
-    Body {
-        /// Which request.
-        id: RequestId,
-        /// What came.
-        bytes: &'a [u8],
-    },
-    /// The answer, or the attempt to get one, is over.
-    End {
-        /// Which request.
-        id: RequestId,
-        /// How it went.
-        end: &'a End,
-    },
-    /// A batch is decoded; the answer to [`Output::Decode`].
-    Decoded(Decoded<T>),
-    /// A change is in the store; the answer to [`Output::Commit`].
-    Committed(Receipt<T>),
-    /// A complete state or changes, given by hand. The first is a list; none is to be given while a handler is full
-    /// ([`Informer::is_held_up`]), so no more waits than was given before the outputs were taken. Nothing happens after a
-    /// stop.
-    Fed(Fed<T>),
-    /// Time passed.
-    Tick,
-    /// The wall clock, as a span since the beginning of 1970. To be given before the start, and whenever it and the
-    /// clock of `now` turn out to disagree by more than before: then this machine may have slept with its clock (a
-    /// virtual machine, a laptop), and a watch that is open is opened anew on a fresh connection, at the same version. A
-    /// clock that is set back changes nothing. It may be left out: then such a sleep is found by the deadline of a silent
-    /// watch, and a `Retry-After` date in an answer without a `Date` is passed over.
-    WallClock(Duration),
-    /// A handler is there. It is attached as soon as a complete list is in the store.
-    AddHandler {
-        /// Its number; one that was never used before.
-        id: HandlerId,
-        /// Repeat everything in this period; at least [`InformerConfig::min_resync`].
-        resync: Option<Duration>,
-    },
-    /// A handler goes.
-    RemoveHandler {
-        /// Its number.
-        id: HandlerId,
-    },
-    /// More waits for a handler than it allows ([`Overflow::Pause`](crate::listener::Overflow::Pause)), or no longer. While
-    /// that is so for one of them, nothing is decoded or committed, and no body is read: liveness deadlines stand still. To
-    /// be given before the [`Committed`](Self::Committed) of what made it full. A handler that is gone holds up nothing.
-    Backlog {
-        /// Its number.
-        id: HandlerId,
-        /// Whether its ring is full.
-        full: bool,
-    },
-    /// List the newest state again and decode all of it, whatever is cached: for a conversion that changed without any
-    /// object changing. Handlers are told of each object as an update. Nothing happens before the start, nor to an informer
-    /// that is fed.
-    Refresh,
-}
-
-/// What the machine asks for.
-///
-/// A driver must carry out each of them, so it must know all of them: a match that names them fails to compile when there is
-/// one more, where an arm for the rest would pass over it. That makes one more a breaking change of this crate, as it is.
-#[must_use = "an output that is not carried out is lost"]
-pub enum Output<T> {
-    /// Send a request; answer with `Connected`, `Head`, `Body` and `End` under its id.
-    Send(Request),
-    /// Give up a request: close its connection, nothing of it is wanted any more.
-    Cancel(RequestId),
-    /// Read no more of this body until `Resume`.
-    Pause(RequestId),
-    /// Go on reading.
-    Resume(RequestId),
-    /// Probe and decode; answer with [`Input::Decoded`].
-    Decode(DecodeJob),
-    /// Commit to the store and push the notifications to all attached rings; answer with [`Input::Committed`].
-    Commit(Commit<T>),
-    /// Begin the ring of this handler with the store as it is now, and push what comes from here on.
-    Attach(HandlerId),
-    /// The same for a store that was preloaded, right before its first list is committed: the initial state of the ring is
-    /// not complete yet. Comes in the place of `Attach`.
-    Begin(HandlerId),
-    /// The initial state of a ring that was begun is complete.
-    Complete(HandlerId),
-    /// Push nothing more to the ring of this handler.
-    Detach(HandlerId),
-    /// Repeat the store as it is now to this handler.
-    Resync(HandlerId),
-    /// Objects that came to nothing: of a list that was given up, or with a later word about their key, or at a stop. To
-    /// be dropped, which is code of the user's if their type says so: where a panic of it does no harm. Nothing is answered.
-    Unwanted(Vec<Obj<T>>),
-    /// Something that a user may want to know.
-    Notice(Notice),
-    /// Nothing more to do until an input, or this deadline. The only place where a driver's timer comes from.
-    Wait(Option<Deadline>),
-}
-
-/// What happened, for logs and metrics; nothing has to be done about it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Notice {
-    /// The reflector moved to another phase.
-    Phase(Phase),
-    /// Something failed, and is dealt with.
-    Failure(Failure),
-    /// The first complete list is in the store.
-    Synced,
-    /// A resync period below [`InformerConfig::min_resync`] was raised to it.
-    ResyncRaised {
-        /// Whose.
-        handler: HandlerId,
-        /// What was asked for.
-        asked: Duration,
-    },
-}
-
-/// A line for a log.
-impl fmt::Display for Notice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Notice::Phase(phase) => write!(f, "{phase}"),
-            Notice::Failure(failure) => write!(f, "{failure}"),
-            Notice::Synced => f.write_str("synced"),
-            Notice::ResyncRaised { handler: HandlerId(id), asked } => {
-                write!(
-                    f,
-                    "handler {id} asked for a resync every {asked:?}, which was raised to the least that is allowed"
-                )
-            }
-        }
-    }
-}
-
-/// What is asked for, without the objects.
-impl<T> fmt::Debug for Output<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Output::Send(request) => write!(f, "Send({} {})", request.verb, request.target()),
-            Output::Cancel(RequestId(id)) => write!(f, "Cancel({id})"),
-            Output::Pause(RequestId(id)) => write!(f, "Pause({id})"),
-            Output::Resume(RequestId(id)) => write!(f, "Resume({id})"),
-            Output::Decode(job) => write!(f, "Decode({} items)", job.len()),
-            Output::Commit(_) => f.write_str("Commit"),
-            Output::Attach(HandlerId(id)) => write!(f, "Attach({id})"),
-            Output::Begin(HandlerId(id)) => write!(f, "Begin({id})"),
-            Output::Complete(HandlerId(id)) => write!(f, "Complete({id})"),
-            Output::Detach(HandlerId(id)) => write!(f, "Detach({id})"),
-            Output::Resync(HandlerId(id)) => write!(f, "Resync({id})"),
-            Output::Unwanted(objects) => write!(f, "Unwanted({} objects)", objects.len()),
-            Output::Notice(notice) => write!(f, "Notice({notice})"),
-            Output::Wait(deadline) => write!(f, "Wait({deadline:?})"),
-        }
-    }
-}
-
-struct Handler {
-    id: HandlerId,
-    resync: Option<Duration>,
-    next_resync: Option<Time>,
-    /// Its ring began with the preloaded state.
-    begun: bool,
-    attached: bool,
-    /// The informer waits for it.
-    full: bool,
-}
 
 enum Work<T> {
     Fed(Fed<T>),
@@ -347,15 +126,6 @@ enum Busy {
     },
     /// `Commit` is out; of a finished list, with its attempt and how it was asked for.
     Committing(Option<(u64, Phase)>),
-}
-
-/// What was read of the body in flight and stands for more than there is room for: gzip makes a thousand bytes of one.
-/// While there is some, the body is paused, so this is no more than what the driver had read by then.
-struct Held {
-    id: RequestId,
-    bytes: Vec<u8>,
-    /// How the answer ended behind them, if it did.
-    end: Option<End>,
 }
 
 /// The machine.
@@ -578,52 +348,6 @@ impl<T> Informer<T> {
         let current = self.reflector.in_flight() == Some(id);
         self.stats.stale_answers += u64::from(!current);
         current
-    }
-
-    /// Reads a part of a body, or keeps it behind what is held already.
-    fn body(&mut self, now: Time, id: RequestId, mut bytes: &[u8]) {
-        match &mut self.held {
-            Some(held) => held.bytes.extend_from_slice(bytes),
-            None => {
-                if self.reflector.body(now, id, &mut bytes) {
-                    self.held = Some(Held { id, bytes: bytes.to_vec(), end: None });
-                }
-            }
-        }
-    }
-
-    /// The answer is over, as soon as all of its body is read.
-    fn end(&mut self, now: Time, id: RequestId, end: &End) {
-        self.sent = None;
-        match &mut self.held {
-            Some(held) => {
-                held.end = Some(end.clone());
-                self.ended = Some(id);
-            }
-            None => self.reflector.end(now, id, end),
-        }
-    }
-
-    /// Goes on reading what is held, if there is room for what it stands for. False if there is nothing to do.
-    fn read_held(&mut self, now: Time) -> bool {
-        let Some(mut held) = self.held.take() else { return false };
-        if self.reflector.in_flight() != Some(held.id) {
-            return true;
-        }
-        if self.waiting_bytes > self.in_flight_bytes / 2 || self.work.len() > WAITING_WORK || self.is_held_up() {
-            self.held = Some(held);
-            return false;
-        }
-        let mut rest = held.bytes.as_slice();
-        let more = self.reflector.body(now, held.id, &mut rest);
-        let read = held.bytes.len() - rest.len();
-        if more {
-            held.bytes.drain(..read);
-            self.held = Some(held);
-        } else if let Some(end) = &held.end {
-            self.reflector.end(now, held.id, end);
-        }
-        true
     }
 
     /// Carries effects and work forward as far as they go without the driver.
@@ -913,60 +637,6 @@ impl<T> Informer<T> {
         }
     }
 
-    fn add_handler(&mut self, now: Time, id: HandlerId, resync: Option<Duration>) {
-        assert!(self.handlers.iter().all(|handler| handler.id != id), "{id:?} is in use: give each handler its own");
-        let asked = resync.filter(|period| !period.is_zero());
-        let resync = asked.map(|period| period.max(self.min_resync));
-        if let (Some(asked), true) = (asked, asked != resync) {
-            self.outputs.push_back(Output::Notice(Notice::ResyncRaised { handler: id, asked }));
-        }
-        let next_resync = resync.map(|period| now + period);
-        self.handlers.push(Handler { id, resync, next_resync, begun: false, attached: self.populated, full: false });
-        if self.populated {
-            self.outputs.push_back(Output::Attach(id));
-        }
-    }
-
-    fn resyncs(&mut self, now: Time) {
-        if self.phase() == Phase::Stopped {
-            return;
-        }
-        for handler in &mut self.handlers {
-            let (Some(period), Some(next)) = (handler.resync, handler.next_resync) else { continue };
-            if next > now {
-                continue;
-            }
-            // Periods that were missed (a suspend) are one resync, not many.
-            handler.next_resync = Some(now + period);
-            if handler.attached {
-                self.outputs.push_back(Output::Resync(handler.id));
-            }
-        }
-    }
-
-    /// True while a handler is full ([`Input::Backlog`]): nothing is committed then, and nothing is to be fed.
-    pub fn is_held_up(&self) -> bool {
-        self.handlers.iter().any(|handler| handler.full)
-    }
-
-    /// Pauses the body while too much waits to be decoded, and goes on at half of that; and while a handler is full.
-    fn flow(&mut self, now: Time) {
-        let held_up = self.held.is_some() || self.is_held_up();
-        match (self.paused, self.reflector.reading()) {
-            (None, Some(id)) if self.waiting_bytes > self.in_flight_bytes || held_up => {
-                self.paused = Some(id);
-                self.reflector.pause(now, id);
-                self.outputs.push_back(Output::Pause(id));
-            }
-            (Some(paused), Some(id)) if paused == id && self.waiting_bytes <= self.in_flight_bytes / 2 && !held_up => {
-                self.paused = None;
-                self.reflector.resume(now, paused);
-                self.outputs.push_back(Output::Resume(id));
-            }
-            (_, _) => {}
-        }
-    }
-
     fn failure(&mut self, failure: Failure) {
         self.stats.failures += 1;
         self.outputs.push_back(Output::Notice(Notice::Failure(failure)));
@@ -984,6 +654,7 @@ mod tests {
     use super::*;
     use crate::object::DynamicObject;
     use crate::reflector::ListStrategy;
+    use crate::wire::Head;
     use alloc::string::String;
 
     fn item(n: usize, bytes: usize) -> String {

@@ -26,14 +26,14 @@
 //! assert_eq!((end.kind.as_str(), end.version.as_str(), end.continue_token.as_str()), ("PodList", "9", "t"));
 //! ```
 
-use super::batch::{ItemKind, RawBatch};
-use super::error::WireError;
-use super::limits::Limits;
-use super::opening::Opening;
 use super::scan::{Shape, is_space, unescape};
-use super::status::Status;
-use super::unit::Unit;
+use super::sniff::Opening;
+use super::value_buffer::Unit;
 use crate::object::Version;
+use crate::wire::batch::{ItemKind, RawBatch};
+use crate::wire::error::WireError;
+use crate::wire::limits::Limits;
+use crate::wire::status::Status;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;

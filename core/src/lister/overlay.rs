@@ -25,7 +25,7 @@
 //! then. Versions that cannot be compared (C2) make no entry: nothing could ever end it.
 //!
 //! ```
-//! use informer_core::overlay::{How, Overlay};
+//! use informer_core::lister::overlay::{How, Overlay};
 //! use informer_core::store::Store;
 //! use informer_core::{Key, Obj, Uid, Version};
 //!

@@ -25,15 +25,15 @@
 //! assert!(decoder.is_clean());
 //! ```
 
-use super::batch::{ItemKind, RawBatch};
-use super::error::WireError;
-use super::excerpt::{clip, excerpt};
-use super::limits::Limits;
-use super::opening::{Opening, foreign};
 use super::scan::{Field, Marks, Shape, is_space};
-use super::status::Status;
-use super::unit::{Json, Unit};
+use super::sniff::{Opening, foreign};
+use super::value_buffer::{Json, Unit};
 use crate::object::Version;
+use crate::wire::batch::{ItemKind, RawBatch};
+use crate::wire::error::WireError;
+use crate::wire::excerpt::{clip, excerpt};
+use crate::wire::limits::Limits;
+use crate::wire::status::Status;
 use alloc::borrow::Cow;
 use alloc::string::String;
 use serde_json::Value;

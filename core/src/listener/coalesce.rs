@@ -15,7 +15,7 @@
 //! handler was not told it needs no incarnation in between, and its `old` says which one it has.
 
 use super::Notification;
-use super::ring::Entry;
+use super::entry::Entry;
 
 pub(super) enum Joined<T> {
     /// One entry, in the place of the earlier one.

@@ -6,7 +6,7 @@
 //! whatever handle it is given.
 //!
 //! ```
-//! use informer_core::factory::{Fingerprint, Registry, Scope};
+//! use informer_core::informer::registry::{Fingerprint, Registry, Scope};
 //! use informer_core::informer::InformerConfig;
 //! use informer_core::{DynamicObject, Resource};
 //!

@@ -1,223 +1,14 @@
-//! From raw items to objects: [`Codec`], and the one function every driver calls for `Output::Decode`.
-//!
-//! Decoding is nine tenths of the work of a sync, and it is work, not a decision. So the machine hands out a batch of
-//! raw items and any driver, inline or on a pool, turns it into [`Decoded`] objects in two steps: [`probe`] looks up
-//! what the store has (short, under its read lock), [`decode`] builds what is new (long, user code, under no lock).
-//! [`part`] and [`join`] are `decode` for several threads: items do not depend on one another.
-//!
-//! [`probe`]: DecodeJob::probe
-//! [`decode`]: DecodeJob::decode
-//! [`part`]: DecodeJob::part
-//! [`join`]: DecodeJob::join
+//! Decodes a batch of raw items, skipping those that the store already has.
 
-use crate::object::{DecodeError, Key, KeyRef, Obj, Object, Resource, UidRef, Version, VersionRef};
-use crate::store::{AllValues, Fresh, IndexDef, Slot, Source, Store};
-use crate::wire::{ItemKind, RawBatch, RawItem, clip, excerpt};
-use alloc::format;
+use super::codec::Codec;
+use crate::guard::{Guard, drop_guarded};
+use crate::object::{DecodeError, Key, Obj, Resource, UidRef, Version};
+use crate::store::{AllValues, BadItem, Gone, Indexers, Item, Slot, Store};
+use crate::wire::{ItemKind, RawBatch, RawItem, foreign};
 use alloc::string::String;
-use alloc::sync::Arc;
 use core::fmt;
 use core::ops::Range;
 use smallvec::SmallVec;
-
-type Build<T> = dyn Fn(&[u8], &Resource) -> Result<T, DecodeError> + Send + Sync;
-
-/// How the JSON of one resource becomes what the cache stores: decoding and a transform.
-///
-/// ```
-/// use informer_core::decode::Codec;
-/// use informer_core::{DynamicObject, Object, ObjectMeta, Resource};
-///
-/// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
-/// // Keep the length of the JSON only: the cache then holds a number per object.
-/// let codec = Codec::<DynamicObject>::new(widgets).map(|widget| Ok(widget.json().len()));
-/// assert_eq!(codec.build(br#"{"metadata":{}}"#).unwrap(), 15);
-/// ```
-pub struct Codec<T> {
-    resource: Resource,
-    build: Arc<Build<T>>,
-    same: fn(&T, &T) -> bool,
-}
-
-impl<T> Clone for Codec<T> {
-    fn clone(&self) -> Self {
-        Codec { resource: self.resource.clone(), build: self.build.clone(), same: self.same }
-    }
-}
-
-impl<T: Object> Codec<T> {
-    /// Decodes items of `resource` with [`Object::decode`].
-    pub fn new(resource: Resource) -> Self {
-        Codec { resource, build: Arc::new(T::decode), same: T::is_same }
-    }
-}
-
-impl<T: 'static> Codec<T> {
-    /// Adds a transform: it runs once for each object that the server sends, before anyone sees the object, and never
-    /// on a resync or for a deletion that was missed (B087). It may change the type. Identity and version stand
-    /// beside the value, out of its reach.
-    ///
-    /// An error quarantines the one object (B088).
-    pub fn map<U>(self, transform: impl Fn(T) -> Result<U, DecodeError> + Send + Sync + 'static) -> Codec<U> {
-        let build = self.build;
-        Codec {
-            resource: self.resource,
-            build: Arc::new(move |json: &[u8], resource: &Resource| transform(build(json, resource)?)),
-            // What a transform makes need not be comparable.
-            same: |_, _| false,
-        }
-    }
-}
-
-impl<T> Codec<T> {
-    /// The resource whose items this decodes.
-    pub fn resource(&self) -> &Resource {
-        &self.resource
-    }
-
-    /// Builds one value.
-    ///
-    /// # Errors
-    ///
-    /// If the JSON does not fit the type, or the transform refuses it.
-    pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
-        (self.build)(json, &self.resource)
-    }
-}
-
-impl<T> fmt::Debug for Codec<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "codec of {}", self.resource)
-    }
-}
-
-/// Calls user code and turns a panic into an error. The core cannot catch a panic (`no_std`); runtimes can.
-pub trait Guard {
-    /// Runs `work` to its end, or says why it panicked.
-    ///
-    /// # Errors
-    ///
-    /// The text of the panic.
-    fn run(&self, work: &mut dyn FnMut()) -> Result<(), String>;
-}
-
-/// Lets panics pass: for tests and drivers that want to die.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NoGuard;
-
-impl Guard for NoGuard {
-    fn run(&self, work: &mut dyn FnMut()) -> Result<(), String> {
-        work();
-        Ok(())
-    }
-}
-
-/// One raw item after decoding.
-pub(crate) enum Item<T> {
-    /// The store has this very version of this incarnation: nothing was built.
-    Unchanged(Slot),
-    /// An object that was added or changed.
-    Fresh {
-        /// What the store had under its key when the batch was probed.
-        known: Option<Slot>,
-        fresh: Fresh<T>,
-    },
-    /// An object that was deleted.
-    Gone { known: Option<Slot>, gone: Gone<T> },
-    /// An object that could not be built. It counts as present.
-    Bad { known: Option<Slot>, bad: BadItem },
-}
-
-impl<T> Item<T> {
-    /// The object, if one was built: for who drops it elsewhere.
-    pub(crate) fn into_object(self) -> Option<Obj<T>> {
-        match self {
-            Item::Fresh { fresh, .. } => Some(fresh.object),
-            Item::Gone { gone: Gone::Last(last), .. } => Some(last),
-            Item::Gone { gone: Gone::Named { .. }, .. } | Item::Unchanged(_) | Item::Bad { .. } => None,
-        }
-    }
-}
-
-/// A deletion.
-pub(crate) enum Gone<T> {
-    /// With what the server sent of the object.
-    Last(Obj<T>),
-    /// What the server sent could not be decoded.
-    Named { key: Key, version: Version },
-}
-
-impl<T> Gone<T> {
-    pub(crate) fn key(&self) -> KeyRef<'_> {
-        match self {
-            Gone::Last(object) => object.key(),
-            Gone::Named { key, .. } => key.borrowed(),
-        }
-    }
-
-    fn version(&self) -> VersionRef<'_> {
-        match self {
-            Gone::Last(object) => object.version(),
-            Gone::Named { version, .. } => version.borrowed(),
-        }
-    }
-}
-
-impl<T> Item<T> {
-    /// The version that the event stood for, where it carried one.
-    pub(crate) fn version(&self) -> Option<VersionRef<'_>> {
-        match self {
-            Item::Unchanged(_) => None,
-            Item::Fresh { fresh, .. } => Some(fresh.object.version()),
-            Item::Gone { gone, .. } => Some(gone.version()),
-            Item::Bad { bad, .. } => Some(bad.version.borrowed()),
-        }
-    }
-}
-
-/// The longest reason that is kept, in bytes. A decoder may quote the object, which is megabytes at worst, and each
-/// quarantined object keeps its reason for as long as it stays.
-const REASON_BYTES: usize = 1024;
-
-/// An item that could not become an object.
-///
-/// Its `Display` is a sentence for a log, on one line: `web/a at version 7 cannot be used: …`.
-#[derive(Clone, PartialEq, Eq)]
-pub struct BadItem {
-    /// Its key, if the metadata could be read that far.
-    pub key: Option<Key>,
-    /// Its version; empty if it has none.
-    pub version: Version,
-    /// What is wrong with it; at most 1 KiB.
-    pub reason: String,
-}
-
-impl BadItem {
-    pub(crate) fn new(key: Option<Key>, version: Version, reason: impl fmt::Display) -> Self {
-        let mut reason = format!("{reason}");
-        clip(&mut reason, REASON_BYTES);
-        reason.shrink_to_fit();
-        BadItem { key, version, reason }
-    }
-}
-
-impl fmt::Display for BadItem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.key {
-            // Names come from the server, and some kinds allow any character in them.
-            Some(key) => f.write_str(&excerpt(key.as_str().as_bytes()))?,
-            None => f.write_str("an object without a readable name")?,
-        }
-        if !self.version.is_empty() {
-            write!(f, " at version {}", excerpt(self.version.as_str().as_bytes()))?;
-        }
-        write!(f, " cannot be used: {}", self.reason)
-    }
-}
-
-crate::debug_is_display!(BadItem);
-
-impl core::error::Error for BadItem {}
 
 /// Raw items that wait to be decoded. Made by the machine, carried out by the driver.
 pub struct DecodeJob {
@@ -433,91 +224,10 @@ fn decode_item<T>(
     }
 }
 
-/// Drops what nobody gets: code of the user's, whose panic harms nobody, and there is nobody to be told of it.
-pub(crate) fn drop_guarded<V>(guard: &dyn Guard, unfit: V) {
-    let mut unfit = Some(unfit);
-    let _ = guard.run(&mut || drop(unfit.take()));
-}
-
 /// Why an item is not even given to the decoder, if it is not.
 fn unfit(raw: &RawItem<'_>, resource: &Resource) -> Option<String> {
     let too_deep = || raw.too_deep.then(|| "it is nested too deeply (Limits::depth)".into());
     foreign(raw, resource).or_else(too_deep)
-}
-
-/// Why an item that names its kind is not of this resource, if it is not (B063). A resource whose kind is unknown takes
-/// any.
-pub(crate) fn foreign(raw: &RawItem<'_>, resource: &Resource) -> Option<String> {
-    let wrong_kind = !raw.object_kind.is_empty() && !resource.kind.is_empty() && raw.object_kind != resource.kind;
-    let wrong_version = !raw.api_version.is_empty() && !resource.is_api_version(raw.api_version);
-    (wrong_kind || wrong_version).then(|| {
-        let kind = if resource.kind.is_empty() { "an object".into() } else { format!("a {}", resource.kind) };
-        let of = resource.api_version();
-        let [its_kind, its_version] = [raw.object_kind, raw.api_version].map(|text| excerpt(text.as_bytes()));
-        format!("it is a {its_kind} of {its_version}, not {kind} of {of}")
-    })
-}
-
-/// The index functions of one informer at one time. Cheap to clone.
-pub struct Indexers<T> {
-    pub(crate) generation: u64,
-    pub(crate) list: Arc<[IndexDef<T>]>,
-}
-
-impl<T> Clone for Indexers<T> {
-    fn clone(&self) -> Self {
-        Indexers { generation: self.generation, list: self.list.clone() }
-    }
-}
-
-impl<T> Indexers<T> {
-    /// Each function, for who drops them one by one: what they have captured is the user's.
-    pub fn into_functions(self) -> impl Iterator<Item = IndexDef<T>> {
-        let functions = self.list.to_vec();
-        drop(self.list); // all in one, but never the last of any
-        functions.into_iter()
-    }
-
-    /// Computes the values of one object: user code. Those of namespaces stand in the key.
-    pub(crate) fn fresh(&self, object: Obj<T>) -> Fresh<T> {
-        let mut values = AllValues::new();
-        self.values(&object, &mut values);
-        self.fresh_with(object, values)
-    }
-
-    /// Those whose functions compute values: the others the store reads from the key.
-    fn computed(&self) -> impl Iterator<Item = &IndexDef<T>> {
-        self.list.iter().filter(|index| *index.source() != Source::Namespace)
-    }
-
-    /// Computes into `values`, which is empty, what the store cannot read from the key. If a function panics, those of the
-    /// indexes before it are there.
-    pub(crate) fn values(&self, object: &Obj<T>, values: &mut AllValues) {
-        for index in self.computed() {
-            values.push(index.values(object));
-        }
-    }
-
-    /// Why the object is put aside whose [`values`](Self::values) ended there with a panic.
-    pub(crate) fn panicked(&self, values: &AllValues, panic: &str) -> String {
-        let index = self.computed().nth(values.len()).map(IndexDef::name).unwrap_or_default();
-        format!("the function of index {index:?} panicked: {panic}")
-    }
-
-    /// False if the store reads all values from the key.
-    pub(crate) fn run_user_code(&self) -> bool {
-        self.computed().next().is_some()
-    }
-
-    fn fresh_with(&self, object: Obj<T>, values: AllValues) -> Fresh<T> {
-        Fresh { object, values, generation: self.generation, same: None }
-    }
-}
-
-impl<T> fmt::Debug for Indexers<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.list.iter()).finish()
-    }
 }
 
 /// A quiet watch brings one event at a time.
@@ -551,10 +261,11 @@ impl<T> Decoded<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::{DynamicObject, ObjectMeta};
+    use crate::guard::NoGuard;
+    use crate::object::{DynamicObject, Object, ObjectMeta};
     use alloc::string::ToString;
-    use alloc::vec;
     use alloc::vec::Vec;
+    use alloc::{format, vec};
 
     const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
@@ -699,7 +410,7 @@ mod tests {
     fn a_reason_is_short_and_on_one_line_whatever_the_object_is() {
         let json = item(&format!("{:?}", "x".repeat(1 << 20)));
         let seen = decode::<Sized>(ItemKind::Listed, &[&json]);
-        assert!(seen[0].contains("\"xxx") && seen[0].len() < REASON_BYTES + 100, "{} bytes", seen[0].len());
+        assert!(seen[0].contains("\"xxx") && seen[0].len() < 1024 + 100, "{} bytes", seen[0].len());
 
         let kind =
             format!(r#"{{"kind":"a\n{}","metadata":{{"name":"x\ny\u001b","resourceVersion":"7"}}}}"#, "k".repeat(999));

@@ -31,6 +31,7 @@
 //! ```
 
 mod objects;
+pub mod overlay;
 mod pages;
 mod selection;
 mod token;

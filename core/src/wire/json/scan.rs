@@ -19,7 +19,7 @@
 //! The scanner stops where the bytes end and goes on when it is called with more: the buffer must then begin with the
 //! same bytes. A value is read in time linear to its length however it is cut.
 
-use super::limits::DEPTH;
+use crate::wire::limits::DEPTH;
 use alloc::borrow::Cow;
 use alloc::string::String;
 use memchr::memchr2;

@@ -20,7 +20,7 @@
 //!
 //! ```
 //! use informer_core::decode::NoGuard;
-//! use informer_core::fed::{Change, Fed};
+//! use informer_core::informer::manual::{Change, Fed};
 //! use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Output};
 //! use informer_core::listener::{Delivery, Overflow, Ring};
 //! use informer_core::store::Store;
@@ -71,10 +71,9 @@
 //!
 //! [`InformerConfig::fed`]: crate::informer::InformerConfig::fed
 
-use crate::decode::{BadItem, Gone, Guard, Indexers, Item, drop_guarded};
-use crate::fifo::COMMIT_EVENTS;
+use crate::guard::{Guard, drop_guarded};
 use crate::object::{Key, KeyRef, Obj, Version};
-use crate::store::{Fresh, Slot, Staged, Store};
+use crate::store::{BadItem, COMMIT_EVENTS, Fresh, Gone, Indexers, Item, Slot, Staged, Store};
 use alloc::vec::Vec;
 use core::{fmt, hint};
 use smallvec::SmallVec;

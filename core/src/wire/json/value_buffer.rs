@@ -3,9 +3,9 @@
 //! A value that lies within one piece is lent from it; only one that is cut is copied, and only up to its end. Lists
 //! read their members and items this way, watches their frames.
 
-use super::error::WireError;
-use super::limits::Limits;
 use super::scan::{Marks, ScanError, Scanner, Shape};
+use crate::wire::error::WireError;
+use crate::wire::limits::Limits;
 use alloc::vec::Vec;
 
 /// How much of a piece is taken at a time to complete a value that was cut: little is copied in vain.

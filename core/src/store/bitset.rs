@@ -3,7 +3,7 @@
 //! What an index answers lies together more often than not. A word is a chunk's number and a bit for each slot in it, so a
 //! namespace of five hundred objects is nine words, and a chunk that belongs to it as a whole is one step.
 
-use super::slots::{CHUNK, Slot};
+use super::slot::{CHUNK, Slot};
 use smallvec::SmallVec;
 
 const _: () = assert!(CHUNK == u64::BITS as usize, "a word has a bit for each slot of a chunk");

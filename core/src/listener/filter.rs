@@ -22,7 +22,7 @@
 //! Memory: one handle for each object that the handler has.
 //!
 //! ```
-//! use informer_core::filter::Filter;
+//! use informer_core::listener::filter::Filter;
 //! use informer_core::listener::{Cause, Notification};
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
@@ -39,10 +39,9 @@
 //! assert_eq!(running_only.apply(&fails).unwrap().to_string(), "deleted web/a@2");
 //! ```
 
+use crate::listener::last_delivered::Shown;
 use crate::listener::{Cause, Notification};
-use crate::object::{Key, Obj};
-use crate::shown::Shown;
-use crate::store::same_incarnation;
+use crate::object::{Key, Obj, same_incarnation};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use core::fmt;

@@ -3,8 +3,8 @@
 //! A proxy's HTML page or a plain "404 page not found" may come under any status code (W10, W15, W17). It is refused at
 //! its first byte, since nothing more may follow for hours; the error quotes what has arrived with that byte.
 
-use super::error::WireError;
-use super::excerpt::excerpt;
+use crate::wire::error::WireError;
+use crate::wire::excerpt::excerpt;
 
 const BYTE_ORDER_MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
 

@@ -17,8 +17,9 @@
 //! assert_eq!(walk.into_values::<u32>(), [0, 1, 2]);
 //! ```
 
+use super::def::IndexError;
 use super::value::{IndexValue, ValueText};
-use super::{IndexError, Store};
+use crate::store::Store;
 use alloc::vec::Vec;
 use core::any::type_name;
 

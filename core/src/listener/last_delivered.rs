@@ -3,7 +3,7 @@
 //! Invariant: at most one object of a key. One handle for each, and no second copy of its key.
 //!
 //! ```
-//! use informer_core::shown::Shown;
+//! use informer_core::listener::last_delivered::Shown;
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |version: &str| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), ());

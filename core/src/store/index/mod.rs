@@ -15,12 +15,26 @@
 //! Invariants, asserted by `check`: buckets and numbers mirror each other (I7); no bucket in the table is empty; the integers
 //! are those among the values.
 
-use super::def::{IndexDef, Lent, Source};
-use super::postings::{self, Postings};
-use super::slots::{CHUNK, Slot};
-use super::value::{ValueText, ValueType};
-use super::word::{self, Word};
+mod build;
+mod cursor;
+mod def;
+mod indexers;
+mod postings;
+mod value;
+
+pub use build::{IndexBuild, PreparedIndex, RemovedIndex};
+pub use cursor::ValueWalk;
+pub use def::{IndexDef, IndexError, LABEL_PREFIX, NAMESPACE};
+pub use indexers::Indexers;
+pub use value::{IndexValue, IndexValues, ValueText, Values};
+
+pub(crate) use def::{Lent, Source};
+pub(crate) use indexers::AllValues;
+pub(super) use value::ValueType;
+
 use crate::object::Obj;
+use crate::store::bitset::{self, Word};
+use crate::store::slot::{CHUNK, Slot};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
@@ -29,6 +43,7 @@ use core::hash::BuildHasher;
 use core::ops::Bound;
 use foldhash::fast::SeedableRandomState;
 use hashbrown::HashTable;
+use postings::Postings;
 use smallvec::SmallVec;
 
 /// Numbers that most objects' values fit into without an allocation while they are compared.
@@ -282,7 +297,7 @@ impl Index {
         let chunks = self.numbers.0.iter().flat_map(|chunk| chunk.chunks_exact(CHUNK));
         for (number, numbers) in (0..).zip(chunks) {
             let has_value = numbers.iter().rev().map(|number| u64::from(*number != Number::NONE));
-            word::give(Word { number, bits: has_value.fold(0, |bits, bit| bits << 1 | bit) }, &mut each);
+            bitset::give(Word { number, bits: has_value.fold(0, |bits, bit| bits << 1 | bit) }, &mut each);
         }
     }
 

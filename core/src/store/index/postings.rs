@@ -12,8 +12,8 @@
 //!
 //! Invariants, asserted by `check`: every sequence rises strictly; no page is empty; the counts are those of the content.
 
-use super::slots::Slot;
-use super::word::{Bits, Word, gather, gather_lows, give};
+use crate::store::bitset::{Bits, Word, gather, gather_lows, give};
+use crate::store::slot::Slot;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use smallvec::SmallVec;

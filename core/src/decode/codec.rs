@@ -1,0 +1,76 @@
+//! Converts the JSON of an object to the value that the cache stores.
+
+use crate::object::{DecodeError, Object, Resource};
+use alloc::sync::Arc;
+use core::fmt;
+
+type Build<T> = dyn Fn(&[u8], &Resource) -> Result<T, DecodeError> + Send + Sync;
+
+/// How the JSON of one resource becomes what the cache stores: decoding and a transform.
+///
+/// ```
+/// use informer_core::decode::Codec;
+/// use informer_core::{DynamicObject, Object, ObjectMeta, Resource};
+///
+/// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
+/// // Keep the length of the JSON only: the cache then holds a number per object.
+/// let codec = Codec::<DynamicObject>::new(widgets).map(|widget| Ok(widget.json().len()));
+/// assert_eq!(codec.build(br#"{"metadata":{}}"#).unwrap(), 15);
+/// ```
+pub struct Codec<T> {
+    resource: Resource,
+    build: Arc<Build<T>>,
+    pub(super) same: fn(&T, &T) -> bool,
+}
+
+impl<T> Clone for Codec<T> {
+    fn clone(&self) -> Self {
+        Codec { resource: self.resource.clone(), build: self.build.clone(), same: self.same }
+    }
+}
+
+impl<T: Object> Codec<T> {
+    /// Decodes items of `resource` with [`Object::decode`].
+    pub fn new(resource: Resource) -> Self {
+        Codec { resource, build: Arc::new(T::decode), same: T::is_same }
+    }
+}
+
+impl<T: 'static> Codec<T> {
+    /// Adds a transform: it runs once for each object that the server sends, before anyone sees the object, and never
+    /// on a resync or for a deletion that was missed (B087). It may change the type. Identity and version stand
+    /// beside the value, out of its reach.
+    ///
+    /// An error quarantines the one object (B088).
+    pub fn map<U>(self, transform: impl Fn(T) -> Result<U, DecodeError> + Send + Sync + 'static) -> Codec<U> {
+        let build = self.build;
+        Codec {
+            resource: self.resource,
+            build: Arc::new(move |json: &[u8], resource: &Resource| transform(build(json, resource)?)),
+            // What a transform makes need not be comparable.
+            same: |_, _| false,
+        }
+    }
+}
+
+impl<T> Codec<T> {
+    /// The resource whose items this decodes.
+    pub fn resource(&self) -> &Resource {
+        &self.resource
+    }
+
+    /// Builds one value.
+    ///
+    /// # Errors
+    ///
+    /// If the JSON does not fit the type, or the transform refuses it.
+    pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
+        (self.build)(json, &self.resource)
+    }
+}
+
+impl<T> fmt::Debug for Codec<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "codec of {}", self.resource)
+    }
+}

@@ -1,0 +1,50 @@
+//! Attaches handlers and schedules their resyncs.
+
+use super::Informer;
+use super::io::{HandlerId, Notice, Output};
+use crate::reflector::Phase;
+use crate::time::{Duration, Time};
+
+pub(super) struct Handler {
+    pub(super) id: HandlerId,
+    pub(super) resync: Option<Duration>,
+    pub(super) next_resync: Option<Time>,
+    /// Its ring began with the preloaded state.
+    pub(super) begun: bool,
+    pub(super) attached: bool,
+    /// The informer waits for it.
+    pub(super) full: bool,
+}
+
+impl<T> Informer<T> {
+    pub(super) fn add_handler(&mut self, now: Time, id: HandlerId, resync: Option<Duration>) {
+        assert!(self.handlers.iter().all(|handler| handler.id != id), "{id:?} is in use: give each handler its own");
+        let asked = resync.filter(|period| !period.is_zero());
+        let resync = asked.map(|period| period.max(self.min_resync));
+        if let (Some(asked), true) = (asked, asked != resync) {
+            self.outputs.push_back(Output::Notice(Notice::ResyncRaised { handler: id, asked }));
+        }
+        let next_resync = resync.map(|period| now + period);
+        self.handlers.push(Handler { id, resync, next_resync, begun: false, attached: self.populated, full: false });
+        if self.populated {
+            self.outputs.push_back(Output::Attach(id));
+        }
+    }
+
+    pub(super) fn resyncs(&mut self, now: Time) {
+        if self.phase() == Phase::Stopped {
+            return;
+        }
+        for handler in &mut self.handlers {
+            let (Some(period), Some(next)) = (handler.resync, handler.next_resync) else { continue };
+            if next > now {
+                continue;
+            }
+            // Periods that were missed (a suspend) are one resync, not many.
+            handler.next_resync = Some(now + period);
+            if handler.attached {
+                self.outputs.push_back(Output::Resync(handler.id));
+            }
+        }
+    }
+}

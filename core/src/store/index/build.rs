@@ -1,0 +1,116 @@
+//! Adds and removes indexes without running user code under a lock.
+
+use super::Index;
+use super::def::{IndexDef, IndexError};
+use super::indexers::Indexers;
+use super::value::Values;
+use crate::guard::{Guard, NoGuard};
+use crate::store::{Snapshot, Store};
+use alloc::string::String;
+use foldhash::fast::SeedableRandomState;
+
+impl<T> Store<T> {
+    /// Adds an index and fills it with what is there. Runs the index function on every object; a runtime that wants no
+    /// user code under its lock takes the three steps one by one, the second of them under no lock.
+    ///
+    /// # Errors
+    ///
+    /// If the name is taken; nothing changes then.
+    pub fn add_index(&mut self, def: IndexDef<T>) -> Result<(), IndexError> {
+        let prepared = self.begin_index(def)?.build(&NoGuard)?;
+        self.install_index(prepared)
+    }
+
+    /// The first step to a new index: what is there now.
+    ///
+    /// # Errors
+    ///
+    /// If the name is taken.
+    pub fn begin_index(&self, def: IndexDef<T>) -> Result<IndexBuild<T>, IndexError> {
+        self.check_index_name(&def)?;
+        Ok(IndexBuild { def, snapshot: self.snapshot(), hasher: self.hasher.clone() })
+    }
+
+    /// The last step: the index is there. It costs a look at each chunk of objects; what changed since the first step is
+    /// computed here.
+    ///
+    /// # Errors
+    ///
+    /// If the name was taken meanwhile; nothing changes then.
+    pub fn install_index(&mut self, prepared: PreparedIndex<T>) -> Result<(), IndexError> {
+        let PreparedIndex { def, mut index, snapshot } = prepared;
+        self.check_index_name(&def)?;
+        for (slot, object) in self.slots.changed_since(&snapshot) {
+            index.clear(slot);
+            if let Some(object) = object {
+                index.add(slot, object, &def.values(object));
+            }
+        }
+        self.indexes.push(index);
+        let list = self.indexers.list.iter().cloned().chain([def]).collect();
+        self.indexers = Indexers { generation: self.indexers.generation + 1, list };
+        self.check();
+        Ok(())
+    }
+
+    fn check_index_name(&self, def: &IndexDef<T>) -> Result<(), IndexError> {
+        if self.has_index(def.name()) { Err(IndexError::Exists(String::from(def.name()))) } else { Ok(()) }
+    }
+
+    /// Takes an index away, and gives it back: to drop a large one takes time, which no reader should wait for, and what its
+    /// function has captured is the user's.
+    ///
+    /// # Errors
+    ///
+    /// If there is none of this name.
+    pub fn remove_index(&mut self, name: &str) -> Result<RemovedIndex<T>, IndexError> {
+        let at = self.indexes.iter().position(|index| index.name() == name);
+        let at = at.ok_or_else(|| IndexError::Unknown(String::from(name)))?;
+        let index = self.indexes.remove(at);
+        let list = self.indexers.list.iter().filter(|def| def.name() != name).cloned().collect();
+        let generation = self.indexers.generation + 1;
+        let before = core::mem::replace(&mut self.indexers, Indexers { generation, list });
+        Ok(RemovedIndex { _index: index, _functions: before })
+    }
+}
+
+/// A new index that is to be filled with what was there when it was [begun](Store::begin_index).
+pub struct IndexBuild<T> {
+    def: IndexDef<T>,
+    snapshot: Snapshot<T>,
+    hasher: SeedableRandomState,
+}
+
+impl<T> IndexBuild<T> {
+    /// The second step: runs the index function on every object, while readers go on.
+    ///
+    /// # Errors
+    ///
+    /// [`IndexError::Panicked`] names the first object on which it panicked, if the guard catches panics.
+    pub fn build(self, guard: &dyn Guard) -> Result<PreparedIndex<T>, IndexError> {
+        let IndexBuild { def, snapshot, hasher } = self;
+        let mut index = Index::new(&def, hasher);
+        for (slot, object) in snapshot.slots() {
+            let mut values = Values::new();
+            if let Err(reason) = guard.run(&mut || values = def.values(object)) {
+                let (index, key) = (String::from(def.name()), object.key().to_key());
+                return Err(IndexError::Panicked { index, key, reason });
+            }
+            index.add(slot, object, &values);
+        }
+        Ok(PreparedIndex { def, index, snapshot })
+    }
+}
+
+/// A new index that is filled, and not yet [installed](Store::install_index).
+pub struct PreparedIndex<T> {
+    def: IndexDef<T>,
+    index: Index,
+    snapshot: Snapshot<T>,
+}
+
+/// An index that was taken away.
+pub struct RemovedIndex<T> {
+    _index: Index,
+    _functions: Indexers<T>,
+}

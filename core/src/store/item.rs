@@ -1,0 +1,177 @@
+//! Decoded list items and watch events on their way into the store.
+
+use super::index::{AllValues, Indexers};
+use super::slot::Slot;
+use crate::guard::Guard;
+use crate::object::{Key, KeyRef, Obj, Version, VersionRef};
+use crate::wire::{clip, excerpt};
+use alloc::format;
+use alloc::string::String;
+use core::fmt;
+use smallvec::SmallVec;
+
+/// One raw item after decoding.
+pub(crate) enum Item<T> {
+    /// The store has this very version of this incarnation: nothing was built.
+    Unchanged(Slot),
+    /// An object that was added or changed.
+    Fresh {
+        /// What the store had under its key when the batch was probed.
+        known: Option<Slot>,
+        fresh: Fresh<T>,
+    },
+    /// An object that was deleted.
+    Gone { known: Option<Slot>, gone: Gone<T> },
+    /// An object that could not be built. It counts as present.
+    Bad { known: Option<Slot>, bad: BadItem },
+}
+
+impl<T> Item<T> {
+    /// The object, if one was built: for who drops it elsewhere.
+    pub(crate) fn into_object(self) -> Option<Obj<T>> {
+        match self {
+            Item::Fresh { fresh, .. } => Some(fresh.object),
+            Item::Gone { gone: Gone::Last(last), .. } => Some(last),
+            Item::Gone { gone: Gone::Named { .. }, .. } | Item::Unchanged(_) | Item::Bad { .. } => None,
+        }
+    }
+}
+
+/// A deletion.
+pub(crate) enum Gone<T> {
+    /// With what the server sent of the object.
+    Last(Obj<T>),
+    /// What the server sent could not be decoded.
+    Named { key: Key, version: Version },
+}
+
+impl<T> Gone<T> {
+    pub(crate) fn key(&self) -> KeyRef<'_> {
+        match self {
+            Gone::Last(object) => object.key(),
+            Gone::Named { key, .. } => key.borrowed(),
+        }
+    }
+
+    pub(crate) fn version(&self) -> VersionRef<'_> {
+        match self {
+            Gone::Last(object) => object.version(),
+            Gone::Named { version, .. } => version.borrowed(),
+        }
+    }
+}
+
+impl<T> Item<T> {
+    /// The version that the event stood for, where it carried one.
+    pub(crate) fn version(&self) -> Option<VersionRef<'_>> {
+        match self {
+            Item::Unchanged(_) => None,
+            Item::Fresh { fresh, .. } => Some(fresh.object.version()),
+            Item::Gone { gone, .. } => Some(gone.version()),
+            Item::Bad { bad, .. } => Some(bad.version.borrowed()),
+        }
+    }
+}
+
+/// An object on its way into the store, with its index values.
+pub struct Fresh<T> {
+    pub(crate) object: Obj<T>,
+    /// Of each index but those of namespaces, in the order of the indexes.
+    pub(crate) values: AllValues,
+    /// Which set of index functions made `values`.
+    pub(crate) generation: u64,
+    /// Where the version alone may not say that the store has this object already: what compares contents.
+    pub(crate) same: Option<fn(&T, &T) -> bool>,
+}
+
+impl<T> Fresh<T> {
+    /// An object whose index values the store computes itself.
+    pub(crate) fn bare(object: Obj<T>) -> Self {
+        Fresh { object, values: SmallVec::new(), generation: u64::MAX, same: None }
+    }
+
+    /// Computes the values anew if other index functions made them.
+    pub(crate) fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) -> Result<(), BadItem> {
+        if self.generation == indexers.generation {
+            return Ok(());
+        }
+        if !indexers.run_user_code() {
+            self.values.clear();
+            self.generation = indexers.generation;
+            return Ok(());
+        }
+        let (mut values, mut has_run) = (AllValues::new(), false);
+        let ran = guard.run(&mut || {
+            indexers.values(&self.object, &mut values);
+            has_run = true;
+        });
+        match (ran, has_run) {
+            (Ok(()), true) => {
+                (self.values, self.generation) = (values, indexers.generation);
+                Ok(())
+            }
+            (ran, _) => {
+                let panic = ran.err().unwrap_or_else(|| String::from("it did not run"));
+                let reason = indexers.panicked(&values, &panic);
+                Err(BadItem::new(Some(self.object.key().to_key()), self.object.version().to_version(), reason))
+            }
+        }
+    }
+}
+
+impl<T> Indexers<T> {
+    /// Computes the values of one object: user code. Those of namespaces stand in the key.
+    pub(crate) fn fresh(&self, object: Obj<T>) -> Fresh<T> {
+        let mut values = AllValues::new();
+        self.values(&object, &mut values);
+        self.fresh_with(object, values)
+    }
+
+    pub(crate) fn fresh_with(&self, object: Obj<T>, values: AllValues) -> Fresh<T> {
+        Fresh { object, values, generation: self.generation, same: None }
+    }
+}
+
+/// The longest reason that is kept, in bytes. A decoder may quote the object, which is megabytes at worst, and each
+/// quarantined object keeps its reason for as long as it stays.
+const REASON_BYTES: usize = 1024;
+
+/// An item that could not become an object.
+///
+/// Its `Display` is a sentence for a log, on one line: `web/a at version 7 cannot be used: …`.
+#[derive(Clone, PartialEq, Eq)]
+pub struct BadItem {
+    /// Its key, if the metadata could be read that far.
+    pub key: Option<Key>,
+    /// Its version; empty if it has none.
+    pub version: Version,
+    /// What is wrong with it; at most 1 KiB.
+    pub reason: String,
+}
+
+impl BadItem {
+    pub(crate) fn new(key: Option<Key>, version: Version, reason: impl fmt::Display) -> Self {
+        let mut reason = format!("{reason}");
+        clip(&mut reason, REASON_BYTES);
+        reason.shrink_to_fit();
+        BadItem { key, version, reason }
+    }
+}
+
+impl fmt::Display for BadItem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            // Names come from the server, and some kinds allow any character in them.
+            Some(key) => f.write_str(&excerpt(key.as_str().as_bytes()))?,
+            None => f.write_str("an object without a readable name")?,
+        }
+        if !self.version.is_empty() {
+            write!(f, " at version {}", excerpt(self.version.as_str().as_bytes()))?;
+        }
+        write!(f, " cannot be used: {}", self.reason)
+    }
+}
+
+crate::debug_is_display!(BadItem);
+
+impl core::error::Error for BadItem {}

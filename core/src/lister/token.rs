@@ -12,6 +12,8 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::{DecodeError, Engine};
 use core::fmt;
 use core::str::FromStr;
 
@@ -97,7 +99,7 @@ impl fmt::Display for PageToken {
         bytes.push(FORM);
         bytes.extend((fnv(&body) as u32).to_be_bytes());
         bytes.extend(body);
-        f.write_str(&encode(&bytes))
+        f.write_str(&URL_SAFE_NO_PAD.encode(&bytes))
     }
 }
 
@@ -171,39 +173,12 @@ fn shortened(text: &str) -> String {
     }
 }
 
-/// The digits of base64url (RFC 4648, section 5), without padding.
-const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-fn encode(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for group in bytes.chunks(3) {
-        let bits = (0..3).fold(0, |bits, at| bits << 8 | u32::from(group.get(at).copied().unwrap_or(0)));
-        for digit in 0..=group.len() {
-            text.push(char::from(DIGITS[(bits >> (18 - 6 * digit)) as usize % 64]));
-        }
-    }
-    text
-}
-
 fn decode(text: &str) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::with_capacity(text.len() / 4 * 3 + 2);
-    let (mut bits, mut held) = (0_u32, 0);
-    for (at, byte) in text.bytes().enumerate() {
-        let Some(digit) = DIGITS.iter().position(|digit| *digit == byte) else {
-            return Err(format!("there is no such character in a token as that at byte {at}"));
-        };
-        bits = bits << 6 | digit as u32;
-        held += 6;
-        if held >= 8 {
-            held -= 8;
-            bytes.push((bits >> held) as u8);
-        }
-    }
-    // One digit says less than a byte, and the bits beyond the last byte are zero in what was encoded.
-    if held >= 6 || bits & ((1 << held) - 1) != 0 {
-        return Err(String::from("it is cut off"));
-    }
-    Ok(bytes)
+    URL_SAFE_NO_PAD.decode(text).map_err(|error| match error {
+        DecodeError::InvalidByte(at, _) => format!("invalid character at byte {at}"),
+        DecodeError::InvalidPadding => String::from("unexpected padding"),
+        DecodeError::InvalidLength(_) | DecodeError::InvalidLastSymbol { .. } => String::from("it is cut off"),
+    })
 }
 
 #[cfg(test)]
@@ -211,6 +186,9 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
     use std::string::ToString;
+
+    /// The digits of base64url (RFC 4648, section 5), without padding.
+    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
     fn list(selector: &str) -> ListId {
         ListId::new("pods", "web", &selector.parse().unwrap())
@@ -258,7 +236,7 @@ mod tests {
             (b"foobar", "Zm9vYmFy"),
             (&[0xfb, 0xff], "-_8"),
         ] {
-            assert_eq!((encode(bytes).as_str(), decode(text).as_deref()), (text, Ok(bytes)));
+            assert_eq!((URL_SAFE_NO_PAD.encode(bytes).as_str(), decode(text).as_deref()), (text, Ok(bytes)));
         }
     }
 
@@ -266,9 +244,7 @@ mod tests {
     fn an_error_says_what_is_wrong_and_what_to_do() {
         let error = |text: &str| text.parse::<PageToken>().unwrap_err().to_string();
         assert_eq!(error(""), "\"\" is no page token: it is empty; hand it back as it was given, or begin without one");
-        assert!(
-            error("a b").contains("\"a b\" is no page token: there is no such character in a token as that at byte 1")
-        );
+        assert!(error("a b").contains("\"a b\" is no page token: invalid character at byte 1"));
         assert!(error("Zg").contains("it is no token of a page, or one of another version"));
         assert!(error("A").contains("it is cut off"));
         let long = error(&"A".repeat(5_000));

@@ -1,21 +1,13 @@
 //! Percent-encoding (RFC 3986, 2.1): [`percent_decode`], [`query_pairs`], and the encoding of what we send.
 
 use alloc::string::String;
-use alloc::vec::Vec;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// Encodes all but the unreserved characters of RFC 3986. A space becomes `%20`, which is right in a query and in a form
 /// alike; `+` is right only in one of them.
 pub(super) fn encode(out: &mut String, text: &str) {
-    const HEX: &[u8; 16] = b"0123456789ABCDEF";
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push('%');
-            out.push(char::from(HEX[usize::from(byte >> 4)]));
-            out.push(char::from(HEX[usize::from(byte & 15)]));
-        }
-    }
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    out.extend(utf8_percent_encode(text, RESERVED));
 }
 
 /// Undoes the encoding of a part of a path, where a plus is a plus. A `%` without two hexadecimal digits stands for
@@ -27,7 +19,7 @@ pub(super) fn encode(out: &mut String, text: &str) {
 /// assert_eq!(percent_decode("a%3Ab+c%2"), "a:b+c%2");
 /// ```
 pub fn percent_decode(text: &str) -> String {
-    decode(text, b'+')
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 /// The names and values of a query, decoded as [`percent_decode`] does, but a plus is a space. A name without `=` has an
@@ -42,31 +34,14 @@ pub fn percent_decode(text: &str) -> String {
 pub fn query_pairs(query: &str) -> impl Iterator<Item = (String, String)> {
     query.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        (decode(name, b' '), decode(value, b' '))
+        (percent_decode(&name.replace('+', " ")), percent_decode(&value.replace('+', " ")))
     })
-}
-
-fn decode(text: &str, plus: u8) -> String {
-    let mut plain = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&byte, behind)) = rest.split_first() {
-        let hex = |at: usize| behind.get(at).and_then(|&byte| char::from(byte).to_digit(16));
-        rest = behind;
-        plain.push(match (byte, hex(0), hex(1)) {
-            (b'%', Some(high), Some(low)) => {
-                rest = &behind[2..];
-                (high * 16 + low) as u8 // two digits are at most 255
-            }
-            (b'+', ..) => plus,
-            (byte, ..) => byte,
-        });
-    }
-    String::from_utf8_lossy(&plain).into_owned()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::vec::Vec;
     use proptest::prelude::*;
 
     #[test]

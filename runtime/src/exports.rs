@@ -36,5 +36,5 @@ pub use informer_core::queue::Limiter;
 pub use informer_core::reflector::{Failure, ListStrategy, Phase, Tuning};
 pub use informer_core::saved::{Saved, SavedError};
 pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
-pub use informer_core::store::{IndexError, IndexValue, IndexValues, Seen, Snapshot, Store};
+pub use informer_core::store::{IndexError, IndexValue, IndexValues, Lookup, Seen, Snapshot, Store, Undecodable};
 pub use informer_core::wire::{Limits, Request, Status};

@@ -231,7 +231,12 @@ fn an_index_that_comes_between_decode_and_commit_runs_under_no_lock_and_its_pani
     hand.watch("ADDED", "good", 7, "");
     assert_eq!(index.get("good").len(), 1);
     let is_stale = |name| informer.lister().is_stale(&key(name));
-    assert!(!is_stale("good") && !is_stale("bad"), "there is no version of it at all");
+    assert!(!is_stale("good") && is_stale("bad"), "also if no version of it was ever cached");
+    let lister = informer.lister();
+    let informer_core::store::Lookup::Undecodable(bad) = lister.lookup(&key("bad")) else { panic!("it exists") };
+    assert!(bad.last_good().is_none() && bad.metadata().resource_version == "6");
+    assert_eq!(["web", "db"].map(|namespace| lister.namespace(namespace).undecodable().len()), [1, 0]);
+    assert_eq!(format!("{:?}", lister.namespace("db").lookup(&key("bad"))), "Gone");
     // A later version on which the function does not panic would be taken; this one is quarantined anew.
     hand.watch("MODIFIED", "bad", 8, "");
     hand.watch("DELETED", "bad", 9, "");

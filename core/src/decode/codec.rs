@@ -1,6 +1,7 @@
 //! Converts the JSON of an object to the value that the cache stores.
 
-use crate::object::{DecodeError, Object, Resource};
+use crate::object::{DecodeError, Object, Resource, repair_utf8};
+use alloc::borrow::Cow;
 use alloc::sync::Arc;
 use core::fmt;
 
@@ -32,7 +33,14 @@ impl<T> Clone for Codec<T> {
 impl<T: Object> Codec<T> {
     /// Decodes items of `resource` with [`Object::decode`].
     pub fn new(resource: Resource) -> Self {
-        Codec { resource, build: Arc::new(T::decode), same: T::is_same }
+        // A type that overrides `decode` may not repair invalid UTF-8 itself.
+        let build = |json: &[u8], resource: &Resource| {
+            T::decode(json, resource).or_else(|error| match repair_utf8(json) {
+                Cow::Owned(repaired) => T::decode(repaired.as_bytes(), resource),
+                Cow::Borrowed(_) => Err(error),
+            })
+        };
+        Codec { resource, build: Arc::new(build), same: T::is_same }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Decodes a batch of raw items, skipping those that the store already has.
 
 use super::codec::Codec;
+use super::salvage;
 use crate::guard::{Guard, drop_guarded};
 use crate::object::{DecodeError, Key, Obj, Resource, UidRef, Version};
-use crate::store::{AllValues, BadItem, Gone, Indexers, Item, Slot, Store};
+use crate::store::{AllValues, BadItem, Gone, Indexers, Item, Rejected, Slot, Store};
 use crate::wire::{ItemKind, RawBatch, RawItem, foreign};
 use alloc::string::String;
 use core::fmt;
@@ -181,11 +182,14 @@ fn decode_item<T>(
     };
     if !raw.has_key() {
         let reason = if is_listed { "an item of the list has no readable name" } else { "no readable name" };
-        return Item::Bad { known, bad: BadItem::new(None, Version::new(raw.version), reason) };
+        return Item::Bad { known, bad: BadItem::new(None, Version::new(raw.version), reason).into() };
     }
     // Only what has no object needs texts of its own.
     let (key, version) = (|| Key::new(raw.namespace, raw.name), || Version::new(raw.version));
-    let bad = |reason: &dyn fmt::Display| Item::Bad { known, bad: BadItem::new(Some(key()), version(), reason) };
+    let bad = |reason: &dyn fmt::Display| Item::Bad {
+        known,
+        bad: Rejected::new(BadItem::new(Some(key()), version(), reason), salvage::metadata(&raw)),
+    };
     let built = match unfit(&raw, codec.resource()) {
         Some(reason) => Err(DecodeError::new(reason)),
         None => {
@@ -334,8 +338,14 @@ mod tests {
         );
         for (json, expected) in [
             (r#"{"metadata":{"name":"a"}}"#, "a cannot be used: it has no metadata.resourceVersion"),
-            (r#"{"metadata":{"name":"a","resourceVersion":null}}"#, "a cannot be used: invalid type: null"),
-            (r#"{"metadata":{"name":"a","resourceVersion":7}}"#, "a cannot be used: invalid type: integer `7`"),
+            (
+                r#"{"metadata":{"name":"a","resourceVersion":null}}"#,
+                "a cannot be used: metadata.resourceVersion: invalid type: null",
+            ),
+            (
+                r#"{"metadata":{"name":"a","resourceVersion":7}}"#,
+                "a cannot be used: metadata.resourceVersion: invalid type: integer `7`",
+            ),
             (
                 r#"{"metadata":{"name":5,"resourceVersion":"7"}}"#,
                 "an object without a readable name at version 7 cannot",
@@ -358,20 +368,23 @@ mod tests {
             ),
             (
                 r#"{"metadata":{"name":"a","resourceVersion":"7","labels":{"x":{}}}}"#,
-                "a at version 7 cannot be used: invalid type: map",
+                "a at version 7 cannot be used: metadata.labels.x: invalid type: map",
             ),
             (
                 r#"{"metadata":{"name":"a","name":"b","resourceVersion":"7"}}"#,
-                "b at version 7 cannot be used: duplicate",
+                "b at version 7 cannot be used: metadata: duplicate",
             ),
-            (r#"{"metadata":{"name":"a","resourceVersion":"7"},"x":tru}"#, "a at version 7 cannot be used: expected"),
+            (
+                r#"{"metadata":{"name":"a","resourceVersion":"7"},"x":tru}"#,
+                "a at version 7 cannot be used: x: expected",
+            ),
             (
                 r#"{"metadata":{"name":"a","resourceVersion":"7"},"x":{"y" 1}}"#,
-                "a at version 7 cannot be used: expected",
+                "a at version 7 cannot be used: x: expected",
             ),
             (
                 "{\"metadata\":{\"name\":\"a\",\"resourceVersion\":\"7\"},\"x\":\"\0\"}",
-                "a at version 7 cannot be used: control",
+                "a at version 7 cannot be used: x: control",
             ),
             (r#"{"metadata":{"name":"a","resourceVersion":"7"},"\ud83d":1}"#, "a at version 7 cannot be used: "),
             (&deep, "a at version 7 cannot be used: it is nested too deeply"),
@@ -417,6 +430,15 @@ mod tests {
         let seen = decode::<Sized>(ItemKind::Listed, &[&kind]);
         assert!(seen[0].starts_with("x\\ny\\u{1b} at version 7 cannot be used: it is a a\\nkkk"), "{}", seen[0]);
         assert!(seen[0].len() < 400 && !seen[0].contains(char::is_control));
+    }
+
+    #[test]
+    fn object_with_invalid_utf8_in_a_string_is_decoded() {
+        let json = b"{\"metadata\":{\"annotations\":{\"a\":\"x\xffy\"}},\"size\":1}";
+        let dynamic = DynamicObject::decode(json, &PODS).unwrap();
+        assert!(dynamic.json().contains("x\u{fffd}y"));
+        assert_eq!(&Sized::decode(json, &PODS).unwrap().metadata.annotations["a"], "x\u{fffd}y");
+        assert!(Codec::<Sized>::new(PODS).build(b"{\"metadata\":{},\"size\":1\xff}").is_err(), "outside a string");
     }
 
     /// B037

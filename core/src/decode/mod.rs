@@ -12,6 +12,7 @@
 
 mod codec;
 mod job;
+mod salvage;
 
 pub use crate::guard::{Guard, NoGuard};
 pub use crate::store::{BadItem, Indexers};

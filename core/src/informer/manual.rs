@@ -183,7 +183,7 @@ impl<T> Fed<T> {
             hint::black_box(Obj::is_last(object));
             let key = Obj::key_bytes(object);
             if key.is_empty() || key.ends_with(b"/") {
-                let bad = BadItem::new(None, object.version().to_version(), "it has no name");
+                let bad = BadItem::new(None, object.version().to_version(), "it has no name").into();
                 let unfit = core::mem::replace(item, Item::Bad { known: None, bad });
                 self.unfit.extend(unfit.into_object());
             }

@@ -41,9 +41,9 @@ pub use pages::{Page, View};
 pub use selection::{Detached, HANDLES_AT_ONCE, Selection};
 pub use token::{ListId, PageToken, TokenError};
 
-use crate::object::{Obj, Object};
+use crate::object::{Key, Obj, Object};
 use crate::selector::LabelSelector;
-use crate::store::{IndexError, IndexValue, Store};
+use crate::store::{IndexError, IndexValue, Lookup, Store, Undecodable};
 use core::fmt;
 
 /// Reads a store. Everything comes in no order that a user may rely on.
@@ -82,6 +82,16 @@ impl<'a, T> Lister<'a, T> {
     /// The object of a key, `namespace/name` or `name`.
     pub fn get(self, key: &str) -> Option<&'a Obj<T>> {
         self.store.get(key)
+    }
+
+    /// Returns whether the object with this key is present, gone or undecodable.
+    pub fn lookup(self, key: &str) -> Lookup<T> {
+        self.store.lookup(key)
+    }
+
+    /// The objects whose newest version could not be decoded, sorted by key.
+    pub fn undecodable(self) -> impl Iterator<Item = Undecodable<T>> {
+        self.store.undecodable()
     }
 
     /// All objects.
@@ -146,6 +156,11 @@ impl<'a, T> NamespaceLister<'a, T> {
     /// The object called `name` in this namespace; with the namespace `""`, the cluster-scoped one.
     pub fn get(self, name: &str) -> Option<&'a Obj<T>> {
         self.store.slot_of(self.namespace, name).map(|(_, object)| object)
+    }
+
+    /// Returns whether the object called `name` in this namespace is present, gone or undecodable.
+    pub fn lookup(self, name: &str) -> Lookup<T> {
+        self.store.lookup(Key::new(self.namespace, name).as_str())
     }
 
     /// All objects of this namespace.

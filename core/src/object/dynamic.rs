@@ -102,7 +102,7 @@ impl DynamicObject {
     ///
     /// If the JSON does not fit the type.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, DecodeError> {
-        serde_json::from_str(&self.json).map_err(DecodeError::new)
+        super::json::from_str(&self.json)
     }
 }
 
@@ -132,9 +132,9 @@ impl Object for DynamicObject {
     }
 
     fn decode(json: &[u8], resource: &Resource) -> Result<Self, DecodeError> {
-        let text = core::str::from_utf8(json).map_err(DecodeError::new)?;
+        let text = &*super::repair_utf8(json);
         // A whole parse, not only the header: what is stored must be JSON to its end.
-        let mut header: Header = serde_json::from_str(text).map_err(DecodeError::new)?;
+        let mut header: Header = super::json::from_str(text)?;
         if header.api_version.is_empty() {
             header.api_version = resource.api_version();
         }

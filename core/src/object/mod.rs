@@ -41,6 +41,7 @@ mod from_value;
 mod identity;
 #[cfg(feature = "k8s-openapi")]
 mod interop;
+mod json;
 mod meta;
 mod resource;
 mod string_map;
@@ -49,6 +50,7 @@ mod tail;
 pub use dynamic::DynamicObject;
 pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
+pub(crate) use json::repair_utf8;
 pub use meta::{Identity, Meta, ObjectMeta, OwnerRef, OwnerReference};
 pub use resource::{ParseResourceError, Resource};
 pub use string_map::StringMap;
@@ -98,11 +100,7 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     fn decode(json: &[u8], resource: &Resource) -> Result<Self, DecodeError> {
         let _ = resource; // only dynamic objects need to be told what they are
         // One look at all of the text is cheaper than one at each string in it.
-        match core::str::from_utf8(json) {
-            Ok(text) => serde_json::from_str(text),
-            Err(_) => serde_json::from_slice(json),
-        }
-        .map_err(DecodeError::from)
+        json::from_str(&repair_utf8(json))
     }
 
     /// True if `other` is known to have the same content. It is asked of two objects with the same uid and version, and

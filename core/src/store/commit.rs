@@ -3,12 +3,13 @@
 use super::Store;
 use super::hash_of;
 use super::index::Indexers;
-use super::item::{BadItem, Fresh, Gone, Item};
+use super::item::{Fresh, Gone, Item};
+use super::quarantine::{BadItem, QuarantineChange, Rejected};
 use super::slot::Slot;
 use super::staged::Staged;
 use crate::event::{Cause, Notification};
 use crate::guard::{Guard, NoGuard, drop_guarded};
-use crate::object::{Obj, Version, same_incarnation};
+use crate::object::{Key, Obj, Version, same_incarnation};
 use alloc::vec::Vec;
 use core::hint;
 
@@ -135,6 +136,13 @@ pub struct Committed<T> {
 }
 
 impl<T> Committed<T> {
+    /// The keys that entered quarantine, changed in it or left it, in order. The first list reports them too.
+    ///
+    /// Notifications cover decoded objects only, so this is the only report that a never-decoded object changed or was deleted.
+    pub fn quarantine_changes(&self) -> &[QuarantineChange] {
+        &self.receipt.quarantine_changes
+    }
+
     /// What the machine must hear, and with it the memory of the notifications, so that the next commit needs none.
     /// Notifications that are still there are dropped.
     pub fn into_receipt(mut self) -> Receipt<T> {
@@ -152,18 +160,19 @@ pub struct Receipt<T> {
     pub(crate) first_list: bool,
     /// Items that could not be built, each reported once per version.
     pub(crate) quarantined: Vec<BadItem>,
+    quarantine_changes: Vec<QuarantineChange>,
     pub(crate) spare: Spare<T>,
 }
 
 impl<T> Default for Receipt<T> {
     fn default() -> Self {
-        Receipt { first_list: false, quarantined: Vec::new(), spare: Spare::default() }
+        Receipt { first_list: false, quarantined: Vec::new(), quarantine_changes: Vec::new(), spare: Spare::default() }
     }
 }
 
 impl<T> core::fmt::Debug for Receipt<T> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        let Receipt { first_list, quarantined, spare: _ } = self;
+        let Receipt { first_list, quarantined, .. } = self;
         f.debug_struct("Receipt").field("first_list", first_list).field("quarantined", quarantined).finish()
     }
 }
@@ -226,11 +235,14 @@ impl<T> Store<T> {
             Item::Unchanged(_) => {}
             Item::Fresh { known, fresh } => {
                 let known = self.find_near(known, Obj::key_bytes(&fresh.object));
+                if !self.quarantine.is_empty() {
+                    self.release(fresh.object.key().as_str(), done);
+                }
                 self.upsert_and_tell(known, fresh, Cause::Watch, done);
             }
             Item::Gone { known, gone } => {
                 if !self.quarantine.is_empty() {
-                    self.quarantine.remove(gone.key().as_str());
+                    self.release(gone.key().as_str(), done);
                 }
                 let Some(slot) = self.find_near(known, gone.key().as_str().as_bytes()) else {
                     if let Gone::Last(last) = gone {
@@ -246,7 +258,7 @@ impl<T> Store<T> {
                 };
                 done.notifications.push(Notification::Deleted { object, old, cause: Cause::Watch, final_state_known });
             }
-            Item::Bad { bad, .. } => self.put_aside(bad, done),
+            Item::Bad { bad, .. } => self.quarantine(bad, done),
         }
     }
 
@@ -262,8 +274,9 @@ impl<T> Store<T> {
             let (object, cause) = (old.clone(), Cause::Relist);
             done.notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });
         }
-        // What the list does not have is no longer in quarantine; what is still bad is put back below, unreported.
-        let before = core::mem::take(&mut self.quarantine);
+        let released: Vec<Key> =
+            self.quarantine.keys().filter(|key| !staged.bad_keys.contains(*key)).cloned().collect();
+        released.iter().for_each(|key| self.release(key.as_str(), done));
         done.dropped.extend(staged.passed_over);
         // Growing step by step would look at every key again and again.
         let (slots, hasher) = (&self.slots, &self.hasher);
@@ -278,19 +291,11 @@ impl<T> Store<T> {
         }
         // After the good ones: what is bad here is the last word of the list about its key.
         for bad in staged.bad {
-            if let Some(known) =
-                bad.key.as_ref().and_then(|key| before.get(key)).filter(|known| known.version == bad.version)
-            {
-                self.quarantine.insert(known.key.clone().expect("it was found by its key"), known.clone());
-            }
-            self.put_aside(bad, done);
+            self.quarantine(bad, done);
         }
     }
 
     fn upsert_and_tell(&mut self, known: Option<Slot>, fresh: Fresh<T>, cause: Cause, done: &mut Committed<T>) {
-        if !self.quarantine.is_empty() {
-            self.quarantine.remove(fresh.object.key().as_str());
-        }
         let new = fresh.object.clone();
         let added = |object| Notification::Added { object, initial: false, cause };
         match self.put(known, fresh) {
@@ -307,17 +312,27 @@ impl<T> Store<T> {
         }
     }
 
-    fn put_aside(&mut self, bad: BadItem, done: &mut Committed<T>) {
+    fn quarantine(&mut self, bad: Rejected, done: &mut Committed<T>) {
         let Some(key) = bad.key.clone() else {
-            done.receipt.quarantined.push(bad);
+            done.receipt.quarantined.push(BadItem::clone(&bad));
             return;
         };
         if let Some(slot) = self.find(key.as_str()) {
             self.stale.insert(slot);
         }
-        if self.quarantine.get(&key).is_none_or(|known| known.version != bad.version) {
-            done.receipt.quarantined.push(bad.clone());
+        let before = self.quarantine.insert(key.clone(), bad.clone());
+        if before.as_ref().is_none_or(|before| before.version != bad.version) {
+            done.receipt.quarantined.push(BadItem::clone(&bad));
         }
-        self.quarantine.insert(key, bad);
+        if before.as_ref().is_none_or(|before| before.metadata() != bad.metadata()) {
+            done.receipt.quarantine_changes.push(QuarantineChange { key, before, after: Some(bad) });
+        }
+    }
+
+    /// Takes a key out of quarantine, if it is there.
+    fn release(&mut self, key: &str, done: &mut Committed<T>) {
+        if let Some((key, before)) = self.quarantine.remove_entry(key) {
+            done.receipt.quarantine_changes.push(QuarantineChange { key, before: Some(before), after: None });
+        }
     }
 }

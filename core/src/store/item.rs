@@ -1,13 +1,11 @@
 //! Decoded list items and watch events on their way into the store.
 
 use super::index::{AllValues, Indexers};
+use super::quarantine::Rejected;
 use super::slot::Slot;
 use crate::guard::Guard;
 use crate::object::{Key, KeyRef, Obj, Version, VersionRef};
-use crate::wire::{clip, excerpt};
-use alloc::format;
 use alloc::string::String;
-use core::fmt;
 use smallvec::SmallVec;
 
 /// One raw item after decoding.
@@ -23,7 +21,7 @@ pub(crate) enum Item<T> {
     /// An object that was deleted.
     Gone { known: Option<Slot>, gone: Gone<T> },
     /// An object that could not be built. It counts as present.
-    Bad { known: Option<Slot>, bad: BadItem },
+    Bad { known: Option<Slot>, bad: Rejected },
 }
 
 impl<T> Item<T> {
@@ -91,7 +89,7 @@ impl<T> Fresh<T> {
     }
 
     /// Computes the values anew if other index functions made them.
-    pub(crate) fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) -> Result<(), BadItem> {
+    pub(crate) fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) -> Result<(), Rejected> {
         if self.generation == indexers.generation {
             return Ok(());
         }
@@ -113,7 +111,7 @@ impl<T> Fresh<T> {
             (ran, _) => {
                 let panic = ran.err().unwrap_or_else(|| String::from("it did not run"));
                 let reason = indexers.panicked(&values, &panic);
-                Err(BadItem::new(Some(self.object.key().to_key()), self.object.version().to_version(), reason))
+                Err(Rejected::of_object(&self.object, &reason))
             }
         }
     }
@@ -131,47 +129,3 @@ impl<T> Indexers<T> {
         Fresh { object, values, generation: self.generation, same: None }
     }
 }
-
-/// The longest reason that is kept, in bytes. A decoder may quote the object, which is megabytes at worst, and each
-/// quarantined object keeps its reason for as long as it stays.
-const REASON_BYTES: usize = 1024;
-
-/// An item that could not become an object.
-///
-/// Its `Display` is a sentence for a log, on one line: `web/a at version 7 cannot be used: …`.
-#[derive(Clone, PartialEq, Eq)]
-pub struct BadItem {
-    /// Its key, if the metadata could be read that far.
-    pub key: Option<Key>,
-    /// Its version; empty if it has none.
-    pub version: Version,
-    /// What is wrong with it; at most 1 KiB.
-    pub reason: String,
-}
-
-impl BadItem {
-    pub(crate) fn new(key: Option<Key>, version: Version, reason: impl fmt::Display) -> Self {
-        let mut reason = format!("{reason}");
-        clip(&mut reason, REASON_BYTES);
-        reason.shrink_to_fit();
-        BadItem { key, version, reason }
-    }
-}
-
-impl fmt::Display for BadItem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.key {
-            // Names come from the server, and some kinds allow any character in them.
-            Some(key) => f.write_str(&excerpt(key.as_str().as_bytes()))?,
-            None => f.write_str("an object without a readable name")?,
-        }
-        if !self.version.is_empty() {
-            write!(f, " at version {}", excerpt(self.version.as_str().as_bytes()))?;
-        }
-        write!(f, " cannot be used: {}", self.reason)
-    }
-}
-
-crate::debug_is_display!(BadItem);
-
-impl core::error::Error for BadItem {}

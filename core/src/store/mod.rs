@@ -37,6 +37,7 @@ mod commit;
 mod freshness;
 mod index;
 mod item;
+mod quarantine;
 mod slot;
 mod slots;
 mod staged;
@@ -49,8 +50,8 @@ pub use index::{
     IndexBuild, IndexDef, IndexError, IndexValue, IndexValues, LABEL_PREFIX, NAMESPACE, PreparedIndex, RemovedIndex,
     ValueText, ValueWalk, Values,
 };
-pub use item::BadItem;
 pub use item::Fresh;
+pub use quarantine::{BadItem, Lookup, QuarantineChange, Undecodable};
 pub use slot::Slot;
 pub use slots::Snapshot;
 pub use staged::Staged;
@@ -59,6 +60,7 @@ pub(crate) use bitset::{Word, Words, merge};
 pub(crate) use commit::{Change, Moves, Spare};
 pub(crate) use index::{AllValues, Index, Lent, Source, Span};
 pub(crate) use item::{Gone, Item};
+pub(crate) use quarantine::Rejected;
 pub(crate) use slots::{Part, PartIter};
 
 use crate::object::{Key, Obj, Version, VersionRef};
@@ -83,7 +85,7 @@ pub struct Store<T> {
     indexers: Indexers<T>,
     /// Objects whose newest version could not be decoded: what the store has is older.
     stale: SlotSet,
-    quarantine: BTreeMap<Key, BadItem>,
+    quarantine: BTreeMap<Key, Rejected>,
     /// Written in place.
     version: Version<String>,
     /// Moves with every object that comes, changes or goes.
@@ -170,6 +172,20 @@ impl<T> Store<T> {
         self.slots.get(self.find(key)?)
     }
 
+    /// Returns whether the object with this key is present, gone or undecodable.
+    pub fn lookup(&self, key: &str) -> Lookup<T> {
+        match (self.quarantine.get(key), self.get(key)) {
+            (Some(rejected), cached) => Lookup::Undecodable(Undecodable::new(rejected, cached)),
+            (None, Some(object)) => Lookup::Present(object.clone()),
+            (None, None) => Lookup::Gone,
+        }
+    }
+
+    /// The objects whose newest version could not be decoded, sorted by key.
+    pub fn undecodable(&self) -> impl Iterator<Item = Undecodable<T>> {
+        self.quarantine.iter().map(|(key, rejected)| Undecodable::new(rejected, self.get(key.as_str())))
+    }
+
     /// All objects, in no order that a user may rely on.
     pub fn iter(&self) -> impl Iterator<Item = &Obj<T>> {
         self.slots.iter().map(|(_, object)| object)
@@ -248,17 +264,17 @@ impl<T> Store<T> {
 
     /// The items whose newest version could not be built, with the reason.
     pub fn quarantined(&self) -> impl Iterator<Item = &BadItem> {
-        self.quarantine.values()
+        self.quarantine.values().map(|bad| &**bad)
     }
 
     /// The newest version of a key, if it could not be built.
     pub fn quarantined_key(&self, key: &str) -> Option<&BadItem> {
-        self.quarantine.get(key)
+        self.quarantine.get(key).map(|bad| &**bad)
     }
 
-    /// True if the server has a newer version of this object that could not be decoded.
+    /// True if the newest version of this object could not be decoded, whether or not an older one is cached.
     pub fn is_stale_key(&self, key: &str) -> bool {
-        self.find(key).is_some_and(|slot| self.stale.contains(slot))
+        self.quarantine.contains_key(key)
     }
 
     /// Puts an object in by hand: for a store without an informer. Gives back what was there.
@@ -266,6 +282,7 @@ impl<T> Store<T> {
         // Looked up first: what that reads of memory is on its way while values are computed.
         let Some(slot) = self.find_bytes(Obj::key_bytes(&object)) else {
             let fresh = self.indexers.fresh(object);
+            self.supersede(&fresh.object);
             self.put(None, fresh);
             self.check();
             return None;
@@ -274,6 +291,7 @@ impl<T> Store<T> {
         let values: SmallVec<[Lent<'_>; 3]> = self.indexers.list.iter().map(|index| index.lend(&object)).collect();
         self.indexes.iter_mut().zip(&values).for_each(|(index, values)| index.change_to(slot, values));
         drop(values);
+        self.supersede(&object);
         self.stale.remove(slot);
         self.revision += 1;
         let old = self.slots.replace(slot, object);
@@ -322,6 +340,13 @@ impl<T> Store<T> {
         replaced
     }
 
+    /// An object that is inserted directly replaces a quarantined version.
+    fn supersede(&mut self, object: &Obj<T>) {
+        if !self.quarantine.is_empty() {
+            self.quarantine.remove(object.key().as_str());
+        }
+    }
+
     /// Other versions of objects that are there.
     fn replace_each(&mut self, known: SmallVec<[(Slot, Obj<T>); COMMIT_EVENTS]>, replaced: &mut Vec<Obj<T>>) {
         // Index functions may panic: all of them have run before anything changes.
@@ -337,6 +362,7 @@ impl<T> Store<T> {
         drop(values);
         replaced.reserve(known.len());
         for (slot, object) in known {
+            self.supersede(&object);
             self.stale.remove(slot);
             self.revision += 1;
             replaced.push(self.slots.replace(slot, object));
@@ -366,6 +392,7 @@ impl<T> Store<T> {
 
     /// Takes an object out by hand: for a store without an informer.
     pub fn remove(&mut self, key: &str) -> Option<Obj<T>> {
+        self.quarantine.remove(key);
         let slot = self.find(key)?;
         let old = self.take(slot);
         self.check();
@@ -625,7 +652,7 @@ mod tests {
     fn a_store_stands_for_the_newest_version_that_events_carry() {
         let mut store = Store::new(7);
         store.version.set(VersionRef::of("8"));
-        let nameless = BadItem::new(None, Version::default(), "no name");
+        let nameless = Rejected::from(BadItem::new(None, Version::default(), "no name"));
         let items = vec![
             Item::Fresh { known: None, fresh: Fresh::bare(object("a", "9")) },
             Item::Gone { known: None, gone: Gone::Named { key: Key::new("web", "b"), version: Version::new("10") } },

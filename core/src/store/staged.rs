@@ -5,7 +5,8 @@
 
 use super::Store;
 use super::index::Indexers;
-use super::item::{BadItem, Fresh, Gone, Item};
+use super::item::{Fresh, Gone, Item};
+use super::quarantine::{BadItem, Rejected};
 use super::slot::Slot;
 use super::slots::SlotSet;
 use crate::guard::Guard;
@@ -25,9 +26,9 @@ pub struct Staged<T> {
     set_back: bool,
     /// In the list's order; `None` where a streaming list took an object back.
     pub(super) fresh: Vec<Option<Fresh<T>>>,
-    pub(super) bad: Vec<BadItem>,
+    pub(super) bad: Vec<Rejected>,
     /// The keys in `bad`.
-    bad_keys: BTreeSet<Key>,
+    pub(super) bad_keys: BTreeSet<Key>,
     /// Places in `fresh` by key: the last word of a list about a key wins, and there is one word.
     by_key: HashTable<u32>,
     /// Objects of which the list had a later word, to be dropped where the list is done with.
@@ -137,7 +138,7 @@ impl<T> Staged<T> {
 
     /// The first item that could not be built: what a strict informer asks.
     pub(crate) fn first_bad(&self) -> Option<&BadItem> {
-        self.bad.first()
+        self.bad.first().map(|bad| &**bad)
     }
 
     /// See [`Commit::reindex`](super::Commit::reindex).

@@ -18,7 +18,7 @@ use super::excerpt::excerpt;
 use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
 use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
-use crate::object::{Key, Resource};
+use crate::object::{Key, Resource, repair_utf8};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -147,8 +147,9 @@ impl RawBatch {
         let mut spans = marks.item_spans();
         for (index, span) in spans.iter_mut().enumerate().filter(|(_, span)| span.is_present()) {
             (span.start, span.end) = (span.start - base, span.end - base);
-            if marks.is_escaped(index) {
-                let text = unescape(span.of(&self.bytes[json.clone()])).unwrap_or_default();
+            let raw = span.of(&self.bytes[json.clone()]);
+            if marks.is_escaped(index) || !raw.is_ascii() {
+                let text = unescape(repair_utf8(raw).as_bytes()).unwrap_or_default();
                 let behind = self.bytes.len() - start;
                 self.bytes.extend_from_slice(text.as_bytes());
                 *span = Span::new(behind, self.bytes.len() - start);
@@ -180,7 +181,7 @@ impl fmt::Debug for RawBatch {
     }
 }
 
-/// One object as it came. Each text is empty if the object does not have it, or not as a string of valid UTF-8.
+/// One object as it came. A field is empty if it is missing or not a string. Invalid UTF-8 in it becomes U+FFFD.
 ///
 /// If a field stands twice, the last one counts, and a second `metadata` replaces the first with all that was in it: what
 /// serde_json makes of a map, and what `k8s-openapi`'s types make of it (types that derive `Deserialize` refuse the object).
@@ -292,11 +293,11 @@ mod tests {
     }
 
     #[test]
-    fn invalid_utf8_counts_as_absent() {
+    fn invalid_utf8_in_the_identity_is_replaced() {
         let mut batch = RawBatch::new();
         batch.push(ItemKind::Listed, b"{\"metadata\":{\"name\":\"a\xff\",\"uid\":\"\\n\xff\",\"namespace\":\"n\"}}");
-        assert_eq!((batch.get(0).name, batch.get(0).uid, batch.get(0).namespace), ("", "", "n"));
-        assert_eq!(batch.get(0).key(), None);
+        assert_eq!((batch.get(0).name, batch.get(0).uid, batch.get(0).namespace), ("a\u{fffd}", "\n\u{fffd}", "n"));
+        assert_eq!(batch.get(0).key(), Some(Key::new("n", "a\u{fffd}")));
     }
 
     #[test]

@@ -413,8 +413,8 @@ mod bytes {
         }
     }
 
-    /// F41: bytes in a text are not the scanner's to judge, so one odd object leaves its neighbours alone; but a name
-    /// that is no text names nothing.
+    /// F41: bytes in a text are not the scanner's to judge, so one odd object leaves its neighbours alone. In a name,
+    /// each invalid byte becomes U+FFFD, as in Go.
     #[test]
     fn odd_bytes_in_texts_stay_with_their_object() {
         for odd in [&b"\xff"[..], b"\xc0\x80", b"\xed\xa0\x80", b"\xf0\x9f", b"\x80"] {
@@ -426,8 +426,9 @@ mod bytes {
             let mut batch = RawBatch::new();
             assert_eq!(ListDecoder::new(Limits::default()).feed(&body, &mut batch), Ok(()), "{odd:?}");
             let names: Vec<_> = batch.iter().map(|item| (item.name, item.uid)).collect();
-            assert_eq!(names, [("a", "u"), ("", "u"), ("c", "u")], "{odd:?}");
-            assert_eq!(batch.get(1).key(), None);
+            let repaired = "\u{fffd}".repeat(odd.len());
+            assert_eq!(names, [("a", "u"), (repaired.as_str(), "u"), ("c", "u")], "{odd:?}");
+            assert_eq!(batch.get(1).key().unwrap().as_str(), repaired);
         }
         let mut batch = RawBatch::new();
         let frame = b"{\"type\":\"ADD\xffED\",\"object\":{}}";

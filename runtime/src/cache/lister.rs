@@ -10,7 +10,7 @@ use crate::cache::store::SharedStore;
 use crate::sync::Arc;
 use informer_core::lister::{Detached, HANDLES_AT_ONCE, Lister as CoreLister, Objects, TokenError, View};
 use informer_core::selector::LabelSelector;
-use informer_core::store::{IndexError, IndexValue, Snapshot, Store, ValueWalk};
+use informer_core::store::{IndexError, IndexValue, Lookup, Snapshot, Store, Undecodable, ValueWalk};
 use informer_core::{Key, Obj, Object};
 use std::fmt;
 use std::marker::PhantomData;
@@ -57,10 +57,29 @@ impl<T> Lister<T> {
         self.store.get(key).filter(|object| scope.is_empty() || object.key().namespace() == scope)
     }
 
-    /// True if the server has a newer version of this object, which could not be decoded: what [`get`](Self::get) gives is older,
-    /// and a write that is based on it is refused until there is a version that can be read.
+    /// Returns whether the object with this key is present, gone or undecodable.
+    ///
+    /// Use this instead of [`get`](Self::get) before acting on the absence of an object.
+    pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
+        if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone }
+    }
+
+    /// The objects in the lister's scope whose newest version could not be decoded, sorted by key.
+    ///
+    /// Lists and indexes show the last good version of such an object, or omit it if there is none.
+    pub fn undecodable(&self) -> Vec<Undecodable<T>> {
+        self.store.undecodable().into_iter().filter(|object| self.covers(object.key())).collect()
+    }
+
+    /// True if the newest version of this object could not be decoded.
+    ///
+    /// [`get`](Self::get) then returns an older version, or `None` if no version was ever decoded.
     pub fn is_stale(&self, key: &Key<impl AsRef<str>>) -> bool {
-        self.get(key).is_some_and(|object| self.store.read(|store| store.is_stale_key(object.key().as_str())))
+        self.covers(key) && self.store.is_stale(key)
+    }
+
+    fn covers(&self, key: &Key<impl AsRef<str>>) -> bool {
+        self.scope().is_empty() || key.borrowed().namespace() == self.scope()
     }
 
     /// True if there is an object of this key, which stands in the cache as it is, whatever the lister's scope. No

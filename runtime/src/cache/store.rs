@@ -18,7 +18,7 @@ use crate::guard::{CatchUnwind, refuse_held};
 use crate::guard::{drop_each, drop_quietly};
 use crate::sync::{Arc, Mutex, MutexGuard, RwLock};
 use informer_core::saved::Saved;
-use informer_core::store::{Commit, Committed, IndexDef, Snapshot, Store};
+use informer_core::store::{Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
 
 /// A list that changes more objects than this is built aside, so that readers wait for a swap and not for the work.
@@ -109,6 +109,26 @@ impl<T> SharedStore<T> {
         let store = self.store.read();
         let found = store.get(key.as_ref());
         found.or_else(|| self.cluster_scoped.then(|| store.get(key.borrowed().name()))?).cloned()
+    }
+
+    /// Returns whether the object with this key is present, gone or undecodable. The key is read as by [`get`](Self::get).
+    pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
+        let store = self.store.read();
+        match store.lookup(key.as_ref()) {
+            Lookup::Gone if self.cluster_scoped => store.lookup(key.borrowed().name()),
+            found @ (Lookup::Present(_) | Lookup::Gone | Lookup::Undecodable(_)) => found,
+        }
+    }
+
+    /// True if [`lookup`](Self::lookup) would return `Undecodable`. Clones no object, so it never drops one.
+    pub(crate) fn is_stale(&self, key: &Key<impl AsRef<str>>) -> bool {
+        let store = self.store.read();
+        store.is_stale_key(key.as_ref()) || self.cluster_scoped && store.is_stale_key(key.borrowed().name())
+    }
+
+    /// The objects whose newest version could not be decoded, sorted by key.
+    pub fn undecodable(&self) -> Vec<Undecodable<T>> {
+        self.store.read().undecodable().collect()
     }
 
     /// All objects at this instant, for a walk that holds up nobody.

@@ -3,7 +3,7 @@
 
 use crate::fifo::InOrderQueue;
 use crate::object::{Key, Obj, Uid, Version};
-use crate::store::{BadItem, Fresh, Gone, Item, Staged, Store};
+use crate::store::{BadItem, Fresh, Gone, Item, Lookup, Rejected, Staged, Store};
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -46,8 +46,8 @@ fn object(n: u8, version: u32) -> Obj<()> {
     Obj::new(key(n), Uid::new("u"), Version::new(&version.to_string()), ())
 }
 
-fn bad(n: u8, version: u32) -> BadItem {
-    BadItem::new(Some(key(n)), Version::new(&version.to_string()), "unreadable")
+fn bad(n: u8, version: u32) -> Rejected {
+    BadItem::new(Some(key(n)), Version::new(&version.to_string()), "unreadable").into()
 }
 
 #[derive(Default)]
@@ -132,6 +132,8 @@ proptest! {
     #[test]
     fn what_cannot_be_built_is_told_once_and_takes_nothing_away(steps in prop::collection::vec(step(), 0..40)) {
         let (mut store, mut queue, mut model) = (Store::new(7), InOrderQueue::default(), Model::default());
+        // The quarantine as rebuilt from the reported changes alone.
+        let mut mirror = BTreeMap::new();
         for step in steps {
             let mut wanted = Vec::new();
             match step {
@@ -151,16 +153,35 @@ proptest! {
             }
             let mut told = Vec::new();
             while let Some(commit) = queue.pop() {
-                told.extend(store.commit(commit).receipt.quarantined.iter().map(|bad| bad.to_string()));
+                let done = store.commit(commit);
+                for change in done.quarantine_changes() {
+                    let before = match change.after() {
+                        Some(after) => mirror.insert(change.key().clone(), after.clone()),
+                        None => mirror.remove(change.key()),
+                    };
+                    prop_assert_eq!(change.before(), before.as_ref());
+                    prop_assert_ne!(change.before(), change.after());
+                }
+                told.extend(done.receipt.quarantined.iter().map(|bad| bad.to_string()));
             }
             prop_assert_eq!(told, wanted);
             for n in 0..5 {
                 let name = n.to_string();
                 let held = store.get(&name).map(|object| object.version().to_string());
                 prop_assert_eq!(held, model.good.get(&n).map(|version| version.to_string()));
-                let stale = model.good.contains_key(&n) && model.bad.contains_key(&n);
+                let number = |version: &str| version.parse::<u32>().unwrap();
+                let found = match store.lookup(&name) {
+                    Lookup::Present(object) => (Some(number(object.version().as_str())), None),
+                    Lookup::Gone => (None, None),
+                    Lookup::Undecodable(bad) => {
+                        (bad.last_good().map(|old| number(old.version().as_str())), Some(number(bad.version().as_str())))
+                    }
+                };
+                prop_assert_eq!(found, (model.good.get(&n).copied(), model.bad.get(&n).copied()));
+                let stale = model.bad.contains_key(&n);
                 prop_assert_eq!(store.is_stale_key(&name), stale, "the server has a newer one of {}", n);
             }
+            prop_assert_eq!(&mirror, &store.undecodable().map(|bad| (bad.key().clone(), bad.metadata().clone())).collect());
             let aside: Vec<String> = store.quarantined().map(|bad| format!("{bad}")).collect();
             prop_assert_eq!(aside, model.bad.iter().map(|(n, at)| bad(*n, *at).to_string()).collect::<Vec<_>>());
         }

@@ -1,0 +1,234 @@
+//! Objects that exist on the server but could not be decoded, transformed or indexed.
+
+use crate::object::{Key, Obj, ObjectMeta, UidRef, Version, same_incarnation};
+use crate::wire::{clip, excerpt};
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use core::fmt;
+use core::ops::Deref;
+
+/// What a cache knows about one key. Unlike `get`, it tells a deleted object from one that failed to decode.
+pub enum Lookup<T> {
+    /// The newest version that the cache has received.
+    Present(Obj<T>),
+    /// The object does not exist, or is outside the cache's namespace and selectors. Meaningful only after the cache has synced.
+    Gone,
+    /// The object exists, but its newest version could not be decoded. Do not treat it as deleted.
+    Undecodable(Undecodable<T>),
+}
+
+impl<T> Clone for Lookup<T> {
+    fn clone(&self) -> Self {
+        match self {
+            Lookup::Present(object) => Lookup::Present(object.clone()),
+            Lookup::Gone => Lookup::Gone,
+            Lookup::Undecodable(object) => Lookup::Undecodable(object.clone()),
+        }
+    }
+}
+
+impl<T> fmt::Debug for Lookup<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Lookup::Present(object) => write!(f, "Present({object:?})"),
+            Lookup::Gone => f.write_str("Gone"),
+            Lookup::Undecodable(object) => write!(f, "Undecodable({object})"),
+        }
+    }
+}
+
+/// An object whose newest version does not fit the type, was rejected by the transform, or made an index function panic.
+///
+/// It stays quarantined until a usable version arrives or the object is deleted. Cloning is cheap. `Display` prints the key,
+/// the version and the error on one line.
+#[doc(alias = "DeserializeGuard", alias = "InvalidObject")]
+pub struct Undecodable<T> {
+    rejected: Rejected,
+    last_good: Option<Obj<T>>,
+}
+
+impl<T> Undecodable<T> {
+    pub(super) fn new(rejected: &Rejected, cached: Option<&Obj<T>>) -> Self {
+        let uid = UidRef::of(&rejected.metadata().uid);
+        let last_good = cached.filter(|cached| same_incarnation(cached.uid(), uid)).cloned();
+        Undecodable { rejected: rejected.clone(), last_good }
+    }
+
+    /// The object's namespace and name.
+    pub fn key(&self) -> &Key {
+        self.rejected.key.as_ref().expect("only items with a key are quarantined")
+    }
+
+    /// The resource version that failed to decode.
+    pub fn version(&self) -> &Version {
+        &self.rejected.version
+    }
+
+    /// The metadata of that version as the server sent it, without any field, label or owner that is itself malformed.
+    ///
+    /// Only the name, namespace, uid and version are set if the JSON has a syntax error, or if an index function panicked on
+    /// an object that was fed manually or decoded before that index was added.
+    pub fn metadata(&self) -> &ObjectMeta {
+        self.rejected.metadata()
+    }
+
+    /// The cause, as in `spec.addr: invalid IP address syntax`. Truncated after 1 KiB.
+    pub fn error(&self) -> &str {
+        &self.rejected.reason
+    }
+
+    /// The last version that was decoded, if the cache has one with the same uid. It is out of date.
+    pub fn last_good(&self) -> Option<&Obj<T>> {
+        self.last_good.as_ref()
+    }
+}
+
+impl<T> Clone for Undecodable<T> {
+    fn clone(&self) -> Self {
+        Undecodable { rejected: self.rejected.clone(), last_good: self.last_good.clone() }
+    }
+}
+
+impl<T> fmt::Display for Undecodable<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&*self.rejected, f)
+    }
+}
+
+impl<T> fmt::Debug for Undecodable<T> {
+    /// Omits the metadata, because an annotation may hold a Secret's data.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl<T> core::error::Error for Undecodable<T> {}
+
+/// A key entered quarantine, changed while quarantined, or left quarantine.
+#[derive(Clone)]
+pub struct QuarantineChange {
+    pub(super) key: Key,
+    pub(super) before: Option<Rejected>,
+    pub(super) after: Option<Rejected>,
+}
+
+impl QuarantineChange {
+    /// The object's namespace and name.
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// The [metadata](Undecodable::metadata) before the change. `None` if the key was not quarantined.
+    pub fn before(&self) -> Option<&ObjectMeta> {
+        self.before.as_ref().map(Rejected::metadata)
+    }
+
+    /// The [metadata](Undecodable::metadata) after the change. `None` if the object was decoded or deleted.
+    pub fn after(&self) -> Option<&ObjectMeta> {
+        self.after.as_ref().map(Rejected::metadata)
+    }
+}
+
+impl fmt::Debug for QuarantineChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("QuarantineChange")
+            .field("before", &self.before.as_deref())
+            .field("after", &self.after.as_deref())
+            .finish()
+    }
+}
+
+/// A [`BadItem`] with its metadata. `BadItem` is exhaustive, so it cannot gain the field.
+#[derive(Clone)]
+pub(crate) struct Rejected(Arc<(BadItem, ObjectMeta)>);
+
+impl Rejected {
+    pub(crate) fn new(item: BadItem, metadata: ObjectMeta) -> Self {
+        Rejected(Arc::new((item, metadata)))
+    }
+
+    /// For an object whose JSON is not available.
+    pub(super) fn of_object<T>(object: &Obj<T>, reason: &str) -> Self {
+        let metadata = ObjectMeta {
+            name: object.key().name().into(),
+            namespace: object.key().namespace().into(),
+            uid: object.uid().to_string(),
+            resource_version: object.version().as_str().into(),
+            ..ObjectMeta::default()
+        };
+        Rejected::new(BadItem::new(Some(object.key().to_key()), object.version().to_version(), reason), metadata)
+    }
+
+    pub(super) fn metadata(&self) -> &ObjectMeta {
+        &self.0.1
+    }
+}
+
+impl From<BadItem> for Rejected {
+    /// For an item of which only the version is known.
+    fn from(item: BadItem) -> Self {
+        let metadata = ObjectMeta { resource_version: item.version.as_str().into(), ..ObjectMeta::default() };
+        Rejected::new(item, metadata)
+    }
+}
+
+impl Deref for Rejected {
+    type Target = BadItem;
+
+    fn deref(&self) -> &BadItem {
+        &self.0.0
+    }
+}
+
+/// The longest reason that is kept, in bytes. A decoder may quote the object, which is megabytes at worst, and each
+/// quarantined object keeps its reason for as long as it stays.
+const REASON_BYTES: usize = 1024;
+
+/// An item that could not become an object.
+///
+/// Its `Display` is a sentence for a log, on one line: `web/a at version 7 cannot be used: …`.
+#[derive(Clone, PartialEq, Eq)]
+pub struct BadItem {
+    /// Its key, if the metadata could be read that far.
+    pub key: Option<Key>,
+    /// Its version; empty if it has none.
+    pub version: Version,
+    /// What is wrong with it; at most 1 KiB.
+    pub reason: String,
+}
+
+impl BadItem {
+    pub(crate) fn new(key: Option<Key>, version: Version, reason: impl fmt::Display) -> Self {
+        // Decoders quote text from the server, such as the name of an unknown variant.
+        let text = reason.to_string();
+        let mut reason = String::new();
+        for character in text.chars().take(REASON_BYTES + 1) {
+            if character.is_control() {
+                reason.extend(character.escape_default());
+            } else {
+                reason.push(character);
+            }
+        }
+        clip(&mut reason, REASON_BYTES);
+        reason.shrink_to_fit();
+        BadItem { key, version, reason }
+    }
+}
+
+impl fmt::Display for BadItem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            // Names come from the server, and some kinds allow any character in them.
+            Some(key) => f.write_str(&excerpt(key.as_str().as_bytes()))?,
+            None => f.write_str("an object without a readable name")?,
+        }
+        if !self.version.is_empty() {
+            write!(f, " at version {}", excerpt(self.version.as_str().as_bytes()))?;
+        }
+        write!(f, " cannot be used: {}", self.reason)
+    }
+}
+
+crate::debug_is_display!(BadItem);
+
+impl core::error::Error for BadItem {}

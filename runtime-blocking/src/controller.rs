@@ -1,48 +1,52 @@
-//! [`Controller`]: worker threads that reconcile what informers call for.
-//!
-//! ```no_run
-//! use informer_blocking::{Client, Controller, DynamicObject, Factory, Outcome, Resource, generation_changed};
-//! use std::time::Duration;
-//!
-//! let factory = Factory::new(Client::connect_default()?);
-//! let widgets = factory.informer_of::<DynamicObject>(Resource::namespaced("example.com", "v1", "widgets", "Widget"));
-//! let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
-//! let controller = Controller::new(widgets).when(generation_changed()).owns(&pods).workers(2);
-//! let running = controller.start(|key, cx| {
-//!     match cx.get(&key) {
-//!         None => println!("{key} is gone"),
-//!         Some(widget) => println!("{key} is at version {}", widget.version()),
-//!     }
-//!     Ok(Outcome::done())
-//! });
-//! factory.start();
-//! running.wait(Duration::MAX)?;
-//! # Ok::<(), informer_blocking::Error>(())
-//! ```
+//! [`Controller`]: reconciles enqueued keys on worker threads.
 
-use crate::factory::Inner;
-use crate::informer::{Informer, run_handler};
-use informer_core::controller::{Counts, Mapper, Outcome, Overdue, Predicate, ReconcileError, Verdict};
-use informer_core::queue::Limiter;
+use crate::informer::run_handler;
+use crate::shared::Inner;
+use informer_core::controller::{Outcome, ReconcileError, Verdict};
 use informer_core::{Key, Object};
 use informer_runtime::Error;
 use informer_runtime::controller::{Context, ControllerBuilder, ControllerCore, Work};
-use informer_runtime::factory::Lives;
 use informer_runtime::guard::{self, Quiet};
 use informer_runtime::informer::InformerHandle;
 use informer_runtime::sync::Arc;
+use informer_runtime::sync::Lives;
 use std::fmt;
 use std::time::Duration;
 
-/// What a controller reconciles and what makes it do so.
+/// Builds a controller: which objects it reconciles, and which changes trigger a reconcile.
 ///
-/// To test a reconciler, call it: its [`Context`] can be made by hand.
+/// Reconciles begin when all of the controller's informers have synced. A key is never reconciled twice at once; if it is
+/// enqueued while running, it runs again afterwards. An error or panic is reported to the factory's observer and retried
+/// with backoff.
+///
+/// ```no_run
+/// use informer_blocking::{Client, Controller, DynamicObject, Factory, Outcome, Resource, generation_changed};
+/// use std::time::Duration;
+///
+/// let factory = Factory::new(Client::connect_default()?);
+/// let widgets = factory.informer_of::<DynamicObject>(Resource::namespaced("example.com", "v1", "widgets", "Widget"));
+/// let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
+/// let controller = Controller::new(widgets).when(generation_changed()).owns(&pods).workers(2);
+/// let running = controller.start(|key, cx| {
+///     match cx.get(&key) {
+///         None => println!("{key} is gone"),
+///         Some(widget) => println!("{key} is at version {}", widget.version()),
+///     }
+///     Ok(Outcome::done())
+/// });
+/// factory.start();
+/// running.wait(Duration::MAX)?;
+/// # Ok::<(), informer_blocking::Error>(())
+/// ```
+///
+/// To test the triggers without a server, use [`Factory::fed`](crate::Factory::fed). To test only the reconciler, call it
+/// with a context from [`Context::new`].
 ///
 /// ```
 /// use informer_blocking::{Context, DynamicObject, Key, Lister, Obj, Object, Outcome, ReconcileError, Resource};
 /// use std::time::Duration;
 ///
-/// /// What the controller is started with: `controller.start(reconcile)`.
+/// /// In production: `controller.start(reconcile)`.
 /// fn reconcile(key: Key, cx: Context<DynamicObject>) -> Result<Outcome, ReconcileError> {
 ///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
 ///     if !widget.json().contains("\"size\"") {
@@ -61,8 +65,6 @@ use std::time::Duration;
 /// assert_eq!(reconcile(gone, cx.with_attempt(3)), Ok(Outcome::done()));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-///
-/// To test what calls for it, too, feed an informer: see [`Factory::fed`](crate::Factory::fed).
 #[must_use = "a controller does nothing until `start` or `run`"]
 pub struct Controller<T> {
     builder: ControllerBuilder<T>,
@@ -70,63 +72,25 @@ pub struct Controller<T> {
     factory: Arc<Inner>,
 }
 
-impl<T: Object> Controller<T> {
-    /// A controller of the objects of an informer: each change of one, and its deletion, calls for its key.
-    pub fn new(informer: Informer<T>) -> Self {
-        let Informer { handle, factory } = informer;
-        Controller { builder: ControllerBuilder::new(handle.clone()), handle, factory }
-    }
+informer_runtime::controller_methods!();
 
-    fn with(mut self, change: impl FnOnce(ControllerBuilder<T>) -> ControllerBuilder<T>) -> Self {
-        self.builder = change(self.builder);
+impl<T: Object> Controller<T> {
+    /// Sets how long a reconcile may take before it is reported. Zero, the default, means no limit.
+    ///
+    /// A thread cannot be cancelled. A reconcile past its deadline is reported once as
+    /// [`Observed::Overdue`](crate::Observed::Overdue) and listed by [`stuck`](RunningController::stuck) until it returns. Its
+    /// key does not run again in the meantime, and the other workers continue. Use [`Context::deadline`] to set timeouts
+    /// inside the reconciler.
+    pub fn reconcile_deadline(mut self, deadline: Duration) -> Self {
+        self.builder = self.builder.reconcile_deadline(deadline);
         self
     }
 
-    /// Only changes of the object itself that `predicate` passes.
-    pub fn when(self, predicate: impl Predicate<T>) -> Self {
-        self.with(|builder| builder.when(predicate))
-    }
-
-    /// Changes of objects that an object of this controller's type owns call for their owner.
+    /// Starts the workers. They wait for the controller's informers to sync, so start the factory too.
     ///
     /// # Panics
     ///
-    /// If the kind of this controller's own objects is not known: see [`controller_of`](crate::controller_of).
-    pub fn owns<U: Object>(self, informer: &Informer<U>) -> Self {
-        self.with(|builder| builder.owns(&informer.handle))
-    }
-
-    /// Changes of other objects call for the keys that `mapper` names.
-    pub fn watches<U: Object>(self, informer: &Informer<U>, mapper: impl Mapper<U>) -> Self {
-        self.with(|builder| builder.watches(&informer.handle, mapper))
-    }
-
-    /// How many reconciles may run at a time; 4 by default, at least 1. Never two for one key.
-    pub fn workers(self, workers: usize) -> Self {
-        self.with(|builder| builder.workers(workers))
-    }
-
-    /// How retries are spaced.
-    pub fn limiter(self, limiter: Limiter) -> Self {
-        self.with(|builder| builder.limiter(limiter))
-    }
-
-    /// How long a reconcile may take; for ever by default, and if it is zero.
-    ///
-    /// A function that runs on a thread cannot be stopped. One that is over its deadline is told once, as
-    /// [`Observed::Overdue`](crate::Observed::Overdue), and is [`stuck`](RunningController::stuck)
-    /// until it returns. Its key is not run beside it, and other workers go on. So give what it waits for a time limit,
-    /// for which [`Context::deadline`] is there.
-    pub fn reconcile_deadline(self, deadline: Duration) -> Self {
-        self.with(|builder| builder.reconcile_deadline(deadline))
-    }
-
-    /// Starts the workers. `reconcile` is first called when all informers that feed the controller are synced, so the
-    /// factory must be started as well. A panic in it is a failure of that run, and is retried.
-    ///
-    /// # Panics
-    ///
-    /// If the system gives no thread.
+    /// If a thread cannot be spawned.
     pub fn start<F>(self, reconcile: F) -> RunningController
     where
         F: Fn(Key, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
@@ -148,19 +112,19 @@ impl<T: Object> Controller<T> {
             let core = Arc::clone(&core);
             factory.spawn("informer-deadline", Some(lives.enter()), move || watch(&core));
         }
-        RunningController { core, lives }
+        RunningController { workers: Workers { core, lives } }
     }
 
-    /// Starts the workers and returns when the factory has stopped. Start the factory before.
+    /// Starts the workers and blocks until the factory stops. Start the factory first.
     ///
     /// # Panics
     ///
-    /// If the system gives no thread.
+    /// If a thread cannot be spawned.
     pub fn run<F>(self, reconcile: F)
     where
         F: Fn(Key, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
     {
-        let running = self.start(reconcile);
+        let running = self.start(reconcile).workers;
         loop {
             let seen = running.lives.signal().generation();
             if running.lives.count() == 0 {
@@ -202,60 +166,36 @@ fn watch(core: &ControllerCore) {
     }
 }
 
-/// A controller whose workers run. Dropping it leaves them, and keeping it does not: the factory's stop ends them, and so
-/// does the drop of the last [`Factory`](crate::Factory).
+/// A handle to a started controller. Dropping it does not stop the controller; dropping the last
+/// [`Factory`](crate::Factory) does.
 pub struct RunningController {
+    workers: Workers,
+}
+
+struct Workers {
     core: Arc<ControllerCore>,
     lives: Arc<Lives>,
 }
 
 impl RunningController {
-    /// No new run starts; those that run complete. Does not wait.
+    /// Stops the controller without waiting. Running reconciles complete, and no new ones start.
     pub fn stop(&self) {
-        self.core.stop();
+        self.workers.core.stop();
     }
 
-    /// Waits at most for `within` until the workers have ended, which [`stop`](Self::stop) or the factory's stop makes
-    /// them do.
+    /// Waits until the workers have ended, after the controller or its factory is stopped.
     ///
     /// # Errors
     ///
-    /// [`Error::StillRunning`] when the time is over; [`Error::WouldDeadlock`] inside a handler or reconciler.
+    /// [`Error::StillRunning`] after `within`, or [`Error::WouldDeadlock`] inside a handler or reconciler.
     pub fn wait(&self, within: Duration) -> Result<(), Error> {
         guard::refuse_inside("wait()")?;
-        self.lives.wait_none(within)
-    }
-
-    /// True if its workers have ended: after a [`stop`](Self::stop) or its factory's, and after the last
-    /// [`Factory`](crate::Factory) was dropped, which stops all that it has. It does not start again.
-    pub fn is_stopped(&self) -> bool {
-        self.lives.count() == 0
-    }
-
-    /// What the controller has done so far.
-    pub fn counts(&self) -> Counts {
-        self.core.counts()
-    }
-
-    /// The reconciles that are over their [deadline](Controller::reconcile_deadline) and go on, the oldest first: which
-    /// key, and since when.
-    pub fn stuck(&self) -> Vec<Overdue> {
-        self.core.stuck()
-    }
-
-    /// True once the controller has begun and nothing runs and nothing waits to run now; keys may wait for their time. It has
-    /// begun when all informers that feed it are synced, and what they had then has called for its keys. After a stop:
-    /// true if nothing runs.
-    ///
-    /// A test polls this, and nothing else, for the end of what there was at the start. It knows nothing of a change that is
-    /// still on its way: after one, poll what it leads to, such as `counts().done`, before this.
-    pub fn is_idle(&self) -> bool {
-        self.core.is_idle()
+        self.workers.lives.wait_none(within)
     }
 }
 
 impl fmt::Debug for RunningController {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "controller with {} threads, {:?}", self.lives.count(), self.counts())
+        write!(f, "controller with {} threads, {:?}", self.workers.lives.count(), self.counts())
     }
 }

@@ -4,10 +4,10 @@
 //! loop: timers and commands ─► informers that were started, what came on connections ─► sleep until woken or due
 //! ```
 
-use crate::connection::{Event, Link, Name, cancel, cost, open};
-use crate::factory::{ForDriver, Inner};
+use crate::request::{Link, cancel, cost, open};
+use crate::shared::{Event, ForDriver, Inner, Name};
 use informer_core::time::Deadline;
-use informer_runtime::driver::{Drive, GATHER, IoAction, IoEvent};
+use informer_runtime::informer::driver::{Drive, GATHER, IoAction, IoEvent};
 use informer_runtime::sync::Arc;
 use std::collections::{BTreeMap, HashMap};
 

@@ -103,11 +103,12 @@
 #![forbid(unsafe_code)]
 
 mod client;
-mod connection;
 mod controller;
 mod driver;
 mod factory;
 mod informer;
+mod request;
+mod shared;
 mod transport;
 
 pub use client::{Api, Client};

@@ -133,10 +133,11 @@
 
 mod client;
 mod controller;
-mod driver;
 mod factory;
 mod informer;
 mod items;
+mod request;
+mod time;
 mod transport;
 
 pub use client::{Api, Client};

@@ -12,6 +12,9 @@ pub mod config;
 pub mod controller;
 pub mod error;
 pub mod events;
+#[cfg(feature = "async")]
+#[doc(hidden)]
+pub mod executor;
 pub mod exports;
 pub mod factory;
 #[doc(hidden)]
@@ -26,6 +29,7 @@ mod schedules;
 pub mod sync;
 #[doc(hidden)]
 pub mod transport;
+mod wrappers;
 
 pub use compat::*;
 pub use config::Config;

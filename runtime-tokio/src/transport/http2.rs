@@ -18,7 +18,7 @@
 //! without a question. The task ends when the last handle and stream are gone, so that nothing has to be stopped.
 
 use super::{Answer, Fault, Lost, Outgoing, Stream};
-use crate::factory::wait_none;
+use crate::time::EXECUTOR;
 use bytes::Bytes;
 use h2::client::{self, SendRequest};
 use h2::{Ping, PingPong, Reason, RecvStream};
@@ -190,7 +190,7 @@ impl Closing {
     /// Waits for that.
     pub(super) async fn closed(self) {
         // Without a bound it does not fail; and after an abort by the runtime the socket is closed, too.
-        let _ = wait_none(&self.lives, Duration::MAX).await;
+        let _ = EXECUTOR.wait_none(&self.lives, Duration::MAX).await;
     }
 }
 

@@ -8,7 +8,7 @@
 //!
 //! Which connections are kept, and for how long, is decided by [`Idle`].
 
-use crate::factory::now;
+use crate::time::now;
 use informer_runtime::idle::Idle;
 use informer_runtime::sync::{Arc, Mutex, Weak};
 use std::time::Instant;

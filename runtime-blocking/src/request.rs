@@ -1,40 +1,29 @@
 //! One thread per open connection: it connects, sends, reads, and puts what comes into the driver's
-//! [`Inbox`](informer_runtime::inbox::Inbox).
+//! [`Inbox`](informer_runtime::sync::mailbox::Inbox).
 //!
 //! ```text
 //!  driver ── open ──► thread: dial ─► send ─► head ─► part ─► part … ─► end ──► Inbox ──► driver
 //!     └─ Link: pause, resume, taken, cancel (shuts the socket) ─┘
 //! ```
 //!
-//! What the two know of each other, and how memory is bounded, is [`informer_runtime::link`]. A reader that is cancelled
+//! What the two know of each other, and how memory is bounded, is [`informer_runtime::transport::flow_control`]. A reader that is cancelled
 //! while it connects and is left behind runs no code of the user's, and delivers nothing.
 
-use crate::factory::{ForDriver, Inner};
+use crate::shared::{Event, ForDriver, Inner, Name};
 use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
-use informer_core::wire::{Head, Request, RequestId};
-use informer_runtime::factory::Life;
-use informer_runtime::fault::Fault;
+use informer_core::wire::Request;
 use informer_runtime::guard;
-use informer_runtime::link;
-use informer_runtime::outgoing::Outgoing;
+use informer_runtime::sync::Life;
 use informer_runtime::sync::{Arc, deadline};
+use informer_runtime::transport::error::Fault;
+use informer_runtime::transport::flow_control;
+use informer_runtime::transport::request::Outgoing;
 use std::cell::Cell;
 use std::time::Instant;
 
-/// What came on a connection.
-pub(crate) enum Event {
-    Connected,
-    Head(Head),
-    Body(Vec<u8>),
-    End(End),
-}
-
-/// Which request of which informer an event belongs to.
-pub(crate) type Name = (usize, RequestId);
-
 /// A connection, as the driver knows it.
-pub(crate) type Link = link::Link<Handle>;
+pub(crate) type Link = flow_control::Link<Handle>;
 
 /// Sends a request on a thread of its own.
 pub(crate) fn open(inner: &Arc<Inner>, name: Name, request: Request, of_informer: Option<Life>) -> Arc<Link> {
@@ -145,10 +134,10 @@ mod tests {
     use super::*;
     use crate::{Client, Config, DynamicObject, Factory, FactoryOptions, InformerSpec, Observed, Resource};
     use informer_core::reflector::ListStrategy;
-    use informer_core::wire::Verb;
-    use informer_runtime::http1::BUFFER;
-    use informer_runtime::link::MAX_UNTAKEN;
+    use informer_core::wire::{RequestId, Verb};
     use informer_runtime::sync::OnceLock;
+    use informer_runtime::transport::flow_control::MAX_UNTAKEN;
+    use informer_runtime::transport::http1::BUFFER;
     use informer_sim::{Served, Server};
     use std::time::Duration;
 

@@ -1,0 +1,88 @@
+//! tokio's timers and scheduler, as an [`Executor`].
+
+use informer_runtime::clock::AsyncRuntime;
+use informer_runtime::executor::{BoxFuture, Executor, Sleep, Spawner};
+use informer_runtime::sync::Arc;
+use std::pin::pin;
+use std::task::Context;
+use std::time::Instant;
+use tokio::runtime::Handle;
+use tokio::task::{spawn_blocking, unconstrained, yield_now};
+
+pub(crate) const EXECUTOR: &dyn Executor = &Tokio;
+
+/// Makes a factory use tokio's clock and refuse blocking waits inside the runtime.
+pub(crate) const RUNTIME: AsyncRuntime = AsyncRuntime { is_here: || Handle::try_current().is_ok(), now };
+
+/// Reads tokio's clock, which a test may have paused.
+pub(crate) fn now() -> Instant {
+    tokio::time::Instant::now().into_std()
+}
+
+struct Tokio;
+
+impl Executor for Tokio {
+    fn spawner(&self) -> Option<Spawner> {
+        let handle = Handle::try_current().ok()?;
+        Some(Arc::new(move |task| drop(handle.spawn(task))))
+    }
+
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static> {
+        let task = spawn_blocking(work);
+        Box::pin(async { drop(task.await) })
+    }
+
+    fn sleep_until(&self, deadline: Instant) -> Sleep {
+        // A timeout must fire even if the future it guards uses up the task's budget on every poll.
+        Box::pin(unconstrained(tokio::time::sleep_until(deadline.into())))
+    }
+
+    fn now(&self) -> Instant {
+        now()
+    }
+
+    fn reschedule(&self, cx: &mut Context<'_>) {
+        // The first poll hands the waker to the scheduler, which wakes it after polling for IO.
+        if pin!(yield_now()).poll(cx).is_ready() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[tokio::test]
+    async fn timeout_fires_when_the_future_uses_up_the_task_budget() {
+        let busy = async {
+            loop {
+                tokio::task::coop::consume_budget().await;
+            }
+        };
+        assert_eq!(EXECUTOR.timeout_at(EXECUTOR.deadline(Duration::from_millis(1)), busy).await, None::<()>);
+    }
+
+    /// Each waits for the other: on one thread that would never end.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_driver_and_the_reader_that_it_has_woken_run_side_by_side() {
+        let both = Arc::new(std::sync::Barrier::new(2));
+        let (woken, wakes) = tokio::sync::oneshot::channel();
+        let (waiting, waits) = tokio::sync::oneshot::channel();
+        let other = Arc::clone(&both);
+        let reader = tokio::spawn(async move {
+            waiting.send(()).unwrap();
+            wakes.await.unwrap();
+            other.wait();
+        });
+        waits.await.unwrap();
+        let driver = tokio::spawn(async move {
+            woken.send(()).unwrap();
+            EXECUTOR.yield_to_woken().await;
+            both.wait();
+        });
+        driver.await.unwrap();
+        reader.await.unwrap();
+    }
+}

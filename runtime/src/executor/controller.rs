@@ -1,0 +1,138 @@
+//! The worker tasks of a controller.
+
+use super::shared::AsyncFactory;
+use super::task::Executor;
+use crate::controller::{Context, ControllerBuilder, ControllerCore, Work};
+use crate::guard::{self, Quiet};
+use crate::informer::InformerHandle;
+use crate::sync::Arc;
+use crate::sync::Lives;
+use informer_core::controller::{Outcome, ReconcileError, Verdict};
+use informer_core::{Key, Object};
+
+/// Reconciles after which a worker yields. A reconciler that never waits would otherwise starve the informers.
+const BURST: usize = 64;
+
+/// The tasks of a started controller.
+#[derive(Clone)]
+pub struct Workers {
+    /// The queue and its counters.
+    pub core: Arc<ControllerCore>,
+    /// Counts the tasks.
+    pub lives: Arc<Lives>,
+    factory: Arc<AsyncFactory>,
+}
+
+impl Workers {
+    /// Spawns the controller's tasks, or queues them until the factory starts.
+    pub fn start<T, F, Fut>(
+        factory: Arc<AsyncFactory>,
+        builder: ControllerBuilder<T>,
+        primary: &InformerHandle<T>,
+        reconcile: F,
+    ) -> Self
+    where
+        T: Object,
+        F: Fn(Key, Context<T>) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
+    {
+        let executor = factory.executor;
+        let (core, sources) = builder.cuts_short().build(&factory.core);
+        if factory.awaits_start()
+            && let Some(spawn) = executor.spawner()
+        {
+            spawn(Box::pin(report_missing_start(executor, Arc::clone(&core))));
+        }
+        let is_over = || {
+            let core = Arc::clone(&core);
+            move || core.is_stopped()
+        };
+        for source in sources {
+            factory.spawn_handler(is_over(), source);
+        }
+        let reconcile = Arc::new(Quiet::new(reconcile));
+        let lives = Arc::new(Lives::default());
+        for _ in 0..core.workers() {
+            let work = work(executor, Arc::clone(&core), primary.clone(), Arc::clone(&reconcile));
+            factory.spawn(Some(lives.enter()), is_over(), work);
+        }
+        if core.has_deadline() {
+            factory.spawn(Some(lives.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
+        }
+        Workers { core, lives, factory }
+    }
+
+    /// Stops starting reconciles, without waiting for those that are running.
+    pub fn stop(&self) {
+        self.core.stop();
+        self.factory.forget_over();
+    }
+
+    /// Waits until the tasks have ended. Dropping the future stops them.
+    pub async fn run(self) {
+        struct StopOnDrop(Workers);
+        impl Drop for StopOnDrop {
+            fn drop(&mut self) {
+                self.0.stop();
+            }
+        }
+        let running = StopOnDrop(self);
+        let lives = &running.0.lives;
+        loop {
+            let seen = lives.signal().generation();
+            if lives.count() == 0 {
+                return;
+            }
+            lives.signal().past(seen).await;
+        }
+    }
+}
+
+async fn work<T, F, Fut>(
+    executor: &'static dyn Executor,
+    core: Arc<ControllerCore>,
+    primary: InformerHandle<T>,
+    reconcile: Arc<Quiet<F>>,
+) where
+    T: Object,
+    F: Fn(Key, Context<T>) -> Fut,
+    Fut: Future<Output = Result<Outcome, ReconcileError>>,
+{
+    loop {
+        for _ in 0..BURST {
+            match core.next() {
+                Work::Run(run) => {
+                    let context = core.context(&primary, &run);
+                    let outcome = match (guard::call(|| reconcile(run.key().clone(), context)), core.until(&run)) {
+                        (Err(text), _) => Some(Err(text)),
+                        (Ok(future), None) => Some(guard::guarded(future).await),
+                        (Ok(future), Some(deadline)) => executor.timeout_at(deadline, guard::guarded(future)).await,
+                    };
+                    // The future has been dropped, so its key may run again.
+                    match outcome {
+                        Some(outcome) => core.finished(run, outcome.map_or_else(Verdict::Panicked, Verdict::from)),
+                        None => core.cut_short(run),
+                    };
+                }
+                Work::Wait(seen, None) => core.signal().past(seen).await,
+                Work::Wait(seen, Some(deadline)) => _ = executor.timeout_at(deadline, core.signal().past(seen)).await,
+                Work::Stop => return,
+            }
+        }
+        executor.yield_now().await;
+    }
+}
+
+/// Reports a factory that is never started. This cannot be one of the factory's tasks, since they wait for the start.
+async fn report_missing_start(executor: &'static dyn Executor, core: Arc<ControllerCore>) {
+    while let Some((seen, deadline)) = core.before_start() {
+        executor.timeout_at(deadline, core.signal().past(seen)).await;
+    }
+}
+
+/// Reports reconciles that are past their deadline, even when all workers are busy.
+async fn report_overdue(executor: &'static dyn Executor, core: Arc<ControllerCore>) {
+    while let Some((seen, deadline)) = core.watch() {
+        executor.timeout_at(deadline, core.watch_signal().past(seen)).await;
+    }
+}

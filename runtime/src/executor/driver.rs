@@ -1,0 +1,116 @@
+//! The task that drives one informer.
+//!
+//! ```text
+//!              ┌──── Connected, Head, Body, End (bounded) ──────┐
+//!              ▼                                                │
+//!  wake ──► driver ── Send ──► a task per request ── socket ────┘
+//! deadline ─┘  │                  ▲
+//!              └──────────────────┘ Cancel, Pause, Resume
+//! ```
+//!
+//! The driver gathers small chunks of a body and decodes them, using the decode pool for large batches. It yields after
+//! every [`STRETCH`] bytes, so that one long list does not starve a runtime with few threads. If it is slower than the
+//! server, the bounded inbox stops the reader long before the core asks for a pause.
+
+use super::inbox::{Event, InFlight, Inbox};
+use super::request;
+use super::shared::AsyncFactory;
+use crate::informer::driver::{Drive, GATHER, IoAction, IoEvent};
+use crate::sync::Arc;
+use informer_core::wire::RequestId;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+/// Body bytes after which a driver lets other tasks run.
+const STRETCH: usize = 256 * 1024;
+
+/// Runs an informer until it stops.
+pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Drive>) {
+    let (core, executor) = (&factory.core, factory.executor);
+    let clock = core.clock();
+    let mut inbox = Inbox::default();
+    let mut requests: BTreeMap<RequestId, InFlight> = BTreeMap::new();
+    let mut event = None;
+    let mut started = false;
+    let mut stretch = 0;
+    loop {
+        let seen = core.wake().generation();
+        if core.is_held() {
+            core.wake().past(seen).await;
+            continue;
+        }
+        let now = clock.now();
+        match event.take() {
+            _ if core.is_stopping() => informer.handle(now, IoEvent::Stop),
+            _ if !started => informer.handle(now, IoEvent::Start),
+            None => informer.handle(now, IoEvent::Tick),
+            Some(Event::Connected(id)) => informer.handle(now, IoEvent::Connected(id)),
+            Some(Event::Head(id, head)) => informer.handle(now, IoEvent::Head(id, &head)),
+            Some(Event::Body(id, bytes)) => {
+                let mut gathered = bytes.len();
+                informer.handle(now, IoEvent::Body(id, &bytes));
+                while gathered < GATHER
+                    && let Some(bytes) = inbox.next_chunk(id)
+                {
+                    gathered += bytes.len();
+                    informer.handle(now, IoEvent::Body(id, &bytes));
+                }
+                stretch += gathered;
+            }
+            Some(Event::End(id, end)) => {
+                requests.remove(&id);
+                informer.handle(now, IoEvent::End(id, &end));
+            }
+        }
+        started = true;
+        let deadline = loop {
+            match informer.poll(clock.now()) {
+                IoAction::Send(request) => {
+                    let (in_flight, sink) = inbox.open(request.id);
+                    requests.insert(request.id, in_flight);
+                    let work = request::run(Arc::clone(&factory), Box::new(request), sink);
+                    factory.spawn(informer.enter(), || false, work);
+                }
+                IoAction::Cancel(id) => drop(requests.remove(&id)),
+                IoAction::Pause(id) => pause(&requests, id, true),
+                IoAction::Resume(id) => pause(&requests, id, false),
+                IoAction::Wait(deadline) => break deadline,
+            }
+        };
+        if informer.is_stopped() {
+            return;
+        }
+        event = inbox.next();
+        if std::mem::take(&mut inbox.was_full) {
+            stretch = 0;
+            executor.yield_to_woken().await;
+        }
+        // The inbox may be empty only because the reader is queued behind this task.
+        if event.is_none() || stretch >= STRETCH {
+            stretch = 0;
+            executor.yield_now().await;
+            event = event.or_else(|| inbox.next());
+        }
+        if event.is_some() {
+            continue;
+        }
+        informer.rest();
+        let mut woken = pin!(core.wake().past(seen));
+        let next = poll_fn(|cx| match inbox.poll_next(cx) {
+            Poll::Ready(event) => Poll::Ready(Some(event)),
+            Poll::Pending => woken.as_mut().poll(cx).map(|()| None),
+        });
+        event = match deadline.and_then(|deadline| clock.instant(deadline)) {
+            Some(deadline) => executor.timeout_at(deadline, next).await.flatten(),
+            None => next.await,
+        };
+    }
+}
+
+fn pause(requests: &BTreeMap<RequestId, InFlight>, id: RequestId, paused: bool) {
+    if let Some(request) = requests.get(&id) {
+        request.pause(paused);
+    }
+}

@@ -1,0 +1,85 @@
+//! The tasks that deliver notifications to handlers.
+
+use super::shared::AsyncFactory;
+use crate::guard::{self, Quiet};
+use crate::handler::{HandlerLoop, HandlerOptions, Lent, Registration, Step};
+use crate::informer::{ForAdapters, InformerHandle};
+use crate::sync::Arc;
+use informer_core::listener::Notification;
+
+/// Steps after which a synchronous handler gives its thread back, so that many handlers can share few threads. A step is one
+/// delivery, or a few that were claimed together.
+const SYNC_BURST: usize = 256;
+
+/// Deliveries after which an async handler yields, even if it never waits.
+const ASYNC_BURST: usize = 64;
+
+impl AsyncFactory {
+    /// Runs a synchronous handler on the blocking pool, where it can sleep without delaying any task.
+    pub fn spawn_handler(&self, is_over: impl Fn() -> bool + Send + 'static, mut handler: Box<dyn HandlerLoop>) {
+        let executor = self.executor;
+        self.spawn(None, is_over, async move {
+            while let Some((returned, idle)) = executor.unblock(move || burst(handler)).await.flatten() {
+                handler = returned;
+                if let Some(seen) = idle {
+                    handler.signal().past(seen).await;
+                }
+            }
+        });
+    }
+
+    /// Adds a handler that awaits the future, if any, that `function` returns for each notification.
+    pub fn spawn_async_handler<T, F, Fut>(
+        self: &Arc<Self>,
+        informer: &InformerHandle<T>,
+        options: HandlerOptions,
+        function: F,
+    ) -> Registration
+    where
+        T: Send + Sync + 'static,
+        F: FnMut(&Notification<T>) -> Option<Fut> + Send + 'static,
+        Fut: Future<Output = ()> + Send + 'static,
+    {
+        let (function, on_synced) = (Quiet::new(function), options.on_synced.clone().map(Quiet::new));
+        let (registration, deliveries) = informer.channel(options);
+        let (factory, life, handler) = (Arc::clone(self), informer.lives().enter(), registration.clone());
+        self.spawn(Some(life), move || handler.is_closed(), async move {
+            // A task that never runs drops its captures in this order.
+            let (mut function, mut on_synced, mut deliveries) = (function, on_synced, deliveries);
+            let mut delivered = 0;
+            while let Some(delivery) = deliveries.next().await {
+                if let Lent::Notification(notification) = delivery {
+                    let outcome = match guard::call(|| function(notification)) {
+                        Ok(Some(future)) => guard::guarded(future).await,
+                        Ok(None) => Ok(()),
+                        Err(text) => Err(text),
+                    };
+                    if let Err(text) = outcome {
+                        deliveries.mark_panic(&text, |panic| factory.core.observe(panic));
+                    }
+                } else {
+                    deliveries.synced(on_synced.take(), |panic| factory.core.observe(panic));
+                }
+                delivered += 1;
+                if delivered % ASYNC_BURST == 0 {
+                    factory.executor.yield_now().await;
+                }
+            }
+            drop((function, on_synced)); // before `deliveries`, whose drop marks the handler as finished
+        });
+        registration
+    }
+}
+
+/// Delivers up to one burst. Returns `None` if the handler is closed; otherwise the handler and, if it is idle, the
+/// generation to wait past.
+fn burst(mut handler: Box<dyn HandlerLoop>) -> Option<(Box<dyn HandlerLoop>, Option<u64>)> {
+    for _ in 0..SYNC_BURST {
+        match handler.step() {
+            Step::Delivered => {}
+            Step::Empty(seen) => return Some((handler, Some(seen))),
+            Step::Closed => return None,
+        }
+    }
+    Some((handler, None))
+}

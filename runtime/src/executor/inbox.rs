@@ -1,0 +1,266 @@
+//! The channel between a driver and its requests: responses flow to the driver, and pause and cancel flow back.
+
+use crate::sync::{Arc, Mutex};
+use bytes::Bytes;
+use informer_core::reflector::End;
+use informer_core::wire::{Head, RequestId};
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::mem::{swap, take};
+use std::task::{Context, Poll, Waker};
+
+/// The capacity of the channel. The driver takes all queued events at once, so a reader is woken once per batch and refills
+/// the channel in the meantime. At most two batches are buffered: 4 MiB of a body.
+const BATCH: usize = 32;
+
+/// What a request reports to its driver.
+pub(super) enum Event {
+    Connected(RequestId),
+    Head(RequestId, Box<Head>),
+    Body(RequestId, Bytes),
+    End(RequestId, End),
+}
+
+#[derive(Default)]
+struct Channel {
+    queue: VecDeque<Event>,
+    driver: Option<Waker>,
+    /// Requests that wait for room.
+    senders: Vec<Waker>,
+}
+
+/// The driver's end of the channel.
+#[derive(Default)]
+pub(super) struct Inbox {
+    channel: Arc<Mutex<Channel>>,
+    taken: VecDeque<Event>,
+    /// A full batch was taken, so this task has probably woken a reader.
+    pub(super) was_full: bool,
+}
+
+impl Inbox {
+    /// Connects a new request.
+    pub(super) fn open(&self, id: RequestId) -> (InFlight, ResponseSink) {
+        let control = Arc::default();
+        (InFlight(Arc::clone(&control)), ResponseSink { id, channel: Arc::clone(&self.channel), control })
+    }
+
+    /// Returns the next event without waiting.
+    pub(super) fn next(&mut self) -> Option<Event> {
+        self.next_or_register(None)
+    }
+
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
+        self.next_or_register(Some(cx.waker())).map_or(Poll::Pending, Poll::Ready)
+    }
+
+    fn next_or_register(&mut self, waker: Option<&Waker>) -> Option<Event> {
+        if self.taken.is_empty() {
+            let mut channel = self.channel.lock();
+            if channel.queue.is_empty() {
+                channel.driver = waker.cloned();
+                if waker.is_some() {
+                    // An idle informer keeps no buffers.
+                    (channel.queue, self.taken) = Default::default();
+                }
+                return None;
+            }
+            swap(&mut channel.queue, &mut self.taken);
+            let senders = take(&mut channel.senders);
+            drop(channel);
+            senders.into_iter().for_each(Waker::wake);
+            self.was_full |= self.taken.len() == BATCH;
+        }
+        self.taken.pop_front()
+    }
+
+    /// Returns the next event if it is a chunk of this request's body.
+    pub(super) fn next_chunk(&mut self, request: RequestId) -> Option<Bytes> {
+        match self.next()? {
+            Event::Body(id, bytes) if id == request => Some(bytes),
+            event @ (Event::Body(..) | Event::Connected(_) | Event::Head(..) | Event::End(..)) => {
+                self.taken.push_front(event);
+                None
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+struct Control {
+    paused: bool,
+    cancelled: bool,
+    task: Option<Waker>,
+}
+
+/// The driver's handle to a request. Dropping it ends the request's task, which closes its connection.
+pub(super) struct InFlight(Arc<Mutex<Control>>);
+
+impl InFlight {
+    pub(super) fn pause(&self, paused: bool) {
+        self.update(|control| control.paused = paused);
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Control)) {
+        let mut control = self.0.lock();
+        change(&mut control);
+        let task = control.task.take();
+        drop(control);
+        if let Some(task) = task {
+            task.wake();
+        }
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        self.update(|control| control.cancelled = true);
+    }
+}
+
+/// Passes the response to one request on to its driver. Each method waits while the driver is behind.
+pub struct ResponseSink {
+    id: RequestId,
+    channel: Arc<Mutex<Channel>>,
+    control: Arc<Mutex<Control>>,
+}
+
+impl ResponseSink {
+    /// Reports that a connection is established.
+    pub async fn connected(&self) {
+        self.send(Event::Connected(self.id)).await;
+    }
+
+    /// Reports the status and headers.
+    pub async fn head(&self, head: Head) {
+        self.send(Event::Head(self.id, Box::new(head))).await;
+        self.resumed().await;
+    }
+
+    /// Reports a chunk of the body.
+    pub async fn chunk(&self, bytes: Bytes) {
+        self.send(Event::Body(self.id, bytes)).await;
+        self.resumed().await;
+    }
+
+    pub(super) async fn end(&self, end: End) {
+        self.send(Event::End(self.id, end)).await;
+    }
+
+    pub(super) fn poll_cancelled(&self, cx: &mut Context<'_>) -> Poll<()> {
+        self.poll_control(cx, |control| control.cancelled)
+    }
+
+    /// A cancelled request stops here even if its socket is always readable.
+    fn resumed(&self) -> impl Future<Output = ()> {
+        poll_fn(|cx| self.poll_control(cx, |control| !control.paused && !control.cancelled))
+    }
+
+    fn poll_control(&self, cx: &mut Context<'_>, is_ready: fn(&Control) -> bool) -> Poll<()> {
+        let mut control = self.control.lock();
+        if is_ready(&control) {
+            return Poll::Ready(());
+        }
+        if !control.task.as_ref().is_some_and(|task| task.will_wake(cx.waker())) {
+            control.task = Some(cx.waker().clone());
+        }
+        Poll::Pending
+    }
+
+    fn send(&self, event: Event) -> impl Future<Output = ()> {
+        let mut event = Some(event);
+        poll_fn(move |cx| {
+            let mut channel = self.channel.lock();
+            if channel.queue.len() == BATCH {
+                if !channel.senders.iter().any(|sender| sender.will_wake(cx.waker())) {
+                    channel.senders.push(cx.waker().clone());
+                }
+                return Poll::Pending;
+            }
+            channel.queue.extend(event.take());
+            let driver = channel.driver.take();
+            drop(channel);
+            if let Some(driver) = driver {
+                driver.wake();
+            }
+            Poll::Ready(())
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::pin::pin;
+
+    fn is_ready(future: impl Future) -> bool {
+        pin!(future).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+    }
+
+    /// Sends a chunk, identified by its length, if there is room.
+    fn try_send(sink: &ResponseSink, length: usize) -> bool {
+        is_ready(sink.chunk(vec![b'x'; length].into()))
+    }
+
+    fn length(event: Option<Event>) -> Option<usize> {
+        if let Event::Body(_, bytes) = event? { Some(bytes.len()) } else { None }
+    }
+
+    /// Sends chunks of growing length until the channel is full, and returns how many.
+    fn fill(sink: &ResponseSink, next: &mut usize) -> usize {
+        let before = *next;
+        while try_send(sink, *next) {
+            *next += 1;
+        }
+        *next - before
+    }
+
+    #[test]
+    fn inbox_is_bounded_ordered_and_frees_a_whole_batch_at_once() {
+        let mut inbox = Inbox::default();
+        let (_request, sink) = inbox.open(RequestId(1));
+        let (mut sent, mut seen) = (1, 1);
+        assert!(inbox.next().is_none() && !inbox.was_full);
+        assert_eq!(fill(&sink, &mut sent), BATCH);
+        for _ in 0..3 {
+            assert_eq!(length(inbox.next()), Some(seen));
+            assert!(take(&mut inbox.was_full));
+            assert_eq!(fill(&sink, &mut sent), BATCH);
+            seen += 1;
+            for _ in 1..BATCH {
+                assert_eq!(length(inbox.next()), Some(seen));
+                assert!(!inbox.was_full && fill(&sink, &mut sent) == 0);
+                seen += 1;
+            }
+        }
+        for at in seen..sent {
+            assert_eq!(length(inbox.next()), Some(at));
+        }
+        assert!(inbox.next().is_none());
+    }
+
+    #[test]
+    fn next_chunk_leaves_other_events_in_order() {
+        let mut inbox = Inbox::default();
+        let [(_first, one), (_second, two)] = [1, 2].map(|id| inbox.open(RequestId(id)));
+        assert!(try_send(&one, 1) && try_send(&one, 2) && try_send(&two, 3));
+        assert!(is_ready(one.connected()) && try_send(&one, 4));
+        let chunk = |inbox: &mut Inbox| inbox.next_chunk(RequestId(1)).map(|bytes| bytes.len());
+        assert_eq!([(); 3].map(|()| chunk(&mut inbox)), [Some(1), Some(2), None]);
+        assert_eq!(length(inbox.next()), Some(3));
+        assert_eq!(chunk(&mut inbox), None);
+        assert!(matches!(inbox.next(), Some(Event::Connected(_))));
+        assert_eq!([(); 2].map(|()| chunk(&mut inbox)), [Some(4), None]);
+    }
+
+    #[test]
+    fn paused_or_cancelled_request_stops_reading() {
+        let (request, sink) = Inbox::default().open(RequestId(1));
+        request.pause(true);
+        assert!(!is_ready(sink.resumed()));
+        request.pause(false);
+        assert!(is_ready(sink.resumed()) && !is_ready(poll_fn(|cx| sink.poll_cancelled(cx))));
+        drop(request);
+        assert!(!is_ready(sink.resumed()) && is_ready(poll_fn(|cx| sink.poll_cancelled(cx))));
+    }
+}

@@ -1,0 +1,39 @@
+//! The task of one list or watch request.
+
+use super::inbox::ResponseSink;
+use super::shared::AsyncFactory;
+use crate::guard::guarded;
+use crate::sync::Arc;
+use crate::transport::error::Fault;
+use informer_core::reflector::End;
+use informer_core::wire::Request;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+/// Runs a request until it ends or the driver cancels it. `request` is boxed so that a long watch does not keep room for it.
+pub(super) async fn run(factory: Arc<AsyncFactory>, request: Box<Request>, sink: ResponseSink) {
+    let _close = CloseIfStopping(&factory);
+    let mut work = pin!(async {
+        let exchange = guarded(async {
+            factory.core.ask_gate(&request).map_err(|error| Fault::refused(&error).because(error))?;
+            let exchange = factory.transport.exchange(*{ request }, &sink);
+            exchange.await
+        });
+        // A panic must end the request too, or the reflector would wait for a response that never comes.
+        let result = exchange.await.unwrap_or_else(|panic| Err(Fault::panicked(&panic)));
+        sink.end(result.map_or_else(Fault::into_end, |()| End::Closed)).await;
+    });
+    poll_fn(|cx| if sink.poll_cancelled(cx).is_ready() { Poll::Ready(()) } else { work.as_mut().poll(cx) }).await;
+}
+
+/// Closes any connection that a request returns to the pool after its factory has stopped.
+struct CloseIfStopping<'a>(&'a AsyncFactory);
+
+impl Drop for CloseIfStopping<'_> {
+    fn drop(&mut self) {
+        if self.0.core.is_stopping() {
+            self.0.transport.close_idle();
+        }
+    }
+}

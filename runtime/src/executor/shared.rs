@@ -1,0 +1,110 @@
+//! [`AsyncFactory`]: the state that a factory's tasks and handles share, and how its tasks are spawned and counted.
+
+use super::inbox::ResponseSink;
+use super::task::{BoxFuture, Executor, Spawner};
+use crate::factory::FactoryCore;
+use crate::sync::Arc;
+use crate::sync::Life;
+use crate::sync::deferred_spawn::Launch;
+use crate::transport::error::Fault;
+use informer_core::wire::Request;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+/// Sends the requests of informers.
+pub trait Transport: Send + Sync {
+    /// Sends `request` and passes the whole response to `sink`. Dropping the future cancels the request.
+    fn exchange<'a>(&'a self, request: Request, sink: &'a ResponseSink) -> BoxFuture<'a, Result<(), Fault>>;
+
+    /// Stops reusing the open connections and closes the idle ones.
+    fn close_idle(&self);
+
+    /// Waits until the connections given up by `close_idle` are closed, except those still in use.
+    fn wait_closed(&self) -> BoxFuture<'_>;
+}
+
+/// A factory whose work runs in tasks.
+pub struct AsyncFactory {
+    /// The informers.
+    pub core: FactoryCore,
+    /// The async runtime.
+    pub executor: &'static dyn Executor,
+    pub(super) transport: Arc<dyn Transport>,
+    tasks: Launch<Spawner, Deferred>,
+}
+
+/// A task that waits for the factory to start.
+struct Deferred {
+    work: BoxFuture<'static>,
+    /// Declared after `work`, so that it is dropped after it.
+    life: Option<Life>,
+    is_over: Box<dyn Fn() -> bool + Send>,
+}
+
+impl Deferred {
+    fn spawn(self, spawner: &Spawner, of_factory: Life) {
+        spawner(Box::pin(Counted { work: self.work, _lives: (self.life, of_factory) }));
+    }
+}
+
+/// A running task. Whatever `work` holds is dropped before the task stops being counted.
+struct Counted {
+    work: BoxFuture<'static>,
+    _lives: (Option<Life>, Life),
+}
+
+impl Future for Counted {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        self.work.as_mut().poll(cx)
+    }
+}
+
+impl AsyncFactory {
+    /// Creates a factory that has not started.
+    pub fn new(core: FactoryCore, executor: &'static dyn Executor, transport: Arc<dyn Transport>) -> Self {
+        AsyncFactory { core, executor, transport, tasks: Launch::default() }
+    }
+
+    /// Spawns a task that is counted by the factory and by the wait group of `life`.
+    ///
+    /// Before the factory starts, the task is queued, and is discarded if `is_over` becomes true. After a stop it is dropped.
+    pub fn spawn(
+        &self,
+        life: Option<Life>,
+        is_over: impl Fn() -> bool + Send + 'static,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.forget_over();
+        let task = Deferred { work: Box::pin(work), life, is_over: Box::new(is_over) };
+        if let Some((spawner, task, counted)) = self.tasks.run(task, self.core.lives()) {
+            task.spawn(&spawner, counted);
+        }
+    }
+
+    /// Discards queued tasks that have nothing left to do, so that waiting for them does not require a start.
+    pub(super) fn forget_over(&self) {
+        self.tasks.forget(|task| (task.is_over)());
+    }
+
+    /// Spawns the queued tasks. The first call chooses the runtime for all later tasks.
+    pub(super) fn spawn_queued(&self, spawner: &Spawner) {
+        for (task, counted) in self.tasks.start(Arc::clone(spawner), self.core.lives()) {
+            task.spawn(spawner, counted);
+        }
+    }
+
+    /// True until the factory is started or stopped.
+    pub(super) fn awaits_start(&self) -> bool {
+        self.tasks.is_waiting()
+    }
+
+    /// Asks everything to stop, without waiting.
+    pub fn request_stop(&self) {
+        self.core.request_stop();
+        self.tasks.stop();
+        // Another factory of the same client opens new connections.
+        self.transport.close_idle();
+    }
+}

@@ -1,0 +1,117 @@
+//! [`Executor`]: the tasks and timers of an async runtime, and the waits built on them.
+
+use crate::error::Error;
+use crate::informer::wait::CatchUp;
+use crate::sync::Lives;
+use crate::sync::{Arc, Mutex, deadline};
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+/// A boxed future that can move between threads.
+pub type BoxFuture<'a, T = ()> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// A timer. It is `Sync` because public streams hold one.
+pub type Sleep = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
+
+/// Spawns detached tasks on one particular runtime, from any thread.
+pub type Spawner = Arc<dyn Fn(BoxFuture<'static>) + Send + Sync>;
+
+/// An async runtime. It has no state: each method uses the runtime that the caller is running on.
+pub trait Executor: Send + Sync {
+    /// Returns a spawner for the current runtime, or `None` outside one.
+    fn spawner(&self) -> Option<Spawner>;
+
+    /// Runs `work` on a thread that may block. The future completes when `work` has returned, panicked or been dropped.
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static>;
+
+    /// Returns a future that completes at `deadline`.
+    fn sleep_until(&self, deadline: Instant) -> Sleep;
+
+    /// Reads the clock that the timers use.
+    fn now(&self) -> Instant {
+        Instant::now()
+    }
+
+    /// Schedules the current task to run again after the other tasks that are ready.
+    fn reschedule(&self, cx: &mut Context<'_>) {
+        cx.waker().wake_by_ref();
+    }
+}
+
+impl dyn Executor {
+    /// Returns the instant `timeout` from now. A very long timeout does not overflow.
+    pub fn deadline(&self, timeout: Duration) -> Instant {
+        deadline(self.now(), timeout)
+    }
+
+    /// Runs `future` until `deadline`. Returns `None`, after dropping it, if it has not completed by then.
+    pub async fn timeout_at<F: Future>(&self, deadline: Instant, future: F) -> Option<F::Output> {
+        let (mut future, mut timer) = (pin!(future), None);
+        poll_fn(|cx| match future.as_mut().poll(cx) {
+            Poll::Ready(output) => Poll::Ready(Some(output)),
+            Poll::Pending => timer.get_or_insert_with(|| self.sleep_until(deadline)).as_mut().poll(cx).map(|()| None),
+        })
+        .await
+    }
+
+    /// Runs `work` on a thread that may block. Returns `None` if it panics or the runtime shuts down first.
+    pub async fn unblock<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> Option<R> {
+        let result = Arc::new(Mutex::new(None));
+        let slot = Arc::clone(&result);
+        self.spawn_blocking(Box::new(move || *slot.lock() = Some(work()))).await;
+        result.lock().take()
+    }
+
+    /// Lets other tasks run.
+    pub async fn yield_now(&self) {
+        pending_once(|cx| self.reschedule(cx)).await;
+    }
+
+    /// Waits until the wait group is empty.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::StillRunning`] after `timeout`.
+    pub async fn wait_none(&self, lives: &Lives, timeout: Duration) -> Result<(), Error> {
+        let deadline = self.deadline(timeout);
+        loop {
+            let seen = lives.signal().generation();
+            match lives.count() {
+                0 => return Ok(()),
+                left if self.now() >= deadline => return Err(Error::StillRunning(left)),
+                _ => _ = self.timeout_at(deadline, lives.signal().past(seen)).await,
+            }
+        }
+    }
+
+    /// Waits until a cache reaches a resource version.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Behind`] after `timeout`, or as soon as the cache cannot reach the version.
+    pub async fn wait_for_version<T, R>(&self, mut wait: CatchUp<T, R>, timeout: Duration) -> Result<R, Error> {
+        match self.timeout_at(self.deadline(timeout), wait.found()).await {
+            Some(found) => found,
+            None => wait.late(),
+        }
+    }
+
+    /// Yields so that the current task can continue in parallel with a task that it has just woken.
+    ///
+    /// On tokio a woken task waits for the waking task's turn to end and no other thread can steal it, so the two would share
+    /// one thread. A task that wakes itself is queued where an idle thread finds it, which `yield_now` avoids.
+    pub async fn yield_to_woken(&self) {
+        pending_once(|cx| cx.waker().wake_by_ref()).await;
+    }
+}
+
+fn pending_once(wake: impl FnOnce(&mut Context<'_>)) -> impl Future<Output = ()> {
+    let mut wake = Some(wake);
+    poll_fn(move |cx| {
+        let Some(wake) = wake.take() else { return Poll::Ready(()) };
+        wake(cx);
+        Poll::Pending
+    })
+}

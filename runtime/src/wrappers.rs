@@ -1,0 +1,26 @@
+//! Macros that define the adapters' public types and their documentation once.
+//!
+//! Each adapter has its own `Factory`, `Informer` and `Controller`, so that users name no runtime type parameter and find
+//! every method in the adapter's documentation. The methods only forward; logic belongs in ordinary modules.
+//!
+//! | a method that is | goes in |
+//! |---|---|
+//! | the same in all adapters | `*_methods!` |
+//! | async, or spawns tasks | `async_*!`, with its blocking form in `informer-blocking` |
+//!
+//! Inside the macros, `$crate` is this crate and `crate` is the adapter.
+#![allow(clippy::crate_in_macro_def)]
+
+mod controller;
+mod factory;
+mod informer;
+mod items;
+
+/// Expands to a `use` line for a doc example that names the adapter being compiled.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! doc_use {
+    ($names:literal) => {
+        concat!(" use ", env!("CARGO_CRATE_NAME"), "::{", $names, "};")
+    };
+}

@@ -1,0 +1,264 @@
+//! The adapters' `Factory`.
+
+/// Adds the methods that all adapters share to `Factory`, which has the field `inner`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! factory_methods {
+    () => {
+        mod common {
+            use super::Factory;
+            use crate::{Client, Error, FactoryOptions, FedSpec, Feeder, Informer, InformerSpec, Lagging, Leased};
+            use crate::{Object, Resource};
+            use $crate::sync::Arc;
+            use $crate::sync::Lives;
+
+            impl Factory {
+                /// Creates a factory with default options. Nothing runs until [`start`](Self::start).
+                #[doc(alias = "NewSharedInformerFactory")]
+                pub fn new(client: Client) -> Self {
+                    Factory::with_options(client, FactoryOptions::default())
+                }
+
+                /// Creates a factory without a server, for a program or test whose informers are all [fed](Self::fed).
+                ///
+                /// Requesting an informer that needs a server fails with [`Error::Offline`]. Every request through the
+                /// factory's [client](Self::client) fails too.
+                ///
+                /// ```
+                #[doc = $crate::doc_use!("DynamicObject, Error, Factory, FedSpec, InformerSpec")]
+                ///
+                /// let factory = Factory::offline();
+                /// let (pods, _feeder) = factory.fed(FedSpec::<DynamicObject>::of("pods".parse()?))?;
+                /// assert!(pods.lister().is_empty());
+                ///
+                /// let services = factory.lease::<DynamicObject>(InformerSpec::of("services".parse()?));
+                /// assert!(matches!(services, Err(Error::Offline(scope)) if scope == "services"));
+                /// # Ok::<(), Error>(())
+                /// ```
+                pub fn offline() -> Self {
+                    Factory::offline_with(FactoryOptions::default())
+                }
+
+                /// Creates an [offline](Self::offline) factory with options, such as an observer.
+                pub fn offline_with(options: FactoryOptions) -> Self {
+                    Factory::with_options(Client::offline(), options)
+                }
+
+                /// Returns the shared informer for objects of type `T`. A new informer starts with the next
+                /// [`start`](Self::start).
+                ///
+                /// # Panics
+                ///
+                /// If [`try_informer`](Self::try_informer) would fail.
+                #[doc(alias = "InformerFor")]
+                #[track_caller]
+                pub fn informer<T: Object>(&self) -> Informer<T> {
+                    self.informer_with(InformerSpec::new())
+                }
+
+                /// Returns the shared informer for `resource`. Use it with types that can hold any resource, such as
+                /// [`DynamicObject`](crate::DynamicObject).
+                ///
+                /// # Panics
+                ///
+                /// If [`try_informer`](Self::try_informer) would fail.
+                #[doc(alias = "ForResource")]
+                #[track_caller]
+                pub fn informer_of<T: Object>(&self, resource: Resource) -> Informer<T> {
+                    self.informer_with(InformerSpec::of(resource))
+                }
+
+                /// Returns the shared informer that `spec` describes, for example one limited to a namespace. A new
+                /// informer starts with the next [`start`](Self::start).
+                ///
+                /// # Panics
+                ///
+                /// If [`try_informer`](Self::try_informer) would fail.
+                #[track_caller]
+                pub fn informer_with<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Informer<T> {
+                    match self.try_informer(spec) {
+                        Ok(informer) => informer,
+                        Err(error) => panic!("{error}"), // not in a closure, which would hide the caller's location
+                    }
+                }
+
+                /// Like [`informer_with`](Self::informer_with), but returns an error instead of panicking.
+                ///
+                /// # Errors
+                ///
+                /// If an informer for the same type and scope exists with different options, the factory has stopped, or
+                /// the factory is [offline](Self::offline).
+                pub fn try_informer<T: Send + Sync + 'static>(
+                    &self,
+                    spec: InformerSpec<T>,
+                ) -> Result<Informer<T>, Error> {
+                    Ok(Informer::new(self.inner.core.informer(spec)?, Arc::clone(&self.inner)))
+                }
+
+                /// Returns a reference-counted handle to the informer that `spec` describes. The informer stops when the
+                /// last lease is dropped, unless it was also requested without a lease.
+                ///
+                /// # Errors
+                ///
+                /// The same as [`try_informer`](Self::try_informer).
+                pub fn lease<T: Send + Sync + 'static>(
+                    &self,
+                    spec: InformerSpec<T>,
+                ) -> Result<Leased<Informer<T>>, Error> {
+                    let (handle, lease) = self.inner.core.lease(spec)?;
+                    Ok(Leased::new(Informer::new(handle, Arc::clone(&self.inner)), lease))
+                }
+
+                /// Creates an informer that you populate yourself through the returned [`Feeder`].
+                ///
+                /// Use it to cache data that does not come from Kubernetes, or to test a controller without a server, as in
+                /// the example on [`Factory`].
+                ///
+                /// # Errors
+                ///
+                /// If an informer for this type and resource already exists, or the factory has stopped.
+                pub fn fed<T: Send + Sync + 'static>(
+                    &self,
+                    spec: FedSpec<T>,
+                ) -> Result<(Informer<T>, Feeder<T>), Error> {
+                    let (handle, feeder) = self.inner.core.fed(spec)?;
+                    Ok((Informer::new(handle, Arc::clone(&self.inner)), feeder))
+                }
+
+                /// Lists the informers that have not completed their first list or whose driver has died, with the reasons.
+                pub fn lagging(&self) -> Vec<Lagging> {
+                    self.inner.core.lagging()
+                }
+
+                /// Asks all informers, handlers and controllers to stop, without waiting. Running handler calls and
+                /// reconciles complete, and no new ones start. It can be called from anywhere, including a handler.
+                pub fn request_stop(&self) {
+                    self.inner.request_stop();
+                }
+
+                /// Returns true once a stop has been requested.
+                pub fn is_stopping(&self) -> bool {
+                    self.inner.core.is_stopping()
+                }
+
+                /// For tests: suspends the drivers. Responses queue up in order and timers wait.
+                #[doc(hidden)]
+                pub fn hold(&self, held: bool) {
+                    self.inner.core.hold(held);
+                }
+
+                /// For tests: the wait group that a stop waits for.
+                #[doc(hidden)]
+                pub fn lives(&self) -> Arc<Lives> {
+                    Arc::clone(self.inner.core.lives())
+                }
+            }
+        }
+    };
+}
+
+/// Defines an async adapter's `Factory`, with extra documentation. The adapter adds `start`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! async_factory {
+    ($(#[$doc:meta])*) => {
+        use crate::{Client, Error, FactoryOptions};
+        use std::fmt;
+        use std::time::Duration;
+        use $crate::executor::AsyncFactory;
+        use $crate::factory::FactoryCore;
+        use $crate::sync::Arc;
+
+        /// Creates, starts and stops informers that share a client. There is one informer per type and scope, however
+        /// often it is requested.
+        ///
+        /// A factory is cheap to clone. Dropping the last clone [stops everything](Factory::request_stop): informers,
+        /// listers and controllers do not keep it running. It can be dropped outside the async runtime.
+        ///
+        /// ```no_run
+        #[doc = $crate::doc_use!("Client, DynamicObject, Error, Factory, Resource")]
+        /// use std::time::Duration;
+        ///
+        /// # async fn example() -> Result<(), Error> {
+        /// let factory = Factory::new(Client::connect_default()?);
+        /// let nodes = factory.informer_of::<DynamicObject>(Resource::cluster("", "v1", "nodes", "Node"));
+        /// factory.start();
+        /// factory.synced(Duration::from_secs(30)).await?;
+        /// println!("{} nodes", nodes.lister().len());
+        /// factory.stop(Duration::from_secs(5)).await
+        /// # }
+        /// ```
+        ///
+        $(#[$doc])*
+        #[doc(alias = "SharedInformerFactory")]
+        #[derive(Clone)]
+        pub struct Factory {
+            pub(crate) inner: Arc<AsyncFactory>,
+            client: Client,
+            _owner: Arc<Owner>,
+        }
+
+        /// Dropped with the last `Factory`. Tasks and informers do not hold it.
+        struct Owner(Arc<AsyncFactory>);
+
+        impl Drop for Owner {
+            fn drop(&mut self) {
+                self.0.request_stop();
+            }
+        }
+
+        $crate::factory_methods!();
+
+        impl Factory {
+            /// Creates a factory with options, such as an observer.
+            #[doc(alias = "NewSharedInformerFactoryWithOptions")]
+            pub fn with_options(client: Client, mut options: FactoryOptions) -> Self {
+                options.async_runtime = Some(crate::time::RUNTIME);
+                let core = FactoryCore::new(client.config().clone(), options);
+                let inner = Arc::new(AsyncFactory::new(core, crate::time::EXECUTOR, client.connector().clone()));
+                Factory { _owner: Arc::new(Owner(Arc::clone(&inner))), inner, client }
+            }
+
+            /// Returns the client that the factory was created with.
+            pub fn client(&self) -> &Client {
+                &self.client
+            }
+
+            /// Waits until every informer has completed its first list. Handlers may still be processing that list.
+            ///
+            /// # Errors
+            ///
+            /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned immediately if an
+            ///   informer was never started or its task panicked.
+            /// - [`Error::Stopped`] if the factory has stopped.
+            /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
+            #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
+            pub async fn synced(&self, within: Duration) -> Result<(), Error> {
+                self.inner.synced(within).await
+            }
+
+            /// Stops everything, and waits until all tasks, handler calls and reconciles have ended. Caches stay readable.
+            ///
+            /// # Errors
+            ///
+            /// - [`Error::StillRunning`] if user code is still running after `within`. You can call `stop` again.
+            /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
+            ///   [`request_stop`](Self::request_stop) there.
+            #[doc(alias = "Shutdown")]
+            pub async fn stop(&self, within: Duration) -> Result<(), Error> {
+                self.inner.stop(within).await
+            }
+
+            /// Returns how many of this factory's tasks are running.
+            pub fn tasks(&self) -> usize {
+                self.inner.core.lives().count()
+            }
+        }
+
+        impl fmt::Debug for Factory {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                write!(f, "factory of a {:?}", self.client)
+            }
+        }
+    };
+}

@@ -1,0 +1,288 @@
+//! The adapters' `Informer`.
+
+/// Adds the methods that all adapters share to `Informer`, which has the fields `handle` and `factory`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! informer_methods {
+    () => {
+        mod common {
+            use super::Informer;
+            use crate::{HandlerOptions, InformerHandle, Notification, Obj, Registration};
+            use std::fmt;
+            use std::ops::Deref;
+            use $crate::events::filtered;
+            use $crate::sync::Arc;
+
+            impl<T: Send + Sync + 'static> Informer<T> {
+                /// Like [`handle_with`](Self::handle_with), but only for objects that match `keep`.
+                ///
+                /// An object that starts to match is delivered as added, and one that stops matching as deleted. A panic in
+                /// `keep` counts as a panic of the handler.
+                #[doc(alias = "FilteringResourceEventHandler")]
+                pub fn handle_filtered(
+                    &self,
+                    options: HandlerOptions,
+                    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+                    function: impl FnMut(&Notification<T>) + Send + 'static,
+                ) -> Registration {
+                    self.handle_with(options, filtered(keep, function))
+                }
+            }
+
+            impl<T> Clone for Informer<T> {
+                fn clone(&self) -> Self {
+                    Informer { handle: self.handle.clone(), factory: Arc::clone(&self.factory) }
+                }
+            }
+
+            impl<T> Deref for Informer<T> {
+                type Target = InformerHandle<T>;
+
+                fn deref(&self) -> &InformerHandle<T> {
+                    &self.handle
+                }
+            }
+
+            impl<T> fmt::Debug for Informer<T> {
+                fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                    self.handle.fmt(f)
+                }
+            }
+        }
+    };
+}
+
+/// Defines an async adapter's `Informer`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! async_informer {
+    () => {
+        use crate::{Error, EventStream, HandlerOptions, InformerHandle, ItemOptions, ItemStream, Key, Lister};
+        use crate::{Notification, Obj, Registration, Seen, Version};
+        use std::time::Duration;
+        use $crate::events::acked::ItemSource;
+        use $crate::events::filtered_async;
+        use $crate::executor::AsyncFactory;
+        use $crate::informer::ForAdapters;
+        use $crate::sync::Arc;
+
+        /// A cache of one resource and scope that notifies handlers of changes.
+        ///
+        /// It dereferences to [`InformerHandle`], which has the listers, indexes and status. It is cheap to clone and does
+        /// not keep its [`Factory`](crate::Factory) running.
+        ///
+        /// ```no_run
+        #[doc = $crate::doc_use!("DynamicObject, Factory, Resource")]
+        ///
+        /// # fn example(factory: Factory) {
+        /// let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
+        /// let by_kind = pods.index("kind", |pod| vec![pod.kind().to_string()]);
+        /// pods.handle(|event| println!("{event}")); // may block
+        /// pods.handle_async(|event| async move { println!("{event}") });
+        /// assert!(by_kind.get("Pod").is_empty() && !pods.has_synced());
+        /// # }
+        /// ```
+        #[doc(alias = "SharedInformer", alias = "SharedIndexInformer", alias = "reflector")]
+        pub struct Informer<T> {
+            pub(crate) handle: InformerHandle<T>,
+            pub(crate) factory: Arc<AsyncFactory>,
+        }
+
+        impl<T: Send + Sync + 'static> Informer<T> {
+            pub(crate) fn new(handle: InformerHandle<T>, factory: Arc<AsyncFactory>) -> Self {
+                Informer { handle, factory }
+            }
+
+            /// Adds a handler, before or after the start. It receives every cached object and then the changes, one at a
+            /// time and in order. If it falls behind, its pending changes are coalesced: see [`Overflow`](crate::Overflow).
+            ///
+            /// The handler runs on the runtime's blocking pool, so it may block. That delays nothing else until the pool
+            /// (about 500 threads by default) is exhausted. A panic is counted and the notification is skipped.
+            ///
+            /// If the informer has stopped, the handler is never called and the registration
+            /// [is closed](Registration::is_closed).
+            #[doc(alias = "AddEventHandler")]
+            pub fn handle<F>(&self, function: F) -> Registration
+            where
+                F: FnMut(&Notification<T>) + Send + 'static,
+            {
+                self.handle_with(HandlerOptions::default(), function)
+            }
+
+            /// Like [`handle`](Self::handle), with a name, a resync period or an overflow policy.
+            #[doc(alias = "AddEventHandlerWithResyncPeriod", alias = "AddEventHandlerWithOptions")]
+            pub fn handle_with<F>(&self, options: HandlerOptions, function: F) -> Registration
+            where
+                F: FnMut(&Notification<T>) + Send + 'static,
+            {
+                let (registration, handler) = self.handle.handler(options, function);
+                let added = registration.clone();
+                self.factory.spawn_handler(move || added.is_closed(), handler);
+                registration
+            }
+
+            /// Adds an async handler, which runs as a task and must not block.
+            ///
+            /// The next notification is delivered when the previous future completes. The handler owns its notification,
+            /// which holds reference-counted objects and no copies.
+            pub fn handle_async<F, Fut>(&self, function: F) -> Registration
+            where
+                F: FnMut(Notification<T>) -> Fut + Send + 'static,
+                Fut: Future<Output = ()> + Send + 'static,
+            {
+                self.handle_async_with(HandlerOptions::default(), function)
+            }
+
+            /// Like [`handle_async`](Self::handle_async), with a name, a resync period or an overflow policy.
+            pub fn handle_async_with<F, Fut>(&self, options: HandlerOptions, mut function: F) -> Registration
+            where
+                F: FnMut(Notification<T>) -> Fut + Send + 'static,
+                Fut: Future<Output = ()> + Send + 'static,
+            {
+                self.factory.spawn_async_handler(&self.handle, options, move |event| Some(function(event.clone())))
+            }
+
+            /// The async form of [`handle_filtered`](Self::handle_filtered).
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("DynamicObject, HandlerOptions, Informer, Meta, Object")]
+            ///
+            /// # fn example(pods: Informer<DynamicObject>) {
+            /// let options = HandlerOptions::named("terminating");
+            /// pods.handle_async_filtered(options, |pod| pod.metadata().is_terminating(), |event| async move {
+            ///     println!("terminating: {event}");
+            /// });
+            /// # }
+            /// ```
+            pub fn handle_async_filtered<F, Fut>(
+                &self,
+                options: HandlerOptions,
+                keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+                function: F,
+            ) -> Registration
+            where
+                F: FnMut(Notification<T>) -> Fut + Send + 'static,
+                Fut: Future<Output = ()> + Send + 'static,
+            {
+                self.factory.spawn_async_handler(&self.handle, options, filtered_async(keep, function))
+            }
+
+            /// Returns a `Stream` of the notifications that a handler would receive. Dropping it removes the handler.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("DynamicObject, Informer")]
+            ///
+            /// # async fn example(pods: Informer<DynamicObject>) {
+            /// let mut events = pods.events();
+            /// while let Some(event) = events.next().await {
+            ///     println!("{event}");
+            /// }
+            /// # }
+            /// ```
+            #[doc(alias = "watcher")]
+            pub fn events(&self) -> EventStream<T> {
+                self.events_with(HandlerOptions::default())
+            }
+
+            /// Like [`events`](Self::events), with a name, a resync period or an overflow policy.
+            pub fn events_with(&self, options: HandlerOptions) -> EventStream<T> {
+                EventStream::new(&self.handle, options)
+            }
+
+            /// Like [`events`](Self::events), filtered as in [`handle_filtered`](Self::handle_filtered).
+            pub fn events_filtered(
+                &self,
+                options: HandlerOptions,
+                keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+            ) -> EventStream<T> {
+                EventStream::filtered(&self.handle, options, keep)
+            }
+
+            /// Returns a stream of changed keys. Acknowledge each item with `done`, `retry` or `give_up`.
+            ///
+            /// Clones of the stream share its items. Dropping the last clone removes the handler.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("DynamicObject, Informer, Key")]
+            ///
+            /// # async fn example(pods: Informer<DynamicObject>) {
+            /// # async fn copy(_: &DynamicObject) -> std::io::Result<()> { Ok(()) }
+            /// # async fn erase(_: &Key) -> std::io::Result<()> { Ok(()) }
+            /// let mut items = pods.items(Default::default());
+            /// while let Some(item) = items.next().await {
+            ///     let outcome = match item.object() {
+            ///         Some(pod) => copy(pod).await,
+            ///         None => erase(item.key()).await,
+            ///     };
+            ///     match outcome {
+            ///         Ok(()) => item.done(),
+            ///         Err(error) => item.retry(error), // redelivered after a backoff, with the latest state
+            ///     }
+            /// }
+            /// # }
+            /// ```
+            pub fn items(&self, options: ItemOptions) -> ItemStream<T> {
+                ItemStream::new(ItemSource::new(&self.handle, options))
+            }
+
+            /// Like [`items`](Self::items), but only for objects that match `keep`. An object that stops matching is
+            /// delivered as deleted. See [`ItemSource::filtered`] for details.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("DynamicObject, Informer, ItemOptions, Meta, Object")]
+            ///
+            /// # async fn example(pods: Informer<DynamicObject>) {
+            /// let mut items = pods.items_filtered(ItemOptions::default(), |pod| pod.metadata().label("tier") == Some("web"));
+            /// while let Some(item) = items.next().await {
+            ///     match item.object() {
+            ///         Some(pod) => println!("{} matches", pod.key()),
+            ///         None => println!("{} was deleted or no longer matches", item.key()),
+            ///     }
+            ///     item.done();
+            /// }
+            /// # }
+            /// ```
+            pub fn items_filtered(
+                &self,
+                options: ItemOptions,
+                keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+            ) -> ItemStream<T> {
+                ItemStream::new(ItemSource::filtered(&self.handle, options, keep))
+            }
+
+            /// Waits until the cache is synced to `version` or later, and returns its lister. `version` is the resource
+            /// version from a write or list response.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::Behind`], with the cache's version, after `within` or as soon as waiting cannot help.
+            pub async fn at_least(&self, version: &Version, within: Duration) -> Result<Lister<T>, Error> {
+                self.factory.executor.wait_for_version(self.handle.catch_up_to(version), within).await?;
+                Ok(self.lister())
+            }
+
+            /// Waits until the object at `key`, or the cache as a whole, has reached `version`. [`Seen`] reports whether
+            /// the object still exists.
+            ///
+            /// # Errors
+            ///
+            /// The same as [`at_least`](Self::at_least).
+            pub async fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error> {
+                self.factory.executor.wait_for_version(self.handle.catch_up_with(key, version), within).await
+            }
+
+            /// Stops only this informer, and waits until its driver, request and handler calls have ended.
+            ///
+            /// # Errors
+            ///
+            /// - [`Error::StillRunning`] if a handler is still running after `within`. You can call `stop` again.
+            /// - [`Error::WouldDeadlock`] inside a handler or reconciler. Use
+            ///   [`request_stop`](InformerHandle::request_stop) there.
+            pub async fn stop(&self, within: Duration) -> Result<(), Error> {
+                self.factory.stop_informer(&self.handle, within).await
+            }
+        }
+
+        $crate::informer_methods!();
+    };
+}

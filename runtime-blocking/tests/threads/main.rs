@@ -3,6 +3,7 @@
 mod captured;
 mod client;
 mod controller;
+mod fed;
 mod forms;
 mod informer;
 mod leave;
@@ -12,4 +13,5 @@ mod start;
 mod stop;
 mod support;
 mod tls;
+mod types;
 mod watches;

@@ -1,7 +1,7 @@
 //! What the compiler promises to users of any adapter. Each of them includes this file, and calls itself `adapter`.
 
-use crate::adapter::core::controller::Any;
-use crate::adapter::*;
+use super::adapter::core::controller::Any;
+use super::adapter::*;
 
 fn crosses_threads<T: Send + Sync + 'static>() {}
 

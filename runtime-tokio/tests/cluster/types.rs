@@ -4,8 +4,8 @@ use informer_tokio as adapter;
 use informer_tokio::{DynamicObject, EventStream, Factory, ItemStream, Registration};
 use std::time::Duration;
 
-#[path = "../../runtime/tests/adapters/types.rs"]
-mod types;
+#[path = "../../../runtime/tests/adapters/types.rs"]
+mod common;
 
 fn may_be_spawned<F: Future + Send>(_: impl FnOnce() -> F) {}
 

@@ -3,8 +3,8 @@
 use informer_blocking as adapter;
 use informer_blocking::{DynamicObject, Events, Items};
 
-#[path = "../../runtime/tests/adapters/types.rs"]
-mod types;
+#[path = "../../../runtime/tests/adapters/types.rs"]
+mod common;
 
 #[test]
 fn loops_may_cross_threads() {

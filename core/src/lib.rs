@@ -57,4 +57,6 @@ pub mod wire;
 
 #[doc(hidden)]
 pub use compat::{acknowledged, factory, fed, filter, overlay, saved, shown};
-pub use object::{DynamicObject, Key, KeyRef, Obj, Object, ObjectMeta, Resource, Uid, UidRef, Version, VersionRef};
+pub use object::{
+    DynamicObject, Key, KeyRef, Metadata, Obj, Object, ObjectMeta, Resource, Uid, UidRef, Version, VersionRef,
+};

@@ -67,6 +67,13 @@ impl<T> Codec<T> {
         &self.resource
     }
 
+    /// This codec with `kind` as the kind of its resource; `None` if the resource has a kind.
+    pub(super) fn with_default_kind(&self, kind: &str) -> Option<Self> {
+        let mut codec = self.resource.kind.is_empty().then(|| self.clone())?;
+        codec.resource.kind.to_mut().push_str(kind);
+        Some(codec)
+    }
+
     /// Builds one value.
     ///
     /// # Errors

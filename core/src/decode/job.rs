@@ -134,7 +134,9 @@ impl DecodeJob {
     ) -> DecodedPart<T> {
         assert_eq!(self.known.len(), self.batch.len(), "probe the batch before decoding it");
         let (from, trust) = (range.start, self.ticket.trust);
+        let with_kind = self.batch.default_kind.as_ref().and_then(|kind| codec.with_default_kind(kind));
         let items = range.map(|at| {
+            let codec = with_kind.as_ref().filter(|_| self.batch.get(at).object_kind.is_empty()).unwrap_or(codec);
             let mut item = decode_item(self.batch.get(at), self.known[at], maker, codec, indexes, guard);
             if let (Item::Fresh { known: Some(_), fresh }, Trust::Contents) = (&mut item, trust) {
                 fresh.same = Some(codec.same);

@@ -7,14 +7,15 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
-use serde::Deserialize;
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 
-/// An object whose type is not known when the program is compiled: metadata, and the JSON as the server sent it.
+/// An object whose type is not known at compile time: its metadata, and the JSON as the server sent it.
 ///
-/// Items of a list carry no `kind` and `apiVersion` on the wire (B037); [`kind`](Self::kind) and
-/// [`api_version`](Self::api_version) know them all the same.
+/// List items may lack `kind` and `apiVersion` in their JSON. [`kind`](Self::kind), [`api_version`](Self::api_version)
+/// and `Serialize` still provide them.
 ///
 /// ```
 /// use informer_core::object::{DynamicObject, Object, Resource};
@@ -69,8 +70,8 @@ impl DynamicObject {
         &self.json
     }
 
-    /// Without the field that lies at `path`, and all that is in it; without such a field, unchanged. For a transform that
-    /// keeps out of the cache what nobody reads there: `managedFields` are often half of it.
+    /// Removes the field at `path`, if there is one. Use it in a transform to save memory: `managedFields` are often
+    /// half of an object.
     ///
     /// ```
     /// use informer_core::object::{DynamicObject, Object, Resource};
@@ -82,8 +83,8 @@ impl DynamicObject {
     /// # Ok::<(), informer_core::object::DecodeError>(())
     /// ```
     ///
-    /// It must not take away what says which object this is: a transform whose result has no name is refused. Types of one's
-    /// own have the fields that they name, and need no transform for that.
+    /// Do not remove identifying fields: a transform whose result has no name is rejected. Passing the result to an
+    /// update erases the field on the server too, except for `managedFields`.
     #[must_use = "it is another object"]
     pub fn without(mut self, path: &[&str]) -> Self {
         if let Some(json) = Members::without(&self.json, path) {
@@ -119,6 +120,20 @@ impl<'de> Deserialize<'de> for DynamicObject {
     }
 }
 
+/// Writes all fields of the object, and adds `apiVersion` and `kind` if the server left them out of a list item.
+impl Serialize for DynamicObject {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // Parsed, because only serde_json can write a `RawValue`.
+        let mut fields: Map<String, Value> = serde_json::from_str(&self.json).map_err(serde::ser::Error::custom)?;
+        for (name, value) in [("apiVersion", self.api_version()), ("kind", self.kind())] {
+            if !value.is_empty() {
+                fields.insert(name.into(), value.into());
+            }
+        }
+        fields.serialize(serializer)
+    }
+}
+
 impl Object for DynamicObject {
     type Meta = ObjectMeta;
     const DYNAMIC: bool = true;
@@ -129,6 +144,10 @@ impl Object for DynamicObject {
 
     fn metadata(&self) -> &ObjectMeta {
         &self.metadata
+    }
+
+    fn api_version_and_kind(&self) -> (String, String) {
+        (self.api_version.clone(), self.kind.clone())
     }
 
     fn decode(json: &[u8], resource: &Resource) -> Result<Self, DecodeError> {

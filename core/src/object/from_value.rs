@@ -1,10 +1,10 @@
-//! [`Obj::of`]: an object that no informer sent, such as the answer to a write.
+//! [`Obj::of`]: a handle to an object that did not come from an informer, such as the response to a write.
 
 use super::{Key, Meta, Obj, Object, Uid, Version};
 
 impl<T: Object> Obj<T> {
-    /// Joins a value and the identity that its metadata says. `None` if that has no name or no version, or does not keep
-    /// them ([`Meta::identity`]).
+    /// Creates a handle with the key, uid and version in the value's metadata. `None` if [`Meta::identity`] gives no
+    /// name or no version.
     ///
     /// ```
     /// use informer_core::{DynamicObject, Obj, Object, Resource};

@@ -1,8 +1,7 @@
-//! Names, incarnations and versions: [`Key`], [`Uid`], [`Version`].
+//! [`Key`], [`Uid`] and [`Version`], which identify an object and its state.
 //!
-//! Each is generic over who holds its text. The plain name is the owned one, which a queue or a map keeps; `KeyRef`,
-//! `UidRef` and `VersionRef` look at a text that lies elsewhere, mostly in an [`Obj`](super::Obj), and are copied for
-//! nothing. Both kinds compare, order and hash alike.
+//! Each is generic over its storage. The plain name owns its string. `KeyRef`, `UidRef` and `VersionRef` borrow it,
+//! usually from an [`Obj`](super::Obj), and are `Copy`. Both forms compare, order and hash alike.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
@@ -13,10 +12,10 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 use serde::{Serialize, Serializer};
 
-/// Namespace and name of an object, as `namespace/name`, or `name` alone if it has no namespace.
+/// The namespace and name of an object: `namespace/name`, or `name` if it is cluster-scoped.
 ///
-/// `Key` owns its text and is cloned for the cost of a counter; a [`KeyRef`] borrows it, and [`to_key`](KeyRef::to_key)
-/// makes the one of the other. They hash like the text, so a map of keys is asked with `&str`.
+/// `Key` owns a reference-counted string. [`KeyRef`] borrows one, and [`to_key`](KeyRef::to_key) converts it. Both hash
+/// like the string, so a map of keys can be queried with `&str`.
 ///
 /// ```
 /// use informer_core::object::Key;
@@ -31,7 +30,7 @@ use serde::{Serialize, Serializer};
 #[derive(Clone, Copy)]
 pub struct Key<S = Arc<str>>(S);
 
-/// A [`Key`] whose text lies elsewhere.
+/// A borrowed [`Key`].
 pub type KeyRef<'a> = Key<&'a str>;
 
 /// Namespace and name of the text of a key.
@@ -89,7 +88,7 @@ impl<'a> KeyRef<'a> {
         self.0
     }
 
-    /// The key with a text of its own, for who keeps it longer than the object. It allocates.
+    /// Allocates an owned copy of the key.
     pub fn to_key(self) -> Key {
         Key(Arc::from(self.0))
     }
@@ -122,13 +121,13 @@ impl core::str::FromStr for Key {
     }
 }
 
-/// A text that is no key.
+/// The error for a string that is not a valid key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct KeyError(String);
 
 impl fmt::Display for KeyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} is no key: expected \"name\" or \"namespace/name\"", self.0)
+        write!(f, "{:?} is not a valid key: expected \"name\" or \"namespace/name\"", self.0)
     }
 }
 
@@ -193,10 +192,9 @@ impl<S: AsRef<str>> fmt::Debug for Key<S> {
     }
 }
 
-/// The server's identity of one incarnation of an object.
+/// The identifier that distinguishes an object from earlier and later objects of the same name.
 ///
-/// A canonical UUID is kept in 16 bytes; any other text as it is. Either way it prints as it came. A [`UidRef`] borrows
-/// such a text.
+/// A canonical UUID is stored in 16 bytes, and any other string as it is. Both print unchanged.
 ///
 /// ```
 /// use informer_core::object::{Uid, UidRef};
@@ -208,7 +206,7 @@ impl<S: AsRef<str>> fmt::Debug for Key<S> {
 #[derive(Clone, Copy, Hash)]
 pub struct Uid<S = Box<str>>(UidRepr<S>);
 
-/// A [`Uid`] whose text, if it is no canonical UUID, lies elsewhere.
+/// A borrowed [`Uid`].
 pub type UidRef<'a> = Uid<&'a str>;
 
 #[derive(Clone, Copy, Hash)]
@@ -242,7 +240,7 @@ impl<'a> UidRef<'a> {
         }
     }
 
-    /// The uid with a text of its own, for who keeps it longer than the object.
+    /// An owned copy of the uid.
     pub fn to_uid(self) -> Uid {
         Uid(match self.0 {
             UidRepr::Uuid(bytes) => UidRepr::Uuid(bytes),
@@ -348,12 +346,12 @@ impl<S: AsRef<str>> fmt::Debug for Uid<S> {
     }
 }
 
-/// A `resourceVersion`: a text that goes back to the server byte for byte.
+/// A `resourceVersion`, which is sent back to the server unchanged.
 ///
-/// It is compared by the official rule only (C1, C2): a decimal without leading zeros, of any length, orders by
-/// length and then by bytes. Anything else (`""`, `"0"`, `"007"`, `"abc"`) equals itself and orders with nothing.
+/// Decimal numbers without leading zeros, of any length, are ordered numerically. Any other version (`""`, `"0"`,
+/// `"007"`, `"abc"`) equals itself and has no order.
 ///
-/// `Version` owns its text; a [`VersionRef`] borrows it.
+/// `Version` owns its string, and [`VersionRef`] borrows it.
 ///
 /// ```
 /// use informer_core::object::{Version, VersionRef};
@@ -367,7 +365,7 @@ impl<S: AsRef<str>> fmt::Debug for Uid<S> {
 #[derive(Clone, Copy)]
 pub struct Version<S = Box<str>>(S);
 
-/// A [`Version`] whose text lies elsewhere.
+/// A borrowed [`Version`].
 pub type VersionRef<'a> = Version<&'a str>;
 
 impl Version {
@@ -393,7 +391,7 @@ impl<'a> VersionRef<'a> {
         self.0
     }
 
-    /// The version with a text of its own, for who keeps it longer than the object. It allocates.
+    /// Allocates an owned copy of the version.
     pub fn to_version(self) -> Version {
         Version(self.0.into())
     }
@@ -437,7 +435,7 @@ impl<S: AsRef<str>> Version<S> {
         self.compare(other) == Some(Ordering::Less)
     }
 
-    /// True if it is a decimal number without leading zeros, and so can be compared with others (C1).
+    /// True for a decimal number without leading zeros, which can be compared with other versions.
     pub fn is_decimal(&self) -> bool {
         let bytes = self.0.as_ref().as_bytes();
         bytes.first().is_some_and(|first| (b'1'..=b'9').contains(first)) && bytes.iter().all(u8::is_ascii_digit)

@@ -3,9 +3,10 @@
 //! Without `kube` the blanket impl stands on `k8s-openapi`'s own traits. With it there is exactly one as well, over
 //! `kube::Resource`, which those same types have and `kube::CustomResource` types too.
 
-use super::{Identity, Meta, Object, OwnerRef, Resource};
-use alloc::string::String;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use super::{Condition, Identity, Meta, Object, OwnerRef, OwnerReference, OwnersMut, Resource, StatusCondition};
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{self, ObjectMeta};
 
 #[cfg(not(feature = "kube"))]
 mod by_k8s_openapi {
@@ -127,5 +128,35 @@ impl Meta for ObjectMeta {
             uid: &owner.uid,
             controller: owner.controller.unwrap_or(false),
         })
+    }
+}
+
+impl OwnersMut for ObjectMeta {
+    type Reference = v1::OwnerReference;
+
+    fn owners_mut(&mut self) -> &mut Vec<v1::OwnerReference> {
+        self.owner_references.get_or_insert_default()
+    }
+}
+
+impl From<OwnerReference> for v1::OwnerReference {
+    fn from(reference: OwnerReference) -> Self {
+        let OwnerReference { api_version, kind, name, uid, controller, block_owner_deletion } = reference;
+        v1::OwnerReference { api_version, kind, name, uid, controller, block_owner_deletion }
+    }
+}
+
+impl StatusCondition for v1::Condition {
+    fn to_condition(&self) -> Condition {
+        let v1::Condition { type_, status, reason, message, observed_generation, last_transition_time } = self.clone();
+        let last_transition_time = Some(last_transition_time.0.to_string());
+        Condition { type_, status, reason, message, observed_generation, last_transition_time }
+    }
+
+    fn from_condition(condition: Condition) -> Self {
+        let Condition { type_, status, reason, message, observed_generation, last_transition_time } = condition;
+        let last_transition_time =
+            v1::Time(last_transition_time.and_then(|time| time.parse().ok()).unwrap_or_default());
+        v1::Condition { type_, status, reason, message, observed_generation, last_transition_time }
     }
 }

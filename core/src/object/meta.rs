@@ -1,5 +1,4 @@
-//! Metadata as selectors, predicates and mappers read it: the [`Meta`] trait, and [`ObjectMeta`] for types of one's
-//! own.
+//! The [`Meta`] trait, through which selectors, predicates and mappers read metadata, and the partial [`ObjectMeta`].
 
 use super::resource::Resource;
 use super::string_map::StringMap;
@@ -9,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 /// Read access to an object's `metadata`, whatever struct holds it.
 pub trait Meta {
-    /// The generation, which the server raises when the spec changes; `None` where it does not count.
+    /// The generation, which the server increments when the spec changes; `None` for kinds that have none.
     fn generation(&self) -> Option<i64>;
-    /// True once a deletion was asked for and finalizers hold it back.
+    /// True once deletion has been requested (`deletionTimestamp` is set).
     fn is_terminating(&self) -> bool;
     /// The value of one label.
     fn label(&self, name: &str) -> Option<&str>;
@@ -25,21 +24,21 @@ pub trait Meta {
     fn finalizers(&self) -> impl Iterator<Item = &str>;
     /// The owners, in the object's order.
     fn owners(&self) -> impl Iterator<Item = OwnerRef<'_>>;
-    /// Who the object is, at which version; `None`, the default, for a type that does not keep that. An informer knows it
-    /// from the raw metadata and does not ask; an object that came otherwise, as the answer to a write, is asked.
+    /// The name, namespace, uid and version; `None`, the default, if the type does not keep them. Informers do not need
+    /// it. Owner references, events and [`Obj::of`](super::Obj::of) do.
     fn identity(&self) -> Option<Identity<'_>> {
         None
     }
 }
 
-/// Who an object is, at which version, borrowed. What it does not have is empty.
+/// The borrowed name, namespace, uid and version of an object. Missing values are empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Identity<'a> {
     /// Namespace; empty for a cluster-scoped object.
     pub namespace: &'a str,
     /// Name within the namespace.
     pub name: &'a str,
-    /// The incarnation.
+    /// The uid.
     pub uid: &'a str,
     /// The `resourceVersion`.
     pub resource_version: &'a str,
@@ -54,7 +53,7 @@ pub struct OwnerRef<'a> {
     pub kind: &'a str,
     /// Name of the owner; it lives in the namespace of its dependent, or in none.
     pub name: &'a str,
-    /// The incarnation that owns.
+    /// The uid of the owner.
     pub uid: &'a str,
     /// True for the one owner that manages this object.
     pub controller: bool,
@@ -67,7 +66,10 @@ impl OwnerRef<'_> {
     }
 }
 
-/// The metadata of a custom resource: the fields that controllers use, the others are passed over.
+/// The commonly read fields of `metadata`. Other fields are ignored, which saves memory.
+///
+/// **An update with this type erases `generateName`.** Use [`Metadata`](super::Metadata), which has the same fields and
+/// keeps all others, in types that you pass to `update`. Patches and status updates are safe with either.
 ///
 /// ```
 /// use informer_core::object::{ObjectMeta, StringMap};
@@ -87,7 +89,7 @@ pub struct ObjectMeta {
     /// Namespace; empty for a cluster-scoped object.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// Identity of this incarnation.
+    /// Distinguishes this object from earlier and later objects of the same name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub uid: String,
     /// Version of this state, opaque.
@@ -96,10 +98,10 @@ pub struct ObjectMeta {
     /// Raised by the server when the spec changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
-    /// When it was made, RFC 3339.
+    /// When the object was created, in RFC 3339 format.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub creation_timestamp: Option<String>,
-    /// When its deletion was asked for, RFC 3339.
+    /// Set once deletion has been requested, in RFC 3339 format.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion_timestamp: Option<String>,
     /// Labels; [`StringMap::insert`] changes one.
@@ -117,7 +119,7 @@ pub struct ObjectMeta {
 }
 
 /// Go servers write an empty map or slice as `null` now and then.
-fn null_is_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>
+pub(super) fn null_is_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: serde::Deserializer<'de>,
     T: Default + Deserialize<'de>,
@@ -135,7 +137,7 @@ pub struct OwnerReference {
     pub kind: String,
     /// Name of the owner.
     pub name: String,
-    /// The incarnation that owns.
+    /// The uid of the owner.
     pub uid: String,
     /// True for the one owner that manages this object.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -146,12 +148,14 @@ pub struct OwnerReference {
 }
 
 impl OwnerReference {
-    /// That `owner`, an object of `resource`, manages the object which gets this; client-go's `NewControllerRef`. An object
-    /// has one such owner at most. It goes when its owner goes, and a deletion of the owner in the foreground waits for it:
-    /// some clusters want the verb `update` on the owner's `finalizers` for that.
+    /// A controller reference to `owner`, an object of `resource`.
+    /// [`controller_reference`](super::controller_reference) does the same for any object type, and checks the owner.
     ///
-    /// The owner must be one that the server has answered with. Without a name or uid the server takes no object that has
-    /// this; and an owner in another namespace counts as one that is gone, so what it owns is deleted.
+    /// An object has at most one controller, and is garbage collected with it. A foreground deletion of the owner waits
+    /// for the object; some clusters require the verb `update` on the owner's `finalizers` for that.
+    ///
+    /// The server rejects a reference without a name or uid. The garbage collector treats an owner in another namespace
+    /// as absent, and deletes the dependent.
     ///
     /// ```
     /// use informer_core::object::{ObjectMeta, OwnerReference, Resource};
@@ -182,52 +186,59 @@ impl OwnerReference {
             block_owner_deletion: Some(true),
         }
     }
-}
 
-impl Meta for ObjectMeta {
-    fn identity(&self) -> Option<Identity<'_>> {
-        let ObjectMeta { namespace, name, uid, resource_version, .. } = self;
-        Some(Identity { namespace, name, uid, resource_version })
-    }
-
-    fn generation(&self) -> Option<i64> {
-        self.generation
-    }
-
-    fn is_terminating(&self) -> bool {
-        self.deletion_timestamp.is_some()
-    }
-
-    fn label(&self, name: &str) -> Option<&str> {
-        self.labels.get(name)
-    }
-
-    fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.labels.iter()
-    }
-
-    fn annotation(&self, name: &str) -> Option<&str> {
-        self.annotations.get(name)
-    }
-
-    fn annotations(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.annotations.iter()
-    }
-
-    fn finalizers(&self) -> impl Iterator<Item = &str> {
-        self.finalizers.iter().map(String::as_str)
-    }
-
-    fn owners(&self) -> impl Iterator<Item = OwnerRef<'_>> {
-        self.owner_references.iter().map(|owner| OwnerRef {
-            api_version: &owner.api_version,
-            kind: &owner.kind,
-            name: &owner.name,
-            uid: &owner.uid,
-            controller: owner.controller.unwrap_or(false),
-        })
+    pub(super) fn borrowed(&self) -> OwnerRef<'_> {
+        let OwnerReference { api_version, kind, name, uid, controller, .. } = self;
+        OwnerRef { api_version, kind, name, uid, controller: controller.unwrap_or(false) }
     }
 }
+
+/// Implements [`Meta`] for a struct that has the fields of [`ObjectMeta`].
+macro_rules! impl_meta {
+    ($type:ty) => {
+        impl Meta for $type {
+            fn identity(&self) -> Option<Identity<'_>> {
+                let Self { namespace, name, uid, resource_version, .. } = self;
+                Some(Identity { namespace, name, uid, resource_version })
+            }
+
+            fn generation(&self) -> Option<i64> {
+                self.generation
+            }
+
+            fn is_terminating(&self) -> bool {
+                self.deletion_timestamp.is_some()
+            }
+
+            fn label(&self, name: &str) -> Option<&str> {
+                self.labels.get(name)
+            }
+
+            fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+                self.labels.iter()
+            }
+
+            fn annotation(&self, name: &str) -> Option<&str> {
+                self.annotations.get(name)
+            }
+
+            fn annotations(&self) -> impl Iterator<Item = (&str, &str)> {
+                self.annotations.iter()
+            }
+
+            fn finalizers(&self) -> impl Iterator<Item = &str> {
+                self.finalizers.iter().map(String::as_str)
+            }
+
+            fn owners(&self) -> impl Iterator<Item = OwnerRef<'_>> {
+                self.owner_references.iter().map(OwnerReference::borrowed)
+            }
+        }
+    };
+}
+pub(super) use impl_meta;
+
+impl_meta!(ObjectMeta);
 
 #[cfg(test)]
 mod tests {

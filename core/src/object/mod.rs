@@ -1,18 +1,16 @@
-//! What the cache holds: [`Obj<T>`], a shared handle to one version of one object, and the [`Object`] trait that
-//! a type needs to be held.
+//! Cached objects: the [`Object`] trait, and [`Obj<T>`], a shared handle to one version of an object.
 //!
-//! Identity ([`Key`], [`Uid`]) and [`Version`] come from the raw metadata that the server sent. They stand beside the
-//! value and not in it, so no transform can change them, and an object without a typed `metadata` field still has
-//! them.
+//! The [`Key`], [`Uid`] and [`Version`] come from the raw metadata that the server sent. They are stored next to the
+//! value, so a transform cannot change them, and a type without a `metadata` field still has them.
 //!
-//! A custom resource of one's own:
+//! Defining a custom resource:
 //!
 //! ```
-//! use informer_core::object::{Object, ObjectMeta, Resource};
+//! use informer_core::object::{Metadata, Object, Resource};
 //!
 //! #[derive(serde::Deserialize)]
 //! struct Widget {
-//!     metadata: ObjectMeta,
+//!     metadata: Metadata,
 //!     spec: WidgetSpec,
 //! }
 //!
@@ -22,11 +20,11 @@
 //! }
 //!
 //! impl Object for Widget {
-//!     type Meta = ObjectMeta;
+//!     type Meta = Metadata;
 //!     fn resource() -> Resource {
 //!         Resource::namespaced("example.com", "v1", "widgets", "Widget")
 //!     }
-//!     fn metadata(&self) -> &ObjectMeta {
+//!     fn metadata(&self) -> &Metadata {
 //!         &self.metadata
 //!     }
 //! }
@@ -36,6 +34,7 @@
 //! assert_eq!(widget.spec.size, 3);
 //! ```
 
+mod condition;
 mod dynamic;
 mod from_value;
 mod identity;
@@ -43,15 +42,20 @@ mod identity;
 mod interop;
 mod json;
 mod meta;
+mod metadata;
+mod owner;
 mod resource;
 mod string_map;
 mod tail;
 
+pub use condition::{Condition, StatusCondition};
 pub use dynamic::DynamicObject;
 pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub(crate) use json::repair_utf8;
 pub use meta::{Identity, Meta, ObjectMeta, OwnerRef, OwnerReference};
+pub use metadata::{ManagedFields, Metadata};
+pub use owner::{OwnerError, OwnersMut, controller_reference, set_controller_reference, set_owner_reference};
 pub use resource::{ParseResourceError, Resource};
 pub use string_map::StringMap;
 
@@ -65,21 +69,21 @@ use triomphe::ThinArc;
 
 /// A type that an informer can cache.
 ///
-/// With the feature `k8s-openapi` every type of that crate has it; with `kube` every `kube::Resource` too, and with it
-/// what `kube::CustomResource` derives. Your own type needs the two functions of the example in the
-/// [module](self); [`DynamicObject`] keeps the JSON of any kind.
+/// The feature `k8s-openapi` implements it for the types of that crate. The feature `kube` implements it for every
+/// `kube::Resource`, including those derived with `kube::CustomResource`. For your own type, see the example in the
+/// [module](self). [`DynamicObject`] holds the JSON of any kind.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` is no type that an informer can cache: it does not implement `Object`",
+    message = "`{Self}` cannot be cached by an informer: it does not implement `Object`",
     note = "types of k8s-openapi have it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
             types of kube and what `kube::CustomResource` derives with the feature `kube`",
     note = "a type of your own needs `resource` and `metadata`: the README shows them; `DynamicObject` holds any kind"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {
-    /// The type of the object's `metadata`: [`ObjectMeta`], or `k8s-openapi`'s.
+    /// The type of the object's `metadata`: [`Metadata`], [`ObjectMeta`], or `k8s-openapi`'s `ObjectMeta`.
     type Meta: Meta;
 
-    /// True for a type that stands for many resources, so that [`resource`](Object::resource) has no answer and the
-    /// resource must be named where the informer is made.
+    /// True for a type without a fixed [`resource`](Object::resource). The resource is then given when the informer is
+    /// created.
     const DYNAMIC: bool = false;
 
     /// The resource under which the server serves this type.
@@ -110,14 +114,39 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
         let _ = other;
         false
     }
+
+    /// The `apiVersion` and `kind`, for references to this object. A [dynamic](Object::DYNAMIC) type should override it:
+    /// its default is empty.
+    fn api_version_and_kind(&self) -> (String, String) {
+        let resource = (!Self::DYNAMIC).then(Self::resource);
+        resource.map(|resource| (resource.api_version(), resource.kind.into_owned())).unwrap_or_default()
+    }
 }
 
-/// Why one object could not be built.
+/// An [`Object`], or an [`Obj`] handle to one. Helpers accept both.
+pub trait AsObject {
+    /// The object itself.
+    fn as_object(&self) -> &impl Object;
+}
+
+impl<T: Object> AsObject for T {
+    fn as_object(&self) -> &impl Object {
+        self
+    }
+}
+
+impl<T: Object> AsObject for Obj<T> {
+    fn as_object(&self) -> &impl Object {
+        self.value()
+    }
+}
+
+/// Why an object could not be decoded.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DecodeError(String);
 
 impl DecodeError {
-    /// An error that says `reason`; for `decode` and transforms of your own.
+    /// An error with the message `reason`, for your own `decode` or transform.
     pub fn new(reason: impl fmt::Display) -> Self {
         DecodeError(reason.to_string())
     }
@@ -140,14 +169,12 @@ impl From<serde_json::Error> for DecodeError {
     }
 }
 
-/// One version of one object, shared.
+/// A shared, immutable handle to one version of one object.
 ///
-/// One word, and one allocation that holds everything: the value, and behind it key, uid and version. Cloning costs one
-/// reference count. The value cannot be changed: everyone who holds the handle sees the same thing (I12: `old` of an
-/// update *is* the object that was delivered before).
+/// It is one pointer to one allocation that holds the value, key, uid and version. Cloning increments a reference
+/// count. The `old` object of an update is the same allocation that was delivered before.
 ///
-/// Key, uid and version are looked at where they lie. Who keeps one longer than the handle makes it an owned one
-/// ([`KeyRef::to_key`]).
+/// The key, uid and version borrow from the handle. Use [`KeyRef::to_key`] and the like to keep them longer.
 ///
 /// ```
 /// use informer_core::object::{Key, Obj, Uid, Version};
@@ -166,12 +193,12 @@ pub struct Obj<T>(ThinArc<T, u8>);
 impl<T> Unpin for Obj<T> {}
 
 impl<T> Obj<T> {
-    /// Joins an identity and a value. Owned or borrowed: the texts are copied. Nobody compares them with what a value says of
-    /// itself; of one that has metadata, [`Obj::of`] takes them.
+    /// Creates a handle, copying the key, uid and version. They are not checked against the value; [`Obj::of`] takes
+    /// them from its metadata instead.
     ///
     /// # Panics
     ///
-    /// If the key, or a uid that is no UUID, has 4 GiB or more.
+    /// If the key, or a uid that is not a UUID, is 4 GiB or longer.
     pub fn new(
         key: Key<impl AsRef<str>>,
         uid: Uid<impl AsRef<str>>,
@@ -191,7 +218,7 @@ impl<T> Obj<T> {
         self.tail().key()
     }
 
-    /// The server's identity of this incarnation; a recreated object has another one under the same key.
+    /// The uid. An object that is deleted and recreated has the same key and a new uid.
     pub fn uid(&self) -> UidRef<'_> {
         self.tail().uid()
     }
@@ -211,13 +238,13 @@ impl<T> Obj<T> {
         a.0.ptr() == b.0.ptr()
     }
 
-    /// The number of the thread that decoded it, as its driver counts threads; 0 for the driver's own. Memory goes back
-    /// where it came from with the least ado when the same thread drops it.
+    /// The index of the thread that decoded the object; 0 for the driver's thread. Freeing memory is cheapest on that
+    /// thread.
     pub fn maker(this: &Self) -> u8 {
         this.0.slice[0]
     }
 
-    /// True if this is the last handle, so that dropping it drops the object. Another one can come only out of this one.
+    /// True if this is the only handle, so that dropping it drops the object.
     pub fn is_last(this: &Self) -> bool {
         ThinArc::strong_count(&this.0) == 1
     }
@@ -256,7 +283,7 @@ impl<T> Obj<T> {
     }
 }
 
-/// As its value: what was read from a cache can be sent to the server, or written to a file.
+/// Serializes the value, so that a cached object can be sent to the server or written to a file.
 impl<T: Serialize> Serialize for Obj<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (**self).serialize(serializer)

@@ -24,10 +24,9 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, Visitor};
 use serde::ser::{SerializeMap, Serializer};
 use serde::{Deserialize, Serialize};
 
-/// A map from text to text in the order of its names, made for few entries that are read more often than changed.
+/// A sorted map of strings, optimized for few entries that are read more often than changed.
 ///
-/// A value cannot be changed where it lies: [`insert`](Self::insert) writes another one in its place, and gives the one
-/// before back.
+/// Values cannot be modified in place: [`insert`](Self::insert) replaces one and returns the old value.
 ///
 /// ```
 /// use informer_core::object::StringMap;
@@ -91,7 +90,7 @@ impl StringMap {
         self.0.is_empty()
     }
 
-    /// How many entries there are. They are counted anew.
+    /// The number of entries, in linear time.
     pub fn len(&self) -> usize {
         self.iter().count()
     }
@@ -108,7 +107,7 @@ impl StringMap {
         self.get(name).is_some()
     }
 
-    /// Gives `name` this value, and the one that it had back.
+    /// Sets the value of `name`, and returns its old value.
     pub fn insert(&mut self, name: impl AsRef<str>, value: impl AsRef<str>) -> Option<String> {
         let (name, value) = (name.as_ref(), value.as_ref());
         let before = self.get(name).map(String::from);
@@ -116,19 +115,19 @@ impl StringMap {
         before
     }
 
-    /// Takes an entry away, and gives its value back.
+    /// Removes an entry, and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<String> {
         let before = self.get(name).map(String::from)?;
         *self = self.iter().filter(|(known, _)| *known != name).collect();
         Some(before)
     }
 
-    /// Takes all entries away.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         *self = StringMap::default();
     }
 
-    /// Keeps the entries that `keep` wants.
+    /// Keeps the entries for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&str, &str) -> bool) {
         *self = self.iter().filter(|(name, value)| keep(name, value)).collect();
     }
@@ -216,7 +215,7 @@ impl<'a> IntoIterator for &'a StringMap {
 }
 
 impl<N: AsRef<str>, V: AsRef<str>> FromIterator<(N, V)> for StringMap {
-    /// Of a name that comes twice the last value counts.
+    /// If a name occurs twice, the last value wins.
     fn from_iter<I: IntoIterator<Item = (N, V)>>(entries: I) -> Self {
         let mut text = String::new();
         entries.into_iter().for_each(|(name, value)| {

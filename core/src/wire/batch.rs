@@ -19,6 +19,7 @@ use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
 use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
 use crate::object::{Key, Resource, repair_utf8};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -46,6 +47,8 @@ pub enum ItemKind {
 pub struct RawBatch {
     bytes: Vec<u8>,
     items: Vec<Entry>,
+    /// The kind of items that name none, taken from the kind of their list.
+    pub(crate) default_kind: Option<Box<str>>,
 }
 
 #[derive(Clone)]
@@ -97,6 +100,7 @@ impl RawBatch {
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.items.clear();
+        self.default_kind = None;
     }
 
     /// Appends one object, and scans it for its identity. For preloaded lists and tests: decoders have scanned before.
@@ -116,6 +120,7 @@ impl RawBatch {
 
     /// Appends the items of another batch.
     pub(crate) fn extend(&mut self, other: &RawBatch) {
+        self.default_kind = self.default_kind.take().or_else(|| other.default_kind.clone());
         let behind = self.bytes.len();
         self.bytes.extend_from_slice(&other.bytes);
         self.items.extend(other.items.iter().map(|entry| Entry { start: entry.start + behind, ..entry.clone() }));

@@ -123,6 +123,9 @@ impl ListDecoder {
             return Err(error.clone());
         }
         let result = self.read(bytes, out);
+        if out.default_kind.is_none() && !out.is_empty() {
+            out.default_kind = self.end.kind.strip_suffix("List").map(Into::into);
+        }
         self.offset += bytes.len() as u64;
         result.inspect_err(|error| self.failed = Some(error.clone()))
     }

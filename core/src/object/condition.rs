@@ -1,0 +1,121 @@
+//! [`Condition`]: one entry of `status.conditions`, and the rule for updating such a list.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+/// One entry of `status.conditions`, in the standard form (`metav1.Condition`).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Condition {
+    /// What the condition describes, such as `Ready`. A list has one entry of each type.
+    #[serde(rename = "type")]
+    pub type_: String,
+    /// `True`, `False` or `Unknown`.
+    pub status: String,
+    /// The cause, as one CamelCase word.
+    pub reason: String,
+    /// The cause, for people.
+    pub message: String,
+    /// The `metadata.generation` that the condition is based on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// When `status` last changed, in RFC 3339 format. `set_condition` maintains it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_transition_time: Option<String>,
+}
+
+impl Condition {
+    /// A condition whose `status` is `true`, `false`, or `None` for `Unknown`.
+    pub fn new(type_: &str, status: impl Into<Option<bool>>, reason: &str, message: impl Into<String>) -> Self {
+        let status = match status.into() {
+            Some(true) => "True",
+            Some(false) => "False",
+            None => "Unknown",
+        };
+        let (type_, status, reason, message) = (type_.into(), status.into(), reason.into(), message.into());
+        Condition { type_, status, reason, message, ..Condition::default() }
+    }
+
+    /// Sets the `metadata.generation` that the condition is based on.
+    #[must_use]
+    pub fn observed_generation(mut self, generation: impl Into<Option<i64>>) -> Self {
+        self.observed_generation = generation.into();
+        self
+    }
+
+    /// True if `status` is `True`.
+    pub fn is_true(&self) -> bool {
+        self.status == "True"
+    }
+
+    /// Adds this condition to a list, or replaces the entry of its type. Returns true if the list changed.
+    ///
+    /// `lastTransitionTime` becomes `now` (RFC 3339) if the entry is new or its status changes. The runtimes'
+    /// `set_condition` calls this with the system time.
+    pub fn set_in<C: StatusCondition>(mut self, conditions: &mut Vec<C>, now: &str) -> bool {
+        self.last_transition_time = Some(now.into());
+        let existing = conditions.iter().map(C::to_condition).enumerate().find(|(_, old)| old.type_ == self.type_);
+        let Some((index, old)) = existing else {
+            conditions.push(C::from_condition(self));
+            return true;
+        };
+        if old.status == self.status && old.last_transition_time.is_some() {
+            self.last_transition_time.clone_from(&old.last_transition_time);
+        }
+        let changed = old != self;
+        if changed {
+            conditions[index] = C::from_condition(self);
+        }
+        changed
+    }
+}
+
+/// An element type of `status.conditions`: [`Condition`], or `k8s-openapi`'s `Condition`.
+pub trait StatusCondition {
+    /// Converts to a [`Condition`].
+    fn to_condition(&self) -> Condition;
+    /// Converts from a [`Condition`] that has a valid `last_transition_time`.
+    fn from_condition(condition: Condition) -> Self;
+}
+
+impl StatusCondition for Condition {
+    fn to_condition(&self) -> Condition {
+        self.clone()
+    }
+
+    fn from_condition(condition: Condition) -> Self {
+        condition
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check<C: StatusCondition>() {
+        let time = |second: u8| alloc::format!("2026-01-01T00:00:0{second}Z");
+        let ready = |status, reason| Condition::new("Ready", status, reason, "");
+        let mut list = Vec::<C>::new();
+        for (now, condition, changed, since) in [
+            (1, ready(false, "A"), true, 1),
+            (2, ready(false, "A"), false, 1),
+            (3, ready(false, "B"), true, 1),
+            (4, ready(false, "B").observed_generation(2), true, 1),
+            (5, Condition::new("Other", None, "A", ""), true, 1),
+            (6, ready(true, "B"), true, 6),
+        ] {
+            assert_eq!(condition.set_in(&mut list, &time(now)), changed, "{now}");
+            assert_eq!(list[0].to_condition().last_transition_time, Some(time(since)));
+        }
+        assert_eq!(list.iter().map(|entry| entry.to_condition().status).collect::<Vec<_>>(), ["True", "Unknown"]);
+    }
+
+    #[test]
+    fn condition_transition_time_moves_only_with_the_status() {
+        check::<Condition>();
+        #[cfg(feature = "k8s-openapi")]
+        check::<k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition>();
+    }
+}

@@ -140,7 +140,7 @@ mod request;
 mod time;
 mod transport;
 
-pub use client::{Api, Client};
+pub use client::{Api, Client, EventRecorder};
 pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
@@ -155,6 +155,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_tokio::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, Controller, Factory, Informer};
+    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer};
     pub use informer_runtime::prelude::*;
 }

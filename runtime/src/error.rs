@@ -2,6 +2,7 @@
 
 mod api;
 mod behind;
+mod call;
 mod config;
 mod feed;
 

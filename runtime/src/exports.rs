@@ -1,6 +1,7 @@
 //! The names that every adapter re-exports at its root.
 
 pub use crate::api::{ApiError, DEFAULT_TIMEOUT, DeleteOptions, Deletion, Preconditions, PropagationPolicy};
+pub use crate::api::{FieldValidation, ListOptions, ObjectList, Operation, PatchType, Scale, set_condition};
 pub use crate::cache::lister::{Index, Lister};
 pub use crate::cache::mutation_detector::MutationCheck;
 pub use crate::cache::own_writes::OwnWrites;
@@ -28,6 +29,10 @@ pub use informer_core::informer::Notice;
 pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
 pub use informer_core::lister::{Objects, TokenError};
 pub use informer_core::object::{
+    AsObject, Condition, ManagedFields, Metadata, OwnerError, OwnersMut, StatusCondition, controller_reference,
+    set_controller_reference, set_owner_reference,
+};
+pub use informer_core::object::{
     DecodeError, DynamicObject, Identity, Key, KeyError, KeyRef, Meta, Obj, Object, ObjectMeta, OwnerRef,
     OwnerReference, ParseResourceError, Resource, StringMap, Uid, UidRef, Version, VersionRef,
 };
@@ -37,4 +42,4 @@ pub use informer_core::reflector::{Failure, ListStrategy, Phase, Tuning};
 pub use informer_core::saved::{Saved, SavedError};
 pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
 pub use informer_core::store::{IndexError, IndexValue, IndexValues, Lookup, Seen, Snapshot, Store, Undecodable};
-pub use informer_core::wire::{Limits, Request, Status};
+pub use informer_core::wire::{Limits, Request, Status, Verb};

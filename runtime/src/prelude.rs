@@ -1,6 +1,9 @@
 //! The part of each adapter's prelude that does not depend on the runtime.
 
 pub use crate::exports::{
+    Condition, ListOptions, Metadata, controller_reference, set_condition, set_controller_reference,
+};
+pub use crate::exports::{
     Config, Context, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector, Lister,
     Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
 };

@@ -7,5 +7,6 @@ pub mod flow_control;
 pub mod http1;
 pub mod idle_pool;
 pub mod request;
+pub(crate) mod send_gate;
 pub mod stream_limit;
 pub mod tls;

@@ -99,7 +99,7 @@ fn a_pod_gets_the_time_to_stop_that_the_deletion_says() {
     let key = made(&pods, "p", pod).key().to_key();
     let half = pods.delete(&key, DeleteOptions::default().with_grace_period(Duration::from_millis(500)));
     let half = half.unwrap_err().to_string();
-    assert!(half.contains("nothing was sent, as a grace period is in whole seconds, here 500ms"), "{half}");
+    assert!(half.contains("nothing was sent: a grace period is in whole seconds, here 500ms"), "{half}");
     for (options, granted) in [
         (DeleteOptions::default(), Some(30)),
         (seconds(60), Some(30)), // never more than before
@@ -157,7 +157,7 @@ fn a_read_is_sent_again_when_an_idle_connection_dies_and_a_write_is_not() {
     assert!(client.get::<ConfigMap>(&key).unwrap_err().is_not_found()); // closed, and sent again
     assert!(client.get::<ConfigMap>(&key).unwrap_err().is_not_found());
     let lost = client.create("ns", &ConfigMap::new("m", "1")).unwrap_err();
-    assert!(matches!(&lost, Error::Transport { .. }), "{lost}");
+    assert!(matches!(&lost, Error::Transport { .. }) && lost.is_outcome_unknown() && !lost.is_not_sent(), "{lost}");
     assert!(lost.to_string().starts_with("POST /api/v1/namespaces/ns/configmaps: "), "{lost}");
     assert_eq!((script.requests().len(), script.connections()), (5, 2));
 }

@@ -206,6 +206,7 @@ impl Place {
         *head.version_mut() = Version::HTTP_2;
         let unsent = |error| Lost { fault: fault(&held, &error), unread: true, dead: true, answered: false };
         let mut sender = sender.ready().await.map_err(unsent)?;
+        outgoing.before_send().map_err(|fault| Lost { fault, unread: false, dead: false, answered: false })?;
         let bare = outgoing.body.is_empty();
         let (response, mut upload) = sender.send_request(head, bare).map_err(unsent)?;
         if !bare {
@@ -217,8 +218,9 @@ impl Place {
         match response.await {
             Ok(response) => {
                 let (parts, stream) = response.into_parts();
-                let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
-                let head = outgoing::head(parts.status.as_u16(), headers);
+                let headers = || parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+                outgoing.report_warnings(headers());
+                let head = outgoing::head(parts.status.as_u16(), headers());
                 Ok(Answer { head, body: super::Body::Http2(Body { stream, held }) })
             }
             Err(error) => Err(Lost {

@@ -95,7 +95,7 @@ async fn a_pod_gets_the_time_to_stop_that_the_deletion_says() {
     let key = made(&pods, "p", pod).await.key().to_key();
     let half = pods.delete(&key, DeleteOptions::default().with_grace_period(Duration::from_millis(500))).await;
     let half = half.unwrap_err().to_string();
-    assert!(half.contains("nothing was sent, as a grace period is in whole seconds, here 500ms"), "{half}");
+    assert!(half.contains("nothing was sent: a grace period is in whole seconds, here 500ms"), "{half}");
     for (options, granted) in [
         (DeleteOptions::default(), Some(30)),
         (seconds(60), Some(30)), // never more than before
@@ -162,7 +162,7 @@ async fn a_call_without_an_answer_ends_at_its_deadline() {
     let client = client_of(&format!("http://{addr}")).timeout(Duration::from_millis(50));
     let error = client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err();
     assert!(matches!(error, Error::Transport { .. }));
-    assert_eq!(error.to_string(), "GET /api/v1/namespaces/web/configmaps/a: no answer within 50ms");
+    assert_eq!(error.to_string(), "GET /api/v1/namespaces/web/configmaps/a: no response within 50ms");
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! [`DeleteOptions`]: what a deletion asks for, in the words of Kubernetes.
+//! [`DeleteOptions`]: preconditions, propagation policy and grace period of a delete.
 //!
 //! ```text
 //! here                              on the wire                     the server's default
@@ -8,8 +8,7 @@
 //! grace_period                      gracePeriodSeconds              what the Pod says, else 30 s
 //! ```
 //!
-//! Nothing of it is sent if nothing of it is said. There is no dry run: its answer looks like that of a deletion, and would
-//! be taken for one.
+//! Default options send no body.
 
 use serde_json::{Map, Value};
 use std::fmt;
@@ -19,39 +18,38 @@ use std::time::Duration;
 /// a mark that is due in the year 1734.
 const MAX_GRACE_SECONDS: u64 = i64::MAX.unsigned_abs() / 1_000_000_000;
 
-/// What must still be true of an object for a deletion to happen. By default nothing.
+/// Conditions that the object must meet to be deleted. By default there are none.
 ///
-/// Neither may be empty: no object fulfils that, and the refusal would look like a conflict for ever.
+/// An empty string is rejected, because it would cause a conflict on every try.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Preconditions {
-    /// The incarnation: guards against deleting a successor of the same name.
+    /// The required uid. Protects a recreated object of the same name.
     pub uid: Option<String>,
-    /// The version: guards against deleting what was changed since it was read.
+    /// The required version. Protects an object that changed after it was read.
     pub resource_version: Option<String>,
 }
 
-/// What becomes of the objects that the deleted one owns (those that name it in their `ownerReferences`).
+/// What happens to the dependents of a deleted object, which name it in their `ownerReferences`.
 ///
-/// The server's default is `Background`, but for two types: of a Job (`batch/v1`) and a ReplicationController it is
-/// [`Orphan`](Self::Orphan), so that their Pods run on. An object that the finalizer of a policy holds already keeps that
-/// policy if the next deletion names none. Of a Pod that is stopping already another policy counts only together with a
+/// The server's default is `Background`, except for Jobs (`batch/v1`) and ReplicationControllers, where it is
+/// [`Orphan`](Self::Orphan) and their Pods keep running. An object that already has a policy's finalizer keeps that
+/// policy if a later delete names none. For a Pod that is already stopping, a new policy only applies together with a
 /// shorter grace period.
 ///
-/// What lies in a namespace, and the objects of a definition, are not owned in this sense: they go under any policy.
+/// The contents of a namespace and the objects of a CustomResourceDefinition are deleted under any policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PropagationPolicy {
-    /// The object goes at once, and the garbage collector deletes the others some time after it.
+    /// The object is deleted at once, and the garbage collector deletes its dependents later.
     Background,
-    /// The others go first. Until those are gone that hold it up (`blockOwnerDeletion`), the object is marked and waits for
-    /// the finalizer `foregroundDeletion`.
+    /// The dependents are deleted first. The finalizer `foregroundDeletion` keeps the object until those with
+    /// `blockOwnerDeletion` are gone.
     Foreground,
-    /// The others stay, without an owner. Until they have let go of it, the object is marked and waits for the finalizer
-    /// `orphan`.
+    /// The dependents are kept. The finalizer `orphan` keeps the object until their references to it are removed.
     Orphan,
 }
 
 impl PropagationPolicy {
-    /// The word of the API, such as `Background`.
+    /// The name in the API, such as `Background`.
     pub const fn as_str(self) -> &'static str {
         match self {
             PropagationPolicy::Background => "Background",
@@ -67,9 +65,9 @@ impl fmt::Display for PropagationPolicy {
     }
 }
 
-/// How an object is to be deleted. By default whatever it is by now, and as the server would by itself.
+/// Options for a delete. The default has no preconditions and uses the server's defaults.
 ///
-/// A deletion takes [`Preconditions`] or a [`PropagationPolicy`] as well, where that is all there is to say.
+/// A delete also accepts [`Preconditions`] or a [`PropagationPolicy`] directly.
 ///
 /// ```
 /// use informer_runtime::api::{DeleteOptions, Preconditions, PropagationPolicy};
@@ -88,9 +86,9 @@ impl fmt::Display for PropagationPolicy {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeleteOptions {
-    /// What must still be true of it.
+    /// Conditions that the object must meet.
     pub preconditions: Preconditions,
-    /// What becomes of the objects that it owns; `None` leaves that to the server.
+    /// What happens to its dependents; `None` for the server's default.
     pub propagation_policy: Option<PropagationPolicy>,
     /// How long a Pod may take to stop, in whole seconds, at most about 292 years; `None` leaves that to the Pod
     /// (`terminationGracePeriodSeconds`). See [`with_grace_period`](Self::with_grace_period) before it is set to zero.
@@ -98,34 +96,34 @@ pub struct DeleteOptions {
 }
 
 impl DeleteOptions {
-    /// Only this incarnation: a successor of the same name is a conflict.
+    /// Requires this uid. A recreated object of the same name causes a conflict.
     #[must_use]
     pub fn with_uid(mut self, uid: impl fmt::Display) -> Self {
         self.preconditions.uid = Some(uid.to_string());
         self
     }
 
-    /// Only at this version: an object that was changed since is a conflict.
+    /// Requires this version. An object that has changed causes a conflict.
     #[must_use]
     pub fn with_resource_version(mut self, version: impl fmt::Display) -> Self {
         self.preconditions.resource_version = Some(version.to_string());
         self
     }
 
-    /// What becomes of the objects that it owns.
+    /// Sets what happens to its dependents.
     #[must_use]
     pub fn with_propagation_policy(mut self, policy: PropagationPolicy) -> Self {
         self.propagation_policy = Some(policy);
         self
     }
 
-    /// How long a Pod may take to stop, in whole seconds. The server looks at it of Pods only, and there only of one that
-    /// has a node and has not ended. A Pod that is stopping already may be given less, and never more.
+    /// Sets how long a Pod may take to stop, in whole seconds. It only affects Pods that have a node and have not
+    /// ended. The period of a Pod that is already stopping can be shortened, but not extended.
     ///
-    /// [`Duration::ZERO`] has the server forget the Pod at once, **without knowing that its containers have stopped**: they
-    /// may run on for as long as their node cannot be reached, beside the Pod that replaces this one. Where two of a kind do
-    /// harm, such as two writers of one volume under the name that a StatefulSet gives, that loses data. It is for Pods
-    /// whose node is known to be gone; for the others one second is as soon, and waits for the node to say so.
+    /// [`Duration::ZERO`] removes the Pod at once, **without confirming that its containers have stopped**. On an
+    /// unreachable node they may keep running next to the replacement Pod, which can lose data, as with two StatefulSet
+    /// Pods writing to one volume. Use zero only if the node is known to be gone. Otherwise use one second, which waits
+    /// for the node.
     #[must_use]
     pub fn with_grace_period(mut self, period: Duration) -> Self {
         self.grace_period = Some(period);
@@ -133,7 +131,7 @@ impl DeleteOptions {
     }
 
     /// As it is sent, `None` if it says nothing; or why it cannot be.
-    pub(super) fn body(&self) -> Result<Option<Value>, String> {
+    pub(super) fn body(&self, dry_run: bool) -> Result<Option<Value>, String> {
         let mut said = Map::new();
         let mut conditions = Map::new();
         let Preconditions { uid, resource_version } = &self.preconditions;
@@ -157,6 +155,10 @@ impl DeleteOptions {
         }
         if let Some(period) = self.grace_period {
             said.insert("gracePeriodSeconds".into(), whole_seconds(period)?.into());
+        }
+        // The server ignores the query of a delete that has a body, so `?dryRun=All` would really delete.
+        if dry_run {
+            said.insert("dryRun".into(), vec!["All"].into());
         }
         if said.is_empty() {
             return Ok(None);
@@ -212,11 +214,11 @@ mod tests {
     use serde_json::json;
 
     fn sent(options: impl Into<DeleteOptions>) -> Option<Value> {
-        options.into().body().expect("they can be sent")
+        options.into().body(false).expect("they can be sent")
     }
 
     fn refused(options: &DeleteOptions) -> String {
-        options.body().expect_err("they cannot be sent")
+        options.body(false).expect_err("they cannot be sent")
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! [`Deletion`]: what the server says of an object that it was asked to delete.
+//! [`Deletion`]: the state of an object after a successful delete request.
 //!
 //! ```text
 //! the answer                                     the object
@@ -9,8 +9,8 @@
 //! anything, with the code 202                    is still there, and waits
 //! ```
 //!
-//! Which form comes is the choice of the resource: most answer with a Status; Pods, Services, service accounts, volumes and
-//! their claims, namespaces and definitions with the object.
+//! Most resources respond with a Status. Pods, Services, ServiceAccounts, volumes and their claims, Namespaces and
+//! CustomResourceDefinitions respond with the object.
 
 use informer_core::wire::Status;
 use informer_core::{Uid, Version};
@@ -21,13 +21,15 @@ use std::time::Duration;
 /// The code of an answer that promises what is not done yet.
 const ACCEPTED: u16 = 202;
 
-/// What came of a deletion that the server took.
+/// The state of an object after a successful delete request.
 ///
-/// To read on as if the cache had it already, give it to [`OwnWrites::answered`](crate::cache::own_writes::OwnWrites::answered).
+/// Pass it to [`OwnWrites::answered`](crate::cache::own_writes::OwnWrites::answered) to see the deletion before the
+/// cache does. After a dry run it is not [gone](Self::is_gone), and has no version or object.
 #[derive(Clone, PartialEq, Eq)]
 #[must_use = "an object that waits for its finalizers or a grace period is still there"]
 pub struct Deletion<T> {
     waits: bool,
+    dry_run: bool,
     finalizers: Vec<String>,
     grace_period: Option<Duration>,
     uid: Option<Uid>,
@@ -54,7 +56,15 @@ impl<T> Deletion<T> {
             let uid = uid.map(|uid| Uid::new(&uid));
             let waits = code == ACCEPTED;
             let (finalizers, grace_period) = (Vec::new(), None);
-            return Some(Ok(Deletion { waits, finalizers, grace_period, uid, version: None, object: None }));
+            return Some(Ok(Deletion {
+                waits,
+                dry_run: false,
+                finalizers,
+                grace_period,
+                uid,
+                version: None,
+                object: None,
+            }));
         }
         let meta = answer.metadata?;
         let finalizers = meta.finalizers.unwrap_or_default();
@@ -64,6 +74,7 @@ impl<T> Deletion<T> {
         let seconds = seconds.and_then(|seconds| u64::try_from(seconds).ok()).filter(|&seconds| waits && seconds > 0);
         Some(Ok(Deletion {
             waits,
+            dry_run: false,
             finalizers: if waits { finalizers } else { Vec::new() },
             grace_period: seconds.map(Duration::from_secs),
             uid: Some(meta.uid).filter(|uid| !uid.is_empty()).map(|uid| Uid::new(&uid)),
@@ -72,47 +83,49 @@ impl<T> Deletion<T> {
         }))
     }
 
-    /// True if the object is gone. If not, the deletion is begun and somebody has to do his part: a
-    /// [finalizer](Self::finalizers) is to be removed, a Pod to stop within its [grace period](Self::grace_period), a
-    /// namespace to be emptied. Its last watch event tells the end.
+    /// Drops what would make `OwnWrites` hide or replace an object that has not changed.
+    pub(super) fn into_dry_run(self) -> Self {
+        Deletion { waits: true, dry_run: true, version: None, object: None, ..self }
+    }
+
+    /// True if the object is gone. Otherwise it waits for a [finalizer](Self::finalizers), for a Pod to stop within its
+    /// [grace period](Self::grace_period), or for a namespace to be emptied. A watch reports when it is gone.
     ///
-    /// It says nothing of the objects that this one owns: under [`Background`](super::PropagationPolicy::Background) they
-    /// are still there when it is gone.
+    /// With [`Background`](super::PropagationPolicy::Background) propagation, its dependents outlive it for a while.
     pub fn is_gone(&self) -> bool {
         !self.waits
     }
 
-    /// The finalizers that an object waits for: `foregroundDeletion` while the objects go that it owns, `orphan` while they
-    /// let go of it, and those of others. None if it is gone, or does not wait for one.
+    /// The finalizers that the object waits for, including the garbage collector's `foregroundDeletion` and `orphan`.
+    /// Empty if it is gone.
     pub fn finalizers(&self) -> &[String] {
         &self.finalizers
     }
 
-    /// How long a Pod has to stop, counted from the deletion that marked it, which may be an earlier one. `None` if it is
-    /// gone, or waits for something else. A Pod goes when its node says that it has stopped: sooner than this, or later,
-    /// and not before its [finalizers](Self::finalizers) are removed.
+    /// How long a Pod has to stop, counted from the first delete request. `None` if it is gone or waits for something
+    /// else. The Pod is removed when its node reports that it has stopped, which may be earlier or later, and its
+    /// [finalizers](Self::finalizers) are removed.
     pub fn grace_period(&self) -> Option<Duration> {
         self.grace_period
     }
 
-    /// Which incarnation was deleted; `None` if the server did not say.
+    /// The uid of the deleted object, if the response has it.
     pub fn uid(&self) -> Option<&Uid> {
         self.uid.as_ref()
     }
 
-    /// The version of the object in the answer: of one that waits its current one, of one that is gone its last. `None` if
-    /// the server answered with a Status, which has none: then what was last seen of the object is all that is known.
+    /// The current version of a waiting object, or the last version of one that is gone. `None` if the response was a
+    /// Status.
     pub fn version(&self) -> Option<&Version> {
         self.version.as_ref()
     }
 
-    /// The object of the answer: as it waits, or as it was last. `None` if the server sent none, or one that does not fit
-    /// the type.
+    /// The object in the response. `None` if there was none, or if it does not fit the type.
     pub fn object(&self) -> Option<&T> {
         self.object.as_ref()
     }
 
-    /// The same, to keep.
+    /// Takes the [`object`](Self::object).
     pub fn into_object(self) -> Option<T> {
         self.object
     }
@@ -120,6 +133,9 @@ impl<T> Deletion<T> {
 
 impl<T> fmt::Debug for Deletion<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.dry_run {
+            return f.write_str("not deleted (dry run)");
+        }
         f.write_str(if self.waits { "marked for deletion, and still there" } else { "deleted" })?;
         if let Some(period) = self.grace_period {
             write!(f, ", has {period:?} to stop")?;

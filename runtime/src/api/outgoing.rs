@@ -6,7 +6,7 @@ use crate::{Config, Error};
 use http::header::{CONTENT_TYPE, HeaderValue};
 
 impl Outgoing {
-    /// A call of the write client. `refresh` after the server refused the credentials.
+    /// The HTTP request for an API call. `refresh` reloads the credentials, after a 401.
     ///
     /// # Errors
     ///
@@ -15,8 +15,10 @@ impl Outgoing {
         let accepts = ["application/json", "identity"];
         let mut outgoing = Self::new(config, request.verb, &request.target, accepts, refresh)?;
         if !request.body.is_empty() {
+            let content_type = HeaderValue::from_str(request.content_type)
+                .map_err(|_| request.invalid("the content type is not a valid header value"))?;
             let headers = outgoing.head.headers_mut();
-            headers.insert(CONTENT_TYPE, HeaderValue::from_static(request.content_type));
+            headers.insert(CONTENT_TYPE, content_type);
             outgoing.body = request.body.clone();
         }
         outgoing.repeatable = request.is_repeatable();

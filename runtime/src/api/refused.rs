@@ -1,4 +1,4 @@
-//! [`ApiError`]: that the server refused one call, and which.
+//! Builds an [`ApiError`] from a response, with a hint for a 404.
 //!
 //! ```
 //! use informer_core::{Key, Resource};
@@ -22,21 +22,33 @@ use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
 
 impl ApiError {
-    /// The answer to `request` was `status`.
+    /// The error for a `status` received in response to `request`.
     pub fn new(request: &ApiRequest, status: Status) -> Self {
-        let advice = (status.code == 404 && status.object.is_empty()).then(|| {
-            let mut advice = check_installed(&request.resource.plural);
-            if !request.subresource.is_empty() {
-                advice += &format!("; not every resource has the subresource {:?}", request.subresource);
-            }
-            advice
-        });
+        let advice = not_found_advice(request, &status);
         ApiError { request: request.describe(), status, name: request.name.clone(), advice }
     }
 
-    /// The answer to `request` was this; the body need not be a Status.
+    /// The error for a response to `request`. The body need not be a Status.
     pub fn from_response(request: &ApiRequest, code: u16, body: &[u8]) -> Self {
         ApiError::new(request, Status::from_response(code, body))
+    }
+}
+
+fn not_found_advice(request: &ApiRequest, status: &Status) -> Option<String> {
+    let (plural, subresource) = (&request.resource.plural, &*request.subresource);
+    if status.code != 404 || plural.is_empty() {
+        return None;
+    }
+    match (status.object.is_empty(), subresource) {
+        (true, "") => Some(check_installed(plural)),
+        (true, _) => {
+            Some(format!("{}; not every resource has the subresource {subresource:?}", check_installed(plural)))
+        }
+        // For a custom resource, the server reports a missing subresource as a missing object.
+        (false, "status" | "scale") if request.resource.group.contains('.') => {
+            Some(format!("if the object exists, its CustomResourceDefinition lacks the subresource {subresource:?}"))
+        }
+        (false, _) => None,
     }
 }
 

@@ -40,6 +40,8 @@ pub(crate) fn config(around: &Surroundings) -> Result<Config, ConfigError> {
         pings: Pings::default(),
         origin: format!("service account {mount:?}"),
         offline: false,
+        user_agent: None,
+        warnings: Default::default(),
     })
 }
 

@@ -234,6 +234,8 @@ impl Merged {
             pings,
             origin,
             offline: false,
+            user_agent: None,
+            warnings: Default::default(),
         };
         // client-go reads no credentials for a server without TLS, so nothing of them can be wrong either.
         if let Some((user, number, entry)) = user

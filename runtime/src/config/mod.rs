@@ -30,6 +30,7 @@ pub(crate) mod scratch;
 mod secret;
 mod token;
 mod url;
+mod warnings;
 
 pub use crate::error::{ConfigError, ConfigErrorKind};
 pub use crate::transport::tls::{TlsFiles, TlsSettings};
@@ -39,6 +40,7 @@ pub use http_version::{ALPN_HTTP2, HttpVersion, Pings};
 pub use secret::Secret;
 pub use token::{TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
 pub use url::{Endpoint, Scheme};
+pub(crate) use warnings::Warnings;
 
 use crate::sync::Arc;
 use crate::transport::tls::TlsSource;
@@ -68,6 +70,8 @@ pub struct Config {
     pub origin: String,
     /// There is no server.
     pub(crate) offline: bool,
+    pub(crate) user_agent: Option<String>,
+    pub(crate) warnings: Warnings,
 }
 
 /// A user and a password.
@@ -100,6 +104,8 @@ impl Config {
             pings: Pings::default(),
             origin,
             offline: false,
+            user_agent: None,
+            warnings: Default::default(),
         })
     }
 
@@ -118,6 +124,26 @@ impl Config {
     /// True if this is [no server](Self::offline).
     pub fn is_offline(&self) -> bool {
         self.offline
+    }
+
+    /// Sets the `User-Agent` of all requests, such as `my-operator/1.2`. The default is `informer/<version>`.
+    ///
+    /// The server uses the part before the slash as the field manager of writes that do not name one.
+    #[must_use]
+    pub fn with_user_agent(mut self, user_agent: impl Into<String>) -> Self {
+        self.user_agent = Some(user_agent.into());
+        self
+    }
+
+    /// Sets the handler for the server's warnings, such as "unknown field" or a deprecation. They also go to `tracing`.
+    ///
+    /// It is called once for each distinct warning, from API calls and informers alike, with control characters escaped.
+    /// It runs while a response is being read, so it must not block.
+    #[must_use]
+    #[doc(alias = "WarningHandler")]
+    pub fn with_warning_handler(mut self, handler: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.warnings = Warnings::with_handler(Box::new(handler));
+        self
     }
 
     /// The context called `context`, or the current one, of the kubeconfig at `path` (YAML or JSON).

@@ -3,15 +3,15 @@
 use informer_core::wire::Status;
 use std::fmt;
 
-/// The API server said no to one call.
+/// An error response from the API server.
 ///
-/// `Debug` is the text of `Display`, which holds all of the [`status`](Self::status).
+/// `Debug` prints the same text as `Display`, which includes the [`status`](Self::status).
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ApiError {
-    /// What was asked, as in `GET /api/v1/pods`.
+    /// The request, as in `GET /api/v1/pods`.
     pub request: String,
-    /// What the server said.
+    /// The server's response.
     pub status: Status,
     /// The object that was asked for; empty if it was to be made.
     pub(crate) name: String,
@@ -19,19 +19,23 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// True if the server said that there is no such object: the one that was asked for, by its name
-    /// ([`Status::is_missing`]).
+    /// True if the server reported that the requested object, by name, does not exist ([`Status::is_missing`]).
     ///
-    /// It is false for any other 404: nobody knows whether there is such an object if the server does not serve the path,
-    /// as when the resource is not installed or not in this version, or if a proxy answered. And it is false for a creation,
-    /// in which what is missing is the namespace.
+    /// It is false for any other 404, such as an uninstalled resource or version, a proxy's response, or a create in a
+    /// missing namespace. It is also true for a subresource that a CustomResourceDefinition lacks, because the server's
+    /// response is the same.
     pub fn is_not_found(&self) -> bool {
         self.status.is_missing(&self.name)
     }
 
-    /// True if the server said that the object changed in between, or exists already.
+    /// True for status 409: the object has changed, already exists, or has a field that another manager owns.
     pub fn is_conflict(&self) -> bool {
         self.status.code == 409
+    }
+
+    /// True if a create failed because the name is taken.
+    pub fn is_already_exists(&self) -> bool {
+        self.is_conflict() && self.status.reason == "AlreadyExists"
     }
 }
 

@@ -54,6 +54,7 @@ mod chunked;
 #[cfg(test)]
 mod tests;
 
+use crate::config::Warnings;
 use crate::transport::error::Fault;
 use crate::transport::request::{Outgoing, Unanswered, head};
 use chunked::Chunked;
@@ -75,7 +76,7 @@ const GROWTH: usize = 4;
 /// The most that the first line and headers of a request may have: a selector may be long, but servers take no more.
 pub const REQUEST_HEAD: usize = 64 * 1024;
 
-/// The most headers that an answer may have; an API server sends about ten.
+/// How many response headers are parsed without allocating. More are accepted: only [`BUFFER`] limits the head.
 pub const MAX_HEADERS: usize = 128;
 
 /// One exchange after the other on one connection. See the [module](self).
@@ -100,6 +101,7 @@ pub struct Exchange {
     answered: bool,
     /// The other side says nothing more.
     closed: bool,
+    warnings: Option<Warnings>,
 }
 
 #[derive(Debug)]
@@ -161,6 +163,7 @@ impl Exchange {
             last_burst: 0,
             answered: false,
             closed: false,
+            warnings: None,
         }
     }
 
@@ -175,7 +178,10 @@ impl Exchange {
     /// If the connection is not [idle](Self::is_idle).
     pub fn begin(&mut self, outgoing: &Outgoing) -> Result<(), Fault> {
         assert!(self.is_idle(), "a request was made on a connection that is not idle");
-        self.outgoing = written(outgoing)?;
+        let bytes = written(outgoing)?;
+        outgoing.before_send()?;
+        self.outgoing = bytes;
+        self.warnings = Some(outgoing.warnings.clone());
         self.sent = 0;
         self.answered = false;
         self.stage = Stage::Asked(outgoing.head.method().clone());
@@ -290,8 +296,15 @@ impl Exchange {
         loop {
             let read = &self.buffer[self.start..self.end];
             let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
+            let mut more_headers;
             let mut answer = httparse::Response::new(&mut headers);
-            let parsed = answer.parse(read).map_err(|error| no_http(error).because(error))?;
+            let mut parsed = answer.parse(read);
+            if parsed == Err(httparse::Error::TooManyHeaders) {
+                more_headers = vec![httparse::EMPTY_HEADER; read.split(|byte| *byte == b'\n').count()];
+                answer = httparse::Response::new(&mut more_headers);
+                parsed = answer.parse(read);
+            }
+            let parsed = parsed.map_err(|error| no_http(error).because(error))?;
             let httparse::Status::Complete(length) = parsed else { break };
             let (status, version) = (answer.code.unwrap_or_default(), answer.version.unwrap_or_default());
             if matches!(status, 100 | 102..=199) {
@@ -303,7 +316,11 @@ impl Exchange {
                 && status != 101
                 && !matches!(framing, Framing::Close)
                 && !has_two_ends(method, status, answer.headers);
-            let head = head(status, answer.headers.iter().map(|header| (header.name, header.value)));
+            let fields = answer.headers.iter().map(|header| (header.name, header.value));
+            if let Some(warnings) = self.warnings.take() {
+                warnings.report(fields.clone());
+            }
+            let head = head(status, fields);
             self.start += length;
             self.stage = Stage::Body { framing, kept };
             return Ok(Some(head));

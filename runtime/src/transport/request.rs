@@ -14,9 +14,13 @@
 //! # Ok::<(), informer_runtime::Error>(())
 //! ```
 
+use super::error::Fault;
+use super::send_gate::SendGate;
+use crate::config::Warnings;
 use crate::{Config, Error};
 use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, HeaderValue, USER_AGENT};
 use informer_core::wire::{Head, Request, Verb};
+use std::sync::Arc;
 
 /// How often one request is sent, in all: on a connection that turns out dead or full, on another one, and on a new one.
 pub const MAX_SENDS: usize = 3;
@@ -50,6 +54,8 @@ pub struct Outgoing {
     /// No connection that stands will do, and none of them serves another request: one is suspected dead, or shows a
     /// certificate that was refused. Certificate files are read again.
     pub fresh: bool,
+    pub(crate) gate: Option<Arc<SendGate>>,
+    pub(crate) warnings: Warnings,
 }
 
 impl Outgoing {
@@ -88,11 +94,15 @@ impl Outgoing {
         }
         let server = &config.server;
         let url = format!("{}://{}{}", server.scheme().as_str(), server.authority(), server.target(target));
+        let user_agent = config.user_agent.as_deref().unwrap_or(concat!("informer/", env!("CARGO_PKG_VERSION")));
+        let user_agent = HeaderValue::from_str(user_agent).map_err(|_| {
+            Error::not_sent(format!("{} {target}", verb.method()), "the user agent contains a control character", None)
+        })?;
         let [accept, accept_encoding] = accepts;
         let mut head = http::Request::builder()
             .method(verb.method())
             .uri(url)
-            .header(USER_AGENT, concat!("informer/", env!("CARGO_PKG_VERSION")))
+            .header(USER_AGENT, user_agent)
             .header(ACCEPT, accept)
             .header(ACCEPT_ENCODING, accept_encoding);
         if let Some(value) = config.authorization(refresh)? {
@@ -105,6 +115,8 @@ impl Outgoing {
             body: Vec::new(),
             watch: verb == Verb::Watch,
             repeatable: false,
+            gate: None,
+            warnings: config.warnings.clone(),
             fresh: refresh && config.has_certificate(),
         })
     }
@@ -115,6 +127,18 @@ impl Outgoing {
     pub fn may_go_again(&self, sends: usize, lost: Unanswered) -> bool {
         let Unanswered { unread, dead, answered, opened } = lost;
         sends < MAX_SENDS && (unread || (self.repeatable && dead && !answered && !opened))
+    }
+
+    /// Must be called right before the request is written to a connection. On an error, it must not be written.
+    #[doc(hidden)]
+    pub fn before_send(&self) -> Result<(), Fault> {
+        self.gate.as_ref().map_or(Ok(()), |gate| gate.pass())
+    }
+
+    /// Reports the warnings among the headers of this request's response.
+    #[doc(hidden)]
+    pub fn report_warnings<'h>(&self, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) {
+        self.warnings.report(headers);
     }
 
     /// What stands in an HTTP/1.1 connection's first line: path and query.

@@ -329,8 +329,9 @@ fn a_head_has_a_bound() {
     assert!(understand(headers(most).as_bytes()).0.done);
     let text = refused(headers(most + 1));
     assert_eq!(text, format!("the head of the answer has more than {BUFFER} bytes"));
-    let many = format!("HTTP/1.1 204 None\r\n{}\r\n", "a: b\r\n".repeat(MAX_HEADERS + 1));
-    assert_eq!(refused(many), "what came is no HTTP/1.1: too many headers");
+    let many = |count| format!("HTTP/1.1 204 None\r\n{}\r\n", "a: b\r\n".repeat(count));
+    assert!(understand(many(2 * MAX_HEADERS).as_bytes()).0.done);
+    assert_eq!(refused(many(BUFFER / 6)), text);
 }
 
 #[test]

@@ -1,0 +1,433 @@
+//! The `Api<T>` type of every adapter. Its requests are built in `verbs`.
+
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __api_type {
+    ($($async:ident $await:ident $Fut:ident)?) => {
+        /// Reads and writes the objects of one resource on the server, bypassing all caches.
+        ///
+        /// A key is a `&Key`, or `&object.key()` for a cached object. Create, update and apply add `apiVersion` and `kind`
+        /// if the body lacks them. Writes return the object as the server stored it.
+        ///
+        /// A 401 is retried once with refreshed credentials. A 429 or 5xx with `Retry-After` is retried after that delay,
+        /// up to 10 times and within the [timeout](Client::timeout).
+        ///
+        /// # Errors
+        ///
+        /// Every call fails with [`Error::Api`] if the server rejects it, and with [`Error::Transport`] if there is no
+        /// usable response. [`Error::is_not_sent`], [`Error::is_outcome_unknown`] and [`Error::is_response_undecodable`]
+        /// tell whether a failed write took effect.
+        pub struct Api<T> {
+            client: Client,
+            verbs: Verbs,
+            object: PhantomData<fn() -> T>,
+        }
+
+        impl<T: Object> Api<T> {
+            /// Returns an `Api` that writes as the field manager `name`, instead of [the client's](Client::with_field_manager).
+            #[must_use]
+            pub fn field_manager(&self, name: &str) -> Self {
+                let mut api = self.clone();
+                api.verbs.field_manager = name.into();
+                api
+            }
+
+            /// Returns an `Api` whose server-side applies take over conflicting fields. Controllers usually want this.
+            #[must_use]
+            pub fn force(&self) -> Self {
+                let mut api = self.clone();
+                api.verbs.force = true;
+                api
+            }
+
+            /// Returns an `Api` whose writes, including deletes and evictions, are validated and admitted but not stored.
+            #[must_use]
+            pub fn dry_run(&self) -> Self {
+                let mut api = self.clone();
+                api.verbs.dry_run = true;
+                api
+            }
+
+            /// Returns an `Api` whose writes treat unknown and duplicate fields as `mode` says.
+            #[must_use]
+            pub fn field_validation(&self, mode: FieldValidation) -> Self {
+                let mut api = self.clone();
+                api.verbs.field_validation = Some(mode);
+                api
+            }
+
+            /// Reads an object.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_not_found`] if it does not exist.
+            pub $($async)? fn get(&self, key: &Key<impl AsRef<str>>) -> Result<T, Error> {
+                self.client.execute(self.verbs.get(key.borrowed(), None)?)$(.$await)?
+            }
+
+            /// Lists the objects in `namespace`, or in the whole cluster if it is empty, reading all pages.
+            ///
+            /// The pages form one consistent snapshot. The timeout applies to each page.
+            ///
+            /// # Errors
+            ///
+            /// As [`list_page`](Self::list_page).
+            pub $($async)? fn list(&self, namespace: &str, options: &ListOptions) -> Result<ObjectList<T>, Error> {
+                let mut list = self.list_page(namespace, options, None)$(.$await)??;
+                while let Some(token) = list.continue_token.take() {
+                    let page = self.list_page(namespace, options, Some(&token))$(.$await)??;
+                    list.items.extend(page.items);
+                    list.continue_token = page.continue_token;
+                }
+                Ok(list)
+            }
+
+            /// Reads one page of a list. `token` is `None` for the first page, and then [`ObjectList::continue_token`].
+            ///
+            /// # Errors
+            ///
+            /// If any object does not fit `T`. Status 410 if the token has expired, usually after 5 minutes.
+            pub $($async)? fn list_page(
+                &self,
+                namespace: &str,
+                options: &ListOptions,
+                token: Option<&str>,
+            ) -> Result<ObjectList<T>, Error> {
+                self.client.execute(self.verbs.list(namespace, options, token)?)$(.$await)?
+            }
+
+            /// Creates an object in `namespace`, which is empty for a cluster-scoped resource.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_already_exists`] if the name is taken.
+            pub $($async)? fn create(&self, namespace: &str, object: &(impl Serialize + ?Sized)) -> Result<T, Error> {
+                self.client.execute(self.verbs.create(namespace, object)?)$(.$await)?
+            }
+
+            /// Replaces an object, which must carry the `resourceVersion` that it replaces.
+            ///
+            /// **A field that the type of `object` lacks is erased.** That includes `generateName` if the type uses this
+            /// crate's `ObjectMeta` instead of `Metadata`. With a partial type, use [`apply`](Self::apply) or
+            /// [`merge_patch`](Self::merge_patch).
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_conflict`] if the object has changed since that version.
+            #[doc(alias = "replace")]
+            pub $($async)? fn update(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                object: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                self.client.execute(self.verbs.update(key.borrowed(), None, object)?)$(.$await)?
+            }
+
+            /// Replaces the status of an object.
+            ///
+            /// # Errors
+            ///
+            /// As [`update`](Self::update). If a CustomResourceDefinition lacks `subresources.status`, the server responds
+            /// as if the object did not exist, so [`Error::is_not_found`] is true.
+            #[doc(alias = "replace_status")]
+            pub $($async)? fn update_status(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                object: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                self.client.execute(self.verbs.update(key.borrowed(), Some("status"), object)?)$(.$await)?
+            }
+
+            /// Creates or updates an object with server-side apply.
+            ///
+            /// `object` holds all fields that this field manager wants to own. A field that it applied earlier and now omits
+            /// is removed, unless another manager owns it too. A missing `metadata.name` is taken from `key`.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_conflict`] if it would change a field of another manager, unless [`force`](Self::force) is set.
+            /// [`Error::is_not_sent`] if no [field manager](Client::with_field_manager) is set.
+            pub $($async)? fn apply(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                object: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                self.client.execute(self.verbs.patch(key.borrowed(), None, PatchType::Apply, object)?)$(.$await)?
+            }
+
+            /// Updates the status with server-side apply. `object` has the form `{"status": {...}}`.
+            ///
+            /// # Errors
+            ///
+            /// As [`apply`](Self::apply) and [`update_status`](Self::update_status).
+            pub $($async)? fn apply_status(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                object: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                let operation = self.verbs.patch(key.borrowed(), Some("status"), PatchType::Apply, object)?;
+                self.client.execute(operation)$(.$await)?
+            }
+
+            /// Applies a JSON merge patch (RFC 7386). Fields that it omits are unchanged.
+            ///
+            /// A list is replaced as a whole. When patching a shared list such as `finalizers`, include the
+            /// `metadata.resourceVersion` that the new list is based on.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_conflict`] if the patch has a version and the object has changed since.
+            pub $($async)? fn merge_patch(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                patch: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                self.client.execute(self.verbs.patch(key.borrowed(), None, PatchType::Merge, patch)?)$(.$await)?
+            }
+
+            /// Applies a JSON merge patch to the status. `patch` has the form `{"status": {...}}`.
+            ///
+            /// # Errors
+            ///
+            /// As [`merge_patch`](Self::merge_patch) and [`update_status`](Self::update_status).
+            #[doc(alias = "patch_status")]
+            pub $($async)? fn merge_patch_status(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                patch: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                let operation = self.verbs.patch(key.borrowed(), Some("status"), PatchType::Merge, patch)?;
+                self.client.execute(operation)$(.$await)?
+            }
+
+            /// Applies a JSON patch (RFC 6902), which is a list of operations.
+            ///
+            /// # Errors
+            ///
+            /// Status 422 if an operation fails, including a `test`. The object is then unchanged.
+            pub $($async)? fn json_patch(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                patch: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                self.client.execute(self.verbs.patch(key.borrowed(), None, PatchType::Json, patch)?)$(.$await)?
+            }
+
+            /// Applies a strategic merge patch, which merges lists such as `containers` by key.
+            ///
+            /// # Errors
+            ///
+            /// Status 415 for a custom resource.
+            pub $($async)? fn strategic_merge_patch(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                patch: &(impl Serialize + ?Sized),
+            ) -> Result<T, Error> {
+                let operation = self.verbs.patch(key.borrowed(), None, PatchType::StrategicMerge, patch)?;
+                self.client.execute(operation)$(.$await)?
+            }
+
+            /// Deletes an object. With finalizers or a grace period it still exists on return: see [`Deletion`].
+            ///
+            /// Its dependents are garbage collected later. **The Pods of a Job or ReplicationController are not**, because
+            /// the default for these two is [`PropagationPolicy::Orphan`]. Pass [`PropagationPolicy::Background`] to delete
+            /// the Pods too, or [`PropagationPolicy::Foreground`] to delete them first.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_conflict`] if a precondition fails. [`Error::is_not_sent`] if a precondition is empty or the
+            /// grace period is not a whole number of seconds.
+            pub $($async)? fn delete(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                options: impl Into<DeleteOptions>,
+            ) -> Result<Deletion<T>, Error> {
+                self.client.execute(self.verbs.delete(key.borrowed(), &options.into())?)$(.$await)?
+            }
+
+            /// Deletes all objects in `namespace` that `select` matches, whatever its page size.
+            ///
+            /// It needs the RBAC verb `deletecollection`. It is not atomic: after an error, some objects may be deleted.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_not_sent`] if the resource is namespaced and `namespace` is empty.
+            #[doc(alias = "DeleteAllOf")]
+            pub $($async)? fn delete_collection(
+                &self,
+                namespace: &str,
+                select: &ListOptions,
+                options: impl Into<DeleteOptions>,
+            ) -> Result<(), Error> {
+                self.client.execute(self.verbs.delete_collection(namespace, select, &options.into())?)$(.$await)?
+            }
+
+            /// Reads the `scale` subresource.
+            pub $($async)? fn get_scale(&self, key: &Key<impl AsRef<str>>) -> Result<Scale, Error> {
+                self.client.execute(self.verbs.get_scale(key.borrowed())?)$(.$await)?
+            }
+
+            /// Sets the desired number of replicas by patching the `scale` subresource.
+            #[doc(alias = "patch_scale")]
+            pub $($async)? fn scale(&self, key: &Key<impl AsRef<str>>, replicas: i32) -> Result<Scale, Error> {
+                self.client.execute(self.verbs.scale(key.borrowed(), replicas)?)$(.$await)?
+            }
+
+            /// Evicts a Pod: deletes it unless that would violate a PodDisruptionBudget.
+            ///
+            /// # Errors
+            ///
+            /// Status 429 if a budget forbids it at present.
+            pub $($async)? fn evict(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                options: impl Into<DeleteOptions>,
+            ) -> Result<(), Error> {
+                self.client.execute(self.verbs.evict(key.borrowed(), &options.into())?)$(.$await)?
+            }
+
+            /// Reads a subresource by name. For one that is not JSON, such as `log`, use [`Operation::raw`].
+            pub $($async)? fn get_subresource<R: DeserializeOwned>(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                subresource: &str,
+            ) -> Result<R, Error> {
+                self.client.execute(self.verbs.get::<T>(key.borrowed(), Some(subresource))?.json())$(.$await)?
+            }
+
+            /// Posts `body` to a subresource, such as the `token` of a ServiceAccount.
+            pub $($async)? fn create_subresource<R: DeserializeOwned>(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                subresource: &str,
+                body: &(impl Serialize + ?Sized),
+            ) -> Result<R, Error> {
+                let operation = self.verbs.create_subresource::<T>(key.borrowed(), subresource, body)?.json();
+                self.client.execute(operation)$(.$await)?
+            }
+
+            /// Replaces a subresource, such as the `approval` of a CertificateSigningRequest.
+            #[doc(alias = "replace_subresource")]
+            pub $($async)? fn update_subresource<R: DeserializeOwned>(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                subresource: &str,
+                body: &(impl Serialize + ?Sized),
+            ) -> Result<R, Error> {
+                self.client.execute(self.verbs.update::<T>(key.borrowed(), Some(subresource), body)?.json())$(.$await)?
+            }
+
+            /// Patches a subresource, such as `status` or `resize`, in any patch format.
+            pub $($async)? fn patch_subresource<R: DeserializeOwned>(
+                &self,
+                key: &Key<impl AsRef<str>>,
+                subresource: &str,
+                kind: PatchType,
+                patch: &(impl Serialize + ?Sized),
+            ) -> Result<R, Error> {
+                let operation = self.verbs.patch::<T>(key.borrowed(), Some(subresource), kind, patch)?.json();
+                self.client.execute(operation)$(.$await)?
+            }
+
+            /// Calls `attempt` until it does not fail with a conflict, at most 5 times, with 10 to 160 ms in between.
+            ///
+            /// `attempt` must read the object from the server each time. "Already exists" is not retried.
+            ///
+            /// # Errors
+            ///
+            /// The last error of `attempt`.
+            #[doc(alias = "RetryOnConflict")]
+            pub $($async)? fn retry_on_conflict<R $(, $Fut: Future<Output = Result<R, Error>>)?>(
+                &self,
+                mut attempt: impl FnMut() -> $crate::client_api!(@returns Result<R, Error> $(, $Fut)?),
+            ) -> Result<R, Error> {
+                let mut attempts = 0;
+                loop {
+                    attempts += 1;
+                    let delay = match attempt()$(.$await)? {
+                        Ok(value) => return Ok(value),
+                        Err(error) => conflict_delay(&error, attempts).ok_or(error)?,
+                    };
+                    Client::sleep(delay)$(.$await)?;
+                }
+            }
+
+            /// Manages the finalizer `name`, such as `example.com/cleanup`. Call it at the start of a reconcile.
+            ///
+            /// - If the object is not being deleted, adds the finalizer unless it is present, and returns the object
+            ///   with the finalizer. Continue the reconcile with that object.
+            /// - If it is being deleted and has the finalizer, calls `cleanup`, removes the finalizer if that succeeds, and
+            ///   returns `None`. `cleanup` can run more than once for one object.
+            /// - If it is being deleted without the finalizer, or turns out to be gone, returns `None`.
+            ///
+            /// # Errors
+            ///
+            /// The error of `cleanup`, or as [`add_finalizer`](Self::add_finalizer).
+            pub $($async)? fn finalizer<E: From<Error> $(, $Fut: Future<Output = Result<(), E>>)?>(
+                &self,
+                object: &Obj<T>,
+                name: &str,
+                cleanup: impl FnOnce() -> $crate::client_api!(@returns Result<(), E> $(, $Fut)?),
+            ) -> Result<Option<Obj<T>>, E> {
+                if !object.metadata().is_terminating() {
+                    return match self.add_finalizer(object, name)$(.$await)? {
+                        Err(error) if error.is_not_found() => Ok(None),
+                        result => Ok(Some(result?)),
+                    };
+                }
+                if has_finalizer(object, name) {
+                    cleanup()$(.$await)??;
+                    self.remove_finalizer(object, name)$(.$await)??;
+                }
+                Ok(None)
+            }
+
+            /// Adds a finalizer with a patch, unless `object` has it. Returns the object with the finalizer.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::is_conflict`] if `object` is out of date, so that other finalizers are never overwritten.
+            #[doc(alias = "AddFinalizer")]
+            pub $($async)? fn add_finalizer(&self, object: &Obj<T>, name: &str) -> Result<Obj<T>, Error> {
+                if has_finalizer(object, name) {
+                    return Ok(object.clone());
+                }
+                let stored = self.client.execute(self.verbs.set_finalizer(object, name, true)?)$(.$await)??;
+                let version = Version::new(stored.metadata().identity().unwrap_or_default().resource_version);
+                Ok(Obj::new(object.key(), object.uid(), version, stored))
+            }
+
+            /// Removes a finalizer with a patch, if `object` has it. Succeeds if the object is already gone.
+            ///
+            /// # Errors
+            ///
+            /// As [`add_finalizer`](Self::add_finalizer).
+            #[doc(alias = "RemoveFinalizer")]
+            pub $($async)? fn remove_finalizer(&self, object: &Obj<T>, name: &str) -> Result<(), Error> {
+                if !has_finalizer(object, name) {
+                    return Ok(());
+                }
+                match self.client.execute(self.verbs.set_finalizer(object, name, false)?)$(.$await)? {
+                    Err(error) if error.is_not_found() => Ok(()),
+                    result => result.map(drop),
+                }
+            }
+        }
+
+        impl<T> Clone for Api<T> {
+            fn clone(&self) -> Self {
+                Api { client: self.client.clone(), verbs: self.verbs.clone(), object: PhantomData }
+            }
+        }
+
+        impl<T> fmt::Debug for Api<T> {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                write!(f, "API of {}", self.verbs.resource)
+            }
+        }
+
+        fn has_finalizer<T: Object>(object: &Obj<T>, name: &str) -> bool {
+            object.metadata().finalizers().any(|finalizer| finalizer == name)
+        }
+    };
+}

@@ -1,0 +1,74 @@
+//! Encodes request bodies so that the server reads back the values it sent.
+//!
+//! Bodies do not pass through `serde_json::Value`, which would widen the `f32` 0.1 to 0.10000000149011612.
+
+use serde::Serialize;
+use serde_json::ser::{CompactFormatter, Formatter, Serializer};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+
+pub(super) fn encode(body: &(impl Serialize + ?Sized)) -> serde_json::Result<Vec<u8>> {
+    let mut json = Vec::new();
+    body.serialize(&mut Serializer::with_formatter(&mut json, ServerFormat))?;
+    Ok(json)
+}
+
+/// The top-level fields of a JSON object, with their values left as text.
+#[derive(Default, Serialize)]
+pub(super) struct Fields(BTreeMap<String, Box<RawValue>>);
+
+impl Fields {
+    /// `None` if `json` is not an object.
+    pub(super) fn parse(json: &[u8]) -> Option<Self> {
+        serde_json::from_slice(json).ok().map(Fields)
+    }
+
+    /// The JSON of a field; `None` if it is absent, null or an empty string.
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(|value| value.get()).filter(|json| !matches!(*json, "null" | "\"\""))
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: &impl Serialize) -> serde_json::Result<()> {
+        self.0.insert(name.into(), serde_json::value::to_raw_value(value)?);
+        Ok(())
+    }
+
+    pub(super) fn set_if_missing(&mut self, name: &str, value: &str) -> serde_json::Result<()> {
+        if self.get(name).is_none() { self.set(name, &value) } else { Ok(()) }
+    }
+}
+
+/// Writes whole floats without a fraction, as the server does. It takes `1` and `1.0` for different values, and would
+/// increment the generation of a custom resource that did not change.
+struct ServerFormat;
+
+/// From this magnitude on, the server writes an exponent.
+const EXPONENT_FROM: f64 = 1e21;
+
+fn is_whole(value: f64) -> bool {
+    value.fract() == 0.0 && value.abs() < EXPONENT_FROM
+}
+
+impl Formatter for ServerFormat {
+    fn write_f32<W: Write + ?Sized>(&mut self, out: &mut W, value: f32) -> io::Result<()> {
+        if is_whole(value.into()) { write!(out, "{value}") } else { CompactFormatter.write_f32(out, value) }
+    }
+
+    fn write_f64<W: Write + ?Sized>(&mut self, out: &mut W, value: f64) -> io::Result<()> {
+        if is_whole(value) { write!(out, "{value}") } else { CompactFormatter.write_f64(out, value) }
+    }
+
+    /// An apply body is parsed as YAML, which rejects these characters or treats them as line breaks.
+    fn write_string_fragment<W: Write + ?Sized>(&mut self, out: &mut W, text: &str) -> io::Result<()> {
+        let mut start = 0;
+        for (at, character) in text.char_indices() {
+            if matches!(character, '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
+            {
+                write!(out, "{}\\u{:04x}", &text[start..at], u32::from(character))?;
+                start = at + character.len_utf8();
+            }
+        }
+        out.write_all(&text.as_bytes()[start..])
+    }
+}

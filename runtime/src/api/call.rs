@@ -1,0 +1,83 @@
+//! [`Call`]: one request, its size-limited response body, and the retry after a 401.
+
+use super::request::ApiRequest;
+use crate::config::Config;
+use crate::error::Error;
+use crate::transport::error::Fault;
+use crate::transport::request::Outgoing;
+use std::sync::Arc;
+
+/// The size limit of a response body, in bytes. One object is at most a few MiB.
+pub const MAX_ANSWER: usize = 64 * 1024 * 1024;
+
+/// A request in progress. It is sent once, and once more with refreshed credentials after a 401.
+///
+/// ```
+/// use informer_core::{Key, Resource};
+/// use informer_runtime::api::{ApiRequest, Call};
+///
+/// let mut call = Call::new(ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n"))?);
+/// assert!(call.answered(401).is_none(), "send it again");
+/// call.part(b"{}").unwrap();
+/// assert_eq!(call.answered(401), Some((401, b"{}".to_vec())));
+/// # Ok::<(), informer_runtime::Error>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct Call {
+    pub(super) request: Arc<ApiRequest>,
+    /// A 401 has been retried.
+    refused: bool,
+    /// The last response was that 401.
+    refresh: bool,
+    body: Vec<u8>,
+}
+
+impl Call {
+    /// A call that has not been sent yet.
+    pub fn new(request: ApiRequest) -> Self {
+        Call { request: Arc::new(request), refused: false, refresh: false, body: Vec::new() }
+    }
+
+    /// The HTTP request to send next.
+    ///
+    /// # Errors
+    ///
+    /// As [`Outgoing::call`].
+    pub fn outgoing(&self, config: &Config) -> Result<Outgoing, Error> {
+        Outgoing::call(config, &self.request, self.refresh)
+    }
+
+    /// Appends a chunk of the response body.
+    ///
+    /// # Errors
+    ///
+    /// If the body exceeds [`MAX_ANSWER`] bytes.
+    pub fn part(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+        append(&mut self.body, bytes)
+    }
+
+    /// Completes the response. Returns its code and body, or `None` if the request must be sent again.
+    pub fn answered(&mut self, code: u16) -> Option<(u16, Vec<u8>)> {
+        let body = std::mem::take(&mut self.body);
+        (!self.retries_unauthorized(code)).then_some((code, body))
+    }
+
+    /// The error for a request that got no response.
+    pub fn failed(&self, fault: Fault) -> Error {
+        fault.into_error(self.request.describe())
+    }
+
+    pub(super) fn retries_unauthorized(&mut self, code: u16) -> bool {
+        self.refresh = code == 401 && !self.refused;
+        self.refused |= self.refresh;
+        self.refresh
+    }
+}
+
+pub(super) fn append(body: &mut Vec<u8>, chunk: &[u8]) -> Result<(), Fault> {
+    if body.len() + chunk.len() > MAX_ANSWER {
+        return Err(Fault::broken(format_args!("the response is larger than {MAX_ANSWER} bytes")));
+    }
+    body.extend_from_slice(chunk);
+    Ok(())
+}

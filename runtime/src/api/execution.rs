@@ -1,0 +1,206 @@
+//! [`Execution`]: decides, without IO, when an operation is sent, retried or given up.
+//!
+//! ```text
+//! rate limit ─► write fence ─► send ─► result
+//!     ▲                          │
+//!     └── first 401; 429 or 5xx with Retry-After, after that delay
+//! ```
+
+use super::call::{Call, append};
+use super::operation::{Decoder, Operation};
+use super::report::{RequestReport, Written};
+use super::settings::ClientSettings;
+use crate::clock::{random_seed, system_wall_clock};
+use crate::config::Config;
+use crate::error::{ApiError, Error};
+use crate::sync::deadline;
+use crate::transport::error::Fault;
+use crate::transport::request::Outgoing;
+use crate::transport::send_gate::SendGate;
+use informer_core::rng::Rng;
+use informer_core::wire::{Head, Status};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// How often a call is retried because of `Retry-After`, as in client-go.
+const MAX_RETRIES: u32 = 10;
+
+/// One operation in progress.
+pub struct Execution<R> {
+    settings: ClientSettings,
+    call: Call,
+    decode: Decoder<R>,
+    deadline: Instant,
+    retries: u32,
+    retry_delay: Option<Duration>,
+    has_token: bool,
+    /// The start and the gate of the attempt in flight.
+    attempt: Option<(Instant, Arc<SendGate>)>,
+    /// An earlier attempt got a 5xx, and so may have been applied.
+    maybe_applied: bool,
+}
+
+/// What the adapter does next.
+pub enum Step {
+    /// Wait, then ask again.
+    Sleep(Duration),
+    /// Send the request, and pass the result to [`Execution::finish`].
+    Send(Attempt),
+}
+
+/// One request for the adapter to send.
+pub struct Attempt {
+    call: Call,
+    gate: Arc<SendGate>,
+    /// When to give up.
+    pub deadline: Instant,
+}
+
+impl Attempt {
+    /// Builds the HTTP request. This may block to read credentials.
+    pub fn outgoing(&self, config: &Config) -> Result<Outgoing, Error> {
+        let mut outgoing = self.call.outgoing(config)?;
+        outgoing.gate = Some(Arc::clone(&self.gate));
+        Ok(outgoing)
+    }
+}
+
+/// The response to an [`Attempt`].
+pub struct Response {
+    head: Head,
+    body: Vec<u8>,
+}
+
+impl Response {
+    /// A response whose body has not been read yet.
+    pub fn new(head: Head) -> Self {
+        Response { head, body: Vec::new() }
+    }
+
+    /// Appends a chunk of the body. Fails if the body becomes too large.
+    pub fn push(&mut self, chunk: &[u8]) -> Result<(), Fault> {
+        append(&mut self.body, chunk)
+    }
+
+    fn retry_after(&self) -> Option<Duration> {
+        if self.head.status < 400 {
+            return None;
+        }
+        self.head.retry_after_at(Some(system_wall_clock())).or_else(|| Status::from_json(&self.body)?.retry_after)
+    }
+}
+
+impl<R> Execution<R> {
+    /// Starts the timeout, and captures the current request scope.
+    pub fn new(operation: Operation<R>, settings: &ClientSettings, now: Instant) -> Self {
+        let mut settings = settings.clone();
+        if let Some(scope) = super::scope::current() {
+            let fence = Arc::clone(&scope);
+            settings.fences.push(Arc::new(move || fence.may_write()));
+            settings.hooks.push(Arc::new(move |report| scope.report(report)));
+        }
+        Execution {
+            call: Call::new(operation.request),
+            decode: operation.decode,
+            deadline: deadline(now, settings.timeout),
+            settings,
+            retries: 0,
+            retry_delay: None,
+            has_token: false,
+            attempt: None,
+            maybe_applied: false,
+        }
+    }
+
+    /// The next step, or the error that ends the call.
+    pub fn step(&mut self, now: Instant) -> Result<Step, Error> {
+        if let Some(delay) = self.retry_delay.take() {
+            return Ok(Step::Sleep(delay));
+        }
+        if let Some(limit) = self.settings.rate_limit.as_ref().filter(|_| !self.has_token) {
+            let Some(delay) = limit.reserve(now, self.deadline.saturating_duration_since(now)) else {
+                let fault = Fault::broken("the client's rate limit would delay the request past its timeout");
+                return Err(self.not_sent(fault));
+            };
+            if !delay.is_zero() {
+                self.has_token = true;
+                return Ok(Step::Sleep(delay));
+            }
+        }
+        self.has_token = false;
+        let fences = if self.call.request.is_write() { self.settings.fences.clone() } else { Vec::new() };
+        let gate = Arc::new(SendGate::new(fences));
+        // The transport checks again once it has a connection.
+        gate.check().map_err(|fault| self.not_sent(fault))?;
+        self.attempt = Some((now, Arc::clone(&gate)));
+        Ok(Step::Send(Attempt { call: self.call.clone(), gate, deadline: self.deadline }))
+    }
+
+    /// Takes the result of an attempt. Returns `None` if the call continues with another [`step`](Self::step).
+    pub fn finish(&mut self, result: Result<Response, Fault>, now: Instant) -> Result<Option<R>, Error> {
+        let (started, gate) = self.attempt.take().expect("finish follows Step::Send");
+        self.report(result.as_ref().ok(), gate.was_passed(), now.saturating_duration_since(started));
+        let response = match result {
+            Ok(response) => response,
+            Err(fault) if gate.was_passed() => return Err(self.call.failed(fault)),
+            Err(fault) => return Err(self.not_sent(fault)),
+        };
+        debug_assert!(gate.was_passed(), "the transport must call Outgoing::before_send");
+        let (code, body) = (response.head.status, &response.body);
+        if self.call.retries_unauthorized(code) {
+            return Ok(None);
+        }
+        if (200..300).contains(&code) {
+            return (self.decode)(&self.call.request, code, body).map(Some);
+        }
+        let mut error = ApiError::from_response(&self.call.request, code, body);
+        error.status.retry_after = response.retry_after();
+        let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
+        let retryable = (code == 429 || code >= 500) && self.retries < MAX_RETRIES;
+        let left = self.deadline.saturating_duration_since(now);
+        self.retry_delay = error.status.retry_after.or(at_once).filter(|delay| retryable && *delay < left);
+        if self.retry_delay.is_none() {
+            return Err(error.into());
+        }
+        self.retries += 1;
+        self.maybe_applied |= code >= 500;
+        Ok(None)
+    }
+
+    fn not_sent(&self, mut fault: Fault) -> Error {
+        if self.maybe_applied {
+            fault.text = format!("cannot retry after a server error: {}", fault.text);
+            return self.call.failed(fault);
+        }
+        Error::not_sent(self.call.request.describe(), fault.text, fault.source)
+    }
+
+    fn report(&self, response: Option<&Response>, sent: bool, duration: Duration) {
+        if self.settings.hooks.is_empty() {
+            return;
+        }
+        let request = &self.call.request;
+        let unknown = response.map_or(sent, |response| response.head.status >= 500);
+        let report = RequestReport {
+            method: request.verb.method(),
+            code: response.map(|response| response.head.status),
+            duration,
+            maybe_written: request.written_resource().filter(|_| unknown).cloned(),
+            retry_after: response.and_then(Response::retry_after),
+            written: response.and_then(|response| Written::read(request, response.head.status, &response.body)),
+        };
+        self.settings.hooks.iter().for_each(|hook| hook(&report));
+    }
+}
+
+/// The delay before `retry_on_conflict` tries again after `attempts` tries; `None` if it returns `error`.
+pub fn conflict_delay(error: &Error, attempts: u32) -> Option<Duration> {
+    // Five tries, like client-go's DefaultRetry. The jitter is wider, so that writers that collided drift apart.
+    (error.is_conflict() && !error.is_already_exists() && attempts < 5).then(|| {
+        let delay = Duration::from_millis(5 << attempts);
+        delay + Rng::new(random_seed()).span(delay)
+    })
+}
+
+#[cfg(test)]
+mod tests;

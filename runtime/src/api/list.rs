@@ -1,0 +1,101 @@
+//! [`ListOptions`] and [`ObjectList`]: lists that are read from the server, not from a cache.
+
+use super::request::ApiRequest;
+use crate::error::Error;
+use informer_core::object::DecodeError;
+use informer_core::selector::{FieldSelector, LabelSelector};
+use informer_core::wire::{Limits, ListDecoder, RawBatch, RawItem};
+use informer_core::{Object, Version};
+use std::fmt;
+
+/// The page size of client-go's pager and of kubectl.
+const DEFAULT_PAGE_SIZE: u32 = 500;
+
+/// Selects the objects for a list or a collection delete. The default selects all objects.
+#[derive(Clone, Debug, Default)]
+#[doc(alias = "ListParams")]
+pub struct ListOptions {
+    labels: LabelSelector,
+    fields: FieldSelector,
+    page_size: Option<u32>,
+}
+
+impl ListOptions {
+    /// Selects by label. If called twice, both selectors apply.
+    #[must_use]
+    pub fn labels(mut self, selector: LabelSelector) -> Self {
+        self.labels = self.labels.and(selector);
+        self
+    }
+
+    /// Selects by field. If called twice, both selectors apply.
+    #[must_use]
+    pub fn fields(mut self, selector: FieldSelector) -> Self {
+        self.fields = self.fields.and(selector);
+        self
+    }
+
+    /// Sets the number of objects per response. The default is 500, and 0 turns paging off.
+    #[must_use]
+    #[doc(alias = "limit")]
+    pub fn page_size(mut self, objects: u32) -> Self {
+        self.page_size = Some(objects);
+        self
+    }
+}
+
+/// The objects of a list, or of one page of it.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct ObjectList<T> {
+    /// The objects, in the server's order.
+    pub items: Vec<T>,
+    /// The version of the collection at which the list was read.
+    pub resource_version: Version,
+    /// The token for the next page; `None` at the end of the list.
+    pub continue_token: Option<String>,
+}
+
+impl<T> fmt::Debug for ObjectList<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} objects at version {}", self.items.len(), self.resource_version)
+    }
+}
+
+impl ApiRequest {
+    pub(super) fn with_selectors(self, options: &ListOptions) -> Result<Self, Error> {
+        let labels = options.labels.to_query().map_err(|why| self.invalid(why))?;
+        Ok(self.with_query("labelSelector", &labels).with_query("fieldSelector", &options.fields.to_query()))
+    }
+
+    pub(super) fn with_page(self, options: &ListOptions, token: Option<&str>) -> Self {
+        let limit = options.page_size.unwrap_or(DEFAULT_PAGE_SIZE).to_string();
+        self.with_query("limit", &limit).with_query("continue", token.unwrap_or_default())
+    }
+
+    pub(super) fn read_list<T: Object>(&self, code: u16, body: &[u8]) -> Result<ObjectList<T>, Error> {
+        self.decode_list(self.read(code, body)?).map_err(|error| self.undecodable(body, error))
+    }
+
+    fn decode_list<T: Object>(&self, body: &[u8]) -> Result<ObjectList<T>, DecodeError> {
+        let (mut decoder, mut batch) = (ListDecoder::new(Limits::default()), RawBatch::new());
+        let end = decoder.feed(body, &mut batch).and_then(|()| decoder.finish()).map_err(DecodeError::new)?;
+        let query = self.target.split_once('?').unwrap_or_default().1;
+        if informer_core::wire::query_pairs(query).any(|(name, sent)| name == "continue" && sent == end.continue_token)
+        {
+            return Err(DecodeError::new("the server repeated the continue token, so the list would never end"));
+        }
+        let mut resource = self.resource.clone();
+        if resource.kind.is_empty() {
+            resource.kind = end.kind.strip_suffix("List").unwrap_or_default().to_owned().into();
+        }
+        let decode = |item: RawItem<'_>| {
+            T::decode(item.json, &resource).map_err(|error| DecodeError::new(format_args!("{:?}: {error}", item.name)))
+        };
+        Ok(ObjectList {
+            items: batch.iter().map(decode).collect::<Result<_, _>>()?,
+            resource_version: end.version,
+            continue_token: Some(end.continue_token).filter(|token| !token.is_empty()),
+        })
+    }
+}

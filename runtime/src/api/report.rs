@@ -1,0 +1,95 @@
+//! [`RequestReport`]: what a request hook learns about each finished request.
+
+use super::request::ApiRequest;
+use informer_core::wire::Verb;
+use informer_core::{Key, ObjectMeta, Resource, Uid, Version};
+use serde::Deserialize;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Called on the caller's thread or task after each request of an API call, including each retry.
+pub type RequestHook = Arc<dyn Fn(&RequestReport) + Send + Sync>;
+
+/// One finished request.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RequestReport {
+    /// The HTTP method.
+    pub method: &'static str,
+    /// The status code; `None` if no complete response arrived.
+    pub code: Option<u16>,
+    /// The time taken, without waits for the rate limit or `Retry-After`.
+    pub duration: Duration,
+    /// Set for a successful write to one object. Not set for dry runs, raw requests and collection deletes.
+    pub written: Option<Written>,
+    /// The resource of a write that may or may not have been applied. Not set for dry runs and raw requests.
+    pub maybe_written: Option<Resource>,
+    /// The delay that the server asked for in an error response.
+    pub retry_after: Option<Duration>,
+}
+
+/// The object that a request wrote.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Written {
+    /// Its resource.
+    pub resource: Resource,
+    /// Its key, with the name that the server generated if it did.
+    pub key: Key,
+    /// Its uid, if the response has one.
+    pub uid: Option<Uid>,
+    /// The `resourceVersion` in the response. Always set unless `is_delete`. For a delete, it may be the version from
+    /// before the request.
+    pub version: Option<Version>,
+    /// True for a delete, an eviction, and a write that completes a deletion by removing the last finalizer. After the
+    /// first two, the object may still exist with a `deletionTimestamp`.
+    pub is_delete: bool,
+}
+
+#[derive(Deserialize)]
+struct Body {
+    #[serde(default)]
+    metadata: Metadata,
+    /// Holds the uid in a Status.
+    #[serde(default)]
+    details: serde_json::Value,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Metadata {
+    deletion_grace_period_seconds: Option<i64>,
+    #[serde(flatten)]
+    common: ObjectMeta,
+}
+
+impl ApiRequest {
+    pub(super) fn written_resource(&self) -> Option<&Resource> {
+        (self.is_write() && !self.dry_run && !self.resource.plural.is_empty()).then_some(&self.resource)
+    }
+}
+
+impl Written {
+    pub(super) fn read(request: &ApiRequest, code: u16, body: &[u8]) -> Option<Self> {
+        if request.written_resource().is_none() || !(200..300).contains(&code) {
+            return None;
+        }
+        let Body { metadata, details } = serde_json::from_slice(body).ok()?;
+        let Metadata { deletion_grace_period_seconds, common: meta } = metadata;
+        let finalized = deletion_grace_period_seconds == Some(0) && meta.finalizers.is_empty();
+        let is_delete = request.verb == Verb::Delete || request.subresource == "eviction" || finalized;
+        let name = non_empty(&request.name).or(non_empty(&meta.name))?;
+        let version = non_empty(&meta.resource_version).map(Version::new);
+        (is_delete || version.is_some()).then(|| Written {
+            resource: request.resource.clone(),
+            key: Key::new(&request.namespace, name),
+            uid: non_empty(&meta.uid).or(details["uid"].as_str()).map(Uid::new),
+            version,
+            is_delete,
+        })
+    }
+}
+
+fn non_empty(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.is_empty())
+}

@@ -1,0 +1,35 @@
+//! [`RequestScope`]: a write fence and request hook for all calls that start inside a closure, whatever their client.
+
+use super::report::RequestReport;
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// Fences and observes the API calls that start inside [`with_scope`].
+pub trait RequestScope: Send + Sync {
+    /// False makes a write fail as not sent.
+    fn may_write(&self) -> bool;
+    /// Called after each request, on the caller's thread or task.
+    fn report(&self, report: &RequestReport);
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Arc<dyn RequestScope>>> = const { RefCell::new(None) };
+}
+
+/// Runs `work` with `scope` in place of this thread's current scope. An async call keeps the scope of its first poll.
+pub fn with_scope<R>(scope: &Arc<dyn RequestScope>, work: impl FnOnce() -> R) -> R {
+    struct Restore(Option<Arc<dyn RequestScope>>);
+
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            drop(CURRENT.replace(self.0.take()));
+        }
+    }
+
+    let _restore = Restore(CURRENT.replace(Some(Arc::clone(scope))));
+    work()
+}
+
+pub(super) fn current() -> Option<Arc<dyn RequestScope>> {
+    CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
+}

@@ -1,0 +1,64 @@
+//! [`ClientSettings`]: everything in a client except its connections.
+
+use super::report::RequestHook;
+use crate::sync::{Mutex, deadline};
+use crate::transport::send_gate::WriteFence;
+use informer_core::queue::Bucket;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The default timeout of an API call: 65 seconds.
+///
+/// It exceeds the server's own limits (34 s for a write, 60 s for a list), so the caller gets the server's response even
+/// if an admission webhook times out.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(65);
+
+/// The settings of one client. Clones share the rate limit.
+#[derive(Clone)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct ClientSettings {
+    pub timeout: Duration,
+    pub field_manager: Arc<str>,
+    pub rate_limit: Option<Arc<RateLimit>>,
+    pub fences: Vec<WriteFence>,
+    pub hooks: Vec<RequestHook>,
+}
+
+// The callbacks are only called, so a panic cannot leave the settings half changed.
+impl UnwindSafe for ClientSettings {}
+impl RefUnwindSafe for ClientSettings {}
+
+impl Default for ClientSettings {
+    fn default() -> Self {
+        let (fences, hooks) = Default::default();
+        ClientSettings { timeout: DEFAULT_TIMEOUT, field_manager: "".into(), rate_limit: None, fences, hooks }
+    }
+}
+
+/// A token bucket for requests.
+pub struct RateLimit {
+    bucket: Bucket,
+    /// When the bucket will be full again.
+    full_at: Mutex<Option<Instant>>,
+}
+
+impl RateLimit {
+    /// A full bucket. Panics unless `qps` is positive.
+    pub fn new(qps: f64, burst: u32) -> Self {
+        assert!(qps > 0.0, "the rate limit must be more than 0 requests per second, not {qps}");
+        RateLimit { bucket: Bucket::per_second(qps, burst), full_at: Mutex::new(None) }
+    }
+
+    /// Takes a token and returns the delay until it is due. Takes none if the delay would reach `timeout`.
+    pub(super) fn reserve(&self, now: Instant, timeout: Duration) -> Option<Duration> {
+        let mut full_at = self.full_at.lock();
+        let debt = full_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now));
+        let delay = debt.saturating_sub(self.bucket.every().saturating_mul(self.bucket.burst() - 1));
+        (delay < timeout).then(|| {
+            *full_at = Some(deadline(now, debt.saturating_add(self.bucket.every())));
+            delay
+        })
+    }
+}

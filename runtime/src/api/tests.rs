@@ -1,0 +1,174 @@
+use super::*;
+use crate::Config;
+use informer_core::{Key, Resource};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const CONFIG_MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
+
+#[test]
+fn a_create_carries_its_kind_and_a_patch_does_not() {
+    let made = ApiRequest::create(&CONFIG_MAPS, "web", &json!({"metadata": {"name": "a"}})).unwrap();
+    assert_eq!(made.describe(), "POST /api/v1/namespaces/web/configmaps");
+    let body: Value = serde_json::from_slice(&made.body).unwrap();
+    assert_eq!((&body["kind"], &body["apiVersion"]), (&"ConfigMap".into(), &"v1".into()));
+    let patch = ApiRequest::merge_patch_status(&CONFIG_MAPS, &Key::new("web", "a"), &json!({})).unwrap();
+    assert_eq!(patch.describe(), "PATCH /api/v1/namespaces/web/configmaps/a/status");
+    assert_eq!((patch.body.as_slice(), patch.content_type), (&b"{}"[..], "application/merge-patch+json"));
+}
+
+#[test]
+fn an_object_whose_kind_nobody_said_is_not_sent_and_the_error_says_how_to_give_it() {
+    let unknown: Resource = "widgets.v1.example.com".parse().unwrap();
+    let object = json!({"metadata": {"name": "a"}});
+    let refused = ApiRequest::create(&unknown, "web", &object).unwrap_err().to_string();
+    assert!(
+        refused.starts_with("POST /apis/example.com/v1/namespaces/web/widgets: nothing was sent: the kind of")
+            && refused.contains("widgets.example.com")
+            && refused.contains("Resource::dynamic"),
+        "{refused}"
+    );
+    assert!(ApiRequest::update(&unknown, &Key::new("web", "a"), &object).is_err());
+    let mut known = unknown.clone();
+    known.kind = "Widget".into();
+    let said = json!({"kind": "Widget", "metadata": {"name": "a"}});
+    let made = [ApiRequest::create(&known, "web", &object), ApiRequest::create(&unknown, "web", &said)];
+    for made in made.map(Result::unwrap) {
+        assert_eq!(serde_json::from_slice::<Value>(&made.body).unwrap()["kind"], "Widget");
+    }
+    // A patch says what changes and no kind.
+    ApiRequest::merge_patch(&unknown, &Key::new("web", "a"), &json!({})).unwrap();
+    let get = ApiRequest::get(&unknown, &Key::new("web", "a")).unwrap();
+    let error = get.read_object::<informer_core::DynamicObject>(200, b"7").unwrap_err().to_string();
+    assert!(error.contains("its response cannot be decoded: "), "{error}");
+    let create = ApiRequest::create(&known, "web", &object).unwrap();
+    let error = create.read_object::<informer_core::DynamicObject>(201, b"7").unwrap_err();
+    assert!(error.is_response_undecodable() && !error.is_outcome_unknown(), "{error}");
+    assert!(create.read_object::<informer_core::DynamicObject>(200, b"<html>").unwrap_err().is_outcome_unknown());
+}
+
+#[test]
+fn a_deletion_carries_its_options_and_has_no_body_without() {
+    let delete = |options| ApiRequest::delete(&CONFIG_MAPS, &Key::new("web", "a"), options);
+    assert!(delete(DeleteOptions::default()).unwrap().body.is_empty());
+    let half = delete(DeleteOptions::default().with_grace_period(Duration::from_millis(500))).unwrap_err().to_string();
+    let place = "DELETE /api/v1/namespaces/web/configmaps/a: nothing was sent: a grace period is in whole seconds";
+    assert!(half.starts_with(place), "{half}");
+    let empty = delete(DeleteOptions::default().with_uid("")).unwrap_err();
+    assert!(!empty.is_conflict() && empty.to_string().contains("the precondition uid is empty"), "{empty}");
+    let delete = delete(DeleteOptions::from(PropagationPolicy::Background).with_uid("u")).unwrap();
+    assert_eq!(
+        (delete.describe(), delete.content_type),
+        ("DELETE /api/v1/namespaces/web/configmaps/a".into(), "application/json")
+    );
+    let body: Value = serde_json::from_slice(&delete.body).unwrap();
+    let wanted = json!({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": "u"},
+        "propagationPolicy": "Background"});
+    assert_eq!(body, wanted);
+    assert!(delete.read(409, b"{}").unwrap_err().is_conflict());
+    let missing = json!({"kind": "Status", "reason": "NotFound", "details": {"name": "a"}, "code": 404}).to_string();
+    assert!(delete.read(404, missing.as_bytes()).unwrap_err().is_not_found());
+    assert!(!delete.read(404, b"gone").unwrap_err().is_not_found(), "whoever says so is no API server");
+    let odd = delete.read_deletion::<informer_core::DynamicObject>(200, b"<html>").unwrap_err().to_string();
+    assert!(odd.starts_with("DELETE /api/v1/namespaces/web/configmaps/a: the response is neither"), "{odd}");
+}
+
+#[test]
+fn refused_credentials_are_read_anew_once() {
+    let config = Config::from_url("https://a").unwrap().with_client_certificate("cert", "key");
+    let mut call = Call::new(ApiRequest::get(&CONFIG_MAPS, &Key::new("web", "a")).unwrap());
+    let fresh = |call: &Call| call.outgoing(&config).unwrap().fresh;
+    assert!(!fresh(&call));
+    call.part(b"stale").unwrap();
+    assert_eq!(call.answered(401), None);
+    assert!(fresh(&call));
+    assert_eq!(call.answered(401), Some((401, Vec::new())));
+    let mut forbidden = Call::new(ApiRequest::get(&CONFIG_MAPS, &Key::new("web", "a")).unwrap());
+    assert_eq!(forbidden.answered(403), Some((403, Vec::new())));
+}
+
+#[test]
+fn an_answer_has_a_bound() {
+    let mut call = Call::new(ApiRequest::get(&CONFIG_MAPS, &Key::new("web", "a")).unwrap());
+    let megabyte = vec![b'x'; 1 << 20];
+    for _ in 0..MAX_ANSWER / megabyte.len() {
+        call.part(&megabyte).unwrap();
+    }
+    let error = call.failed(call.clone().part(b"x").unwrap_err());
+    let text = "GET /api/v1/namespaces/web/configmaps/a: the response is larger than 67108864 bytes";
+    assert_eq!(error.to_string(), text);
+}
+
+#[test]
+fn a_call_that_is_wrong_about_the_scope_is_not_sent_for_its_404_would_look_like_an_object_that_is_gone() {
+    let nodes = Resource::cluster("", "v1", "nodes", "Node");
+    let object = json!({"metadata": {"name": "a"}});
+    let calls = |resource: &Resource, namespace: &str| {
+        let key = Key::new(namespace, "a");
+        [
+            ApiRequest::get(resource, &key),
+            ApiRequest::create(resource, namespace, &object),
+            ApiRequest::update(resource, &key, &object),
+            ApiRequest::update_status(resource, &key, &object),
+            ApiRequest::merge_patch(resource, &key, &object),
+            ApiRequest::merge_patch_status(resource, &key, &object),
+            ApiRequest::delete(resource, &key, DeleteOptions::default()),
+        ]
+    };
+    for (resource, namespace, wanted) in [
+        (&CONFIG_MAPS, "", "nothing was sent: configmaps are namespaced: give a namespace"),
+        (&nodes, "web", "nothing was sent: nodes are cluster-scoped: leave out the namespace, here \"web\""),
+    ] {
+        for call in calls(resource, namespace) {
+            let error = call.unwrap_err();
+            assert!(error.to_string().ends_with(wanted) && !error.is_not_found(), "{error}");
+        }
+        let right = if namespace.is_empty() { "web" } else { "" };
+        assert!(calls(resource, right).iter().all(Result::is_ok));
+    }
+    // The scope of a resource of which only the name is known was assumed.
+    let named: Resource = "widgets.v1.example.com".parse().unwrap();
+    let error = ApiRequest::get(&named, &Key::new("", "a")).unwrap_err().to_string();
+    assert!(error.contains("widgets.example.com are namespaced") && error.contains("set `namespaced`"), "{error}");
+}
+
+#[test]
+fn a_name_never_reaches_beyond_its_place_in_the_path() {
+    for key in [("web", ""), ("web", "."), ("web", ".."), ("web", "a/b"), ("web", "a%2fb"), ("..", "a")] {
+        let key = Key::new(key.0, key.1);
+        let refused = ApiRequest::delete(&CONFIG_MAPS, &key, DeleteOptions::default()).unwrap_err().to_string();
+        assert!(refused.contains("nothing was sent: ") && refused.contains("is not a valid"), "{refused}");
+        assert!(ApiRequest::get(&CONFIG_MAPS, &key).is_err());
+    }
+    let odd = ApiRequest::get(&CONFIG_MAPS, &Key::new("web", "system:a?b#c \u{e9}")).unwrap();
+    assert_eq!(odd.target, "/api/v1/namespaces/web/configmaps/system:a%3Fb%23c%20%C3%A9");
+}
+
+#[test]
+fn numbers_are_encoded_as_the_server_writes_them() {
+    let object =
+        std::collections::BTreeMap::from([("spec", (0.1_f32, 0.942_000_000_000_000_1, 3.0, 1e10_f32, i64::MAX))]);
+    let body = ApiRequest::update(&CONFIG_MAPS, &Key::new("web", "a"), &object).unwrap().body;
+    let spec = r#""spec":[0.1,0.9420000000000001,3,10000000000,9223372036854775807]"#;
+    assert_eq!(String::from_utf8(body).unwrap(), format!(r#"{{"apiVersion":"v1","kind":"ConfigMap",{spec}}}"#));
+}
+
+#[test]
+fn requests_that_could_address_something_else_are_not_sent() {
+    use informer_core::{DynamicObject, selector::LabelSelector, wire::Verb};
+    let (verbs, key) = (verbs::Verbs::new(CONFIG_MAPS, "a&force=true"), Key::new("web", "a"));
+    let nothing = ListOptions::default().labels(LabelSelector::nothing());
+    for error in [
+        verbs.delete_collection("", &ListOptions::default(), &DeleteOptions::default()).unwrap_err(),
+        verbs.delete_collection("web", &nothing, &DeleteOptions::default()).unwrap_err(),
+        verbs.update::<DynamicObject>(key.borrowed(), Some(""), &json!({})).unwrap_err(),
+        verbs.get::<DynamicObject>(key.borrowed(), Some("../b")).unwrap_err(),
+        Operation::raw(Verb::Get, "version").unwrap_err(),
+        Operation::raw(Verb::Get, "/a\r\nb: c").unwrap_err(),
+        Operation::raw(Verb::Delete, "/pods/#a").unwrap_err(),
+    ] {
+        assert!(error.is_not_sent(), "{error}");
+    }
+    let create = verbs.create::<DynamicObject>("web", &json!({})).unwrap();
+    assert_eq!(create.request().target, "/api/v1/namespaces/web/configmaps?fieldManager=a%26force%3Dtrue");
+}

@@ -1,0 +1,95 @@
+//! Parses the server's `Warning` headers, and reports each distinct warning once.
+
+use crate::guard;
+use std::collections::HashSet;
+use std::fmt;
+use std::hash::BuildHasher;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// How many distinct warnings are remembered. Beyond that all are forgotten, and can be reported again.
+const MAX_REMEMBERED: usize = 4096;
+
+type Handler = Box<dyn Fn(&str) + Send + Sync>;
+
+/// Where warnings go. Clones share the record of what has been reported.
+#[derive(Clone, Default)]
+pub(crate) struct Warnings(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    handler: AssertUnwindSafe<Option<Handler>>,
+    reported: Mutex<HashSet<u64>>,
+}
+
+impl Warnings {
+    pub(super) fn with_handler(handler: Handler) -> Self {
+        Warnings(Arc::new(Shared { handler: AssertUnwindSafe(Some(handler)), reported: Mutex::default() }))
+    }
+
+    /// Reports the new warnings among the headers of a response.
+    pub(crate) fn report<'h>(&self, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) {
+        let values = headers.into_iter().filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
+        for text in
+            values.flat_map(|(_, value)| parse(&String::from_utf8_lossy(value))).filter(|text| self.is_new(text))
+        {
+            tracing::warn!("API server warning: {text}");
+            if let Some(Err(panic)) = self.0.handler.as_ref().map(|handler| guard::call(|| handler(&text))) {
+                tracing::error!(?panic, "the warning handler panicked");
+            }
+        }
+    }
+
+    fn is_new(&self, text: &str) -> bool {
+        let mut reported = self.0.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        if reported.len() > MAX_REMEMBERED {
+            reported.clear();
+        }
+        let hash = reported.hasher().hash_one(text);
+        reported.insert(hash)
+    }
+}
+
+impl fmt::Debug for Warnings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Warnings").finish_non_exhaustive()
+    }
+}
+
+/// The texts in a comma-separated list of `299 agent "text" ["date"]`. Other codes come from HTTP caches.
+fn parse(mut header: &str) -> Vec<String> {
+    let mut texts = Vec::new();
+    while let Some((before, quoted)) = header.split_once('"') {
+        let (mut text, mut characters) = (String::new(), quoted.chars());
+        while let Some(character) = characters.next().filter(|character| *character != '"') {
+            let character = if character == '\\' { characters.next().unwrap_or('\\') } else { character };
+            if character.is_control() { text.extend(character.escape_default()) } else { text.push(character) }
+        }
+        if before.trim_start_matches([',', ' ']).starts_with("299 ") && !text.is_empty() {
+            texts.push(text);
+        }
+        header = characters.as_str();
+    }
+    texts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_are_unquoted_escaped_and_reported_once() {
+        let (sender, received) = std::sync::mpsc::channel();
+        let warnings = Warnings::with_handler(Box::new(move |text| sender.send(text.to_owned()).unwrap()));
+        for value in [
+            r#"299 - "unknown field \"a, b\"""#,
+            r#"299 proxy "dated" "Sat, 25 Aug 2012 23:34:45 GMT", 110 - "stale", 299 - "last""#,
+            "299 - \"\u{9b}2J\"",
+            r#"299 - "last""#,
+            "299 - no quotes",
+        ] {
+            warnings.clone().report([("Warning", value.as_bytes()), ("other", br#"299 - "no""#)]);
+        }
+        assert_eq!(received.try_iter().collect::<Vec<_>>(), ["unknown field \"a, b\"", "dated", "last", "\\u{9b}2J"]);
+    }
+}

@@ -1,0 +1,42 @@
+//! [`SendGate`]: the last check before a request is written to a connection, and the record that it was.
+
+use super::error::Fault;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Returns false while writes must not be sent.
+pub type WriteFence = Arc<dyn Fn() -> bool + Send + Sync>;
+
+pub(crate) struct SendGate {
+    fences: Vec<WriteFence>,
+    passed: AtomicBool,
+}
+
+impl SendGate {
+    pub(crate) fn new(fences: Vec<WriteFence>) -> Self {
+        SendGate { fences, passed: AtomicBool::new(false) }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Fault> {
+        if self.fences.iter().all(|fence| fence()) {
+            return Ok(());
+        }
+        Err(Fault::broken("writes are disabled: this process is not the leader, or the controller was aborted"))
+    }
+
+    /// Checks the fences, and records that the request may reach the server from now on.
+    pub(crate) fn pass(&self) -> Result<(), Fault> {
+        self.check().inspect(|()| self.passed.store(true, Ordering::SeqCst))
+    }
+
+    pub(crate) fn was_passed(&self) -> bool {
+        self.passed.load(Ordering::SeqCst)
+    }
+}
+
+impl fmt::Debug for SendGate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SendGate").field("passed", &self.passed).finish_non_exhaustive()
+    }
+}

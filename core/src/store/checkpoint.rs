@@ -381,7 +381,7 @@ mod tests {
             (&whole[..0], "line 1 of a saved state: there is none"),
             (&whole[1..], "line 1 of a saved state: missing field"),
             (&whole[..2], "line 2 of a saved state: it is the last one, of 1 objects, not 2"),
-            (&odd[..], "line 3 of a saved state: \"a/b/c\" is no key"),
+            (&odd[..], "line 3 of a saved state: \"a/b/c\" is not a valid key"),
             (&unbuilt[..], "line 2 of a saved state: web/a at version 7 cannot be used"),
             (&newer[..], "line 1 of a saved state: it is of form 2, and form 1 is understood"),
         ] {

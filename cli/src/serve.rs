@@ -30,6 +30,9 @@ pub(crate) struct Options {
     /// Update so many random objects of each filled resource per second
     #[arg(long, value_name = "PER_SECOND", default_value_t = 0)]
     churn: u32,
+    /// Delete objects whose owners are gone, as kube-controller-manager does
+    #[arg(long)]
+    garbage_collect: bool,
     /// What the objects look like and which ones change
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -73,6 +76,9 @@ fn kubeconfig(url: &str) -> String {
 pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     let mut server = Server::new(Config { seed: options.seed, ..Config::default() });
     server.register_common();
+    if options.garbage_collect {
+        server.enable_garbage_collection();
+    }
     for resource in &options.customs {
         if server.resources().any(|served| served == resource) {
             return Err(format!("--custom {resource} stands twice; name it once").into());

@@ -1,6 +1,9 @@
 //! The command as a shell sees it: exit codes, first lines, and the form of each line.
 #![cfg(unix)]
 
+#[path = "command/kubectl.rs"]
+mod kubectl;
+
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Lines};
 use std::path::PathBuf;

@@ -32,3 +32,19 @@ pub(crate) fn resources() -> impl Iterator<Item = (Resource, Options)> {
     ]
     .into_iter()
 }
+
+/// More common resources. Programs may register these themselves too, before or after `register_common`.
+pub(crate) fn optional_resources() -> [(Resource, Options); 7] {
+    const RBAC: &str = "rbac.authorization.k8s.io";
+    let plain = Options::default();
+    let status = Options { custom: false, status_subresource: true };
+    [
+        (Resource::namespaced("events.k8s.io", "v1", "events", "Event"), plain),
+        (Resource::namespaced("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"), plain),
+        (Resource::namespaced("policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget"), status),
+        (Resource::namespaced(RBAC, "v1", "roles", "Role"), plain),
+        (Resource::namespaced(RBAC, "v1", "rolebindings", "RoleBinding"), plain),
+        (Resource::cluster(RBAC, "v1", "clusterroles", "ClusterRole"), plain),
+        (Resource::cluster(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding"), plain),
+    ]
+}

@@ -40,10 +40,9 @@
 //! controller that cleans up can be tested to the end. Metadata is checked as the real server checks it: names, labels,
 //! annotations, finalizers, owner references.
 //!
-//! Not simulated: discovery, dry runs (they are refused), strategic and JSON patches, server-side apply, defaults and
-//! validation of the specs of built-in types, `managedFields`. Namespaces need not exist, and go at once. There is only the
-//! API server: no garbage collector takes its finalizers away or collects what has lost its owner, and no kubelet ends the
-//! deletion of a Pod on a node, which waits for a deletion with grace period 0.
+//! Only the API server is simulated: there is no scheduler, kubelet, admission or authorization. Garbage collection is
+//! [optional](Server::enable_garbage_collection). Namespaces need not exist, and deleting one leaves its objects. A deleted Pod
+//! that is bound to a node stays until it is deleted with grace period 0.
 #![forbid(unsafe_code)]
 
 mod body;
@@ -51,14 +50,19 @@ mod common;
 mod config;
 pub mod fill;
 mod gzip;
+mod kinds;
 mod message;
 mod names;
 mod object;
+mod patch;
+mod protobuf;
 mod query;
+mod schema;
 mod select;
 #[cfg(feature = "serve")]
 pub mod serve;
 mod server;
+mod shape;
 mod status;
 mod table;
 mod text;

@@ -54,6 +54,11 @@ impl HttpRequest {
         self
     }
 
+    /// The content type without its parameters.
+    pub(crate) fn media_type(&self) -> &str {
+        self.value("content-type").and_then(|value| value.split(';').next()).unwrap_or_default().trim()
+    }
+
     /// The value of the first header of that lower-case name.
     pub(crate) fn value(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(have, _)| have == name).map(|(_, value)| value.as_str())

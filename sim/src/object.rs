@@ -4,72 +4,13 @@
 //! list item of a built-in type has no `kind`, the object of a DELETED event has another version) offsets tell where
 //! to cut.
 
+use crate::shape::Shape;
 use crate::text::{self, Members, members, open_member, push_string, push_strings, same};
 use crate::validate::OwnerReference;
-use informer_core::object::{Key, Resource};
+use informer_core::object::Key;
 use serde::de::IgnoredAny;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-
-/// How objects of one resource look on the wire.
-#[derive(Clone, Debug)]
-pub(crate) struct Shape {
-    pub(crate) kind: String,
-    pub(crate) api_version: String,
-    pub(crate) custom: bool,
-    /// Whether the server counts generations: custom resources, and built-in ones that have a spec. Of the core group
-    /// only Pods and ReplicationControllers do.
-    pub(crate) generations: bool,
-    /// Paths of the fields, beside name and namespace, that field selectors may name.
-    pub(crate) fields: Vec<String>,
-}
-
-impl Shape {
-    pub(crate) fn new(resource: &Resource, custom: bool) -> Self {
-        let core_pods = resource.group.is_empty() && resource.plural == "pods";
-        // Of the real server's list those that are plain strings.
-        let fields: &[&str] = if core_pods {
-            &[
-                "spec.nodeName",
-                "spec.restartPolicy",
-                "spec.schedulerName",
-                "spec.serviceAccountName",
-                "status.phase",
-                "status.podIP",
-                "status.nominatedNodeName",
-            ]
-        } else {
-            &[]
-        };
-        Shape {
-            kind: resource.kind.to_string(),
-            api_version: resource.api_version(),
-            custom,
-            generations: custom
-                || !resource.group.is_empty()
-                || core_pods
-                || resource.plural == "replicationcontrollers",
-            fields: fields.iter().map(|field| (*field).to_owned()).collect(),
-        }
-    }
-
-    /// True if field selectors may name this path.
-    pub(crate) fn has_field(&self, path: &str) -> bool {
-        matches!(path, "metadata.name" | "metadata.namespace") || self.fields.iter().any(|have| have == path)
-    }
-
-    /// `"kind":…,"apiVersion":…`: custom resources are sorted by name, built-in ones are not.
-    pub(crate) fn type_meta(&self) -> String {
-        let (kind, api_version) = (("kind", &self.kind), ("apiVersion", &self.api_version));
-        let order = if self.custom { [api_version, kind] } else { [kind, api_version] };
-        let mut out = String::from("{");
-        for (name, value) in order {
-            open_member(&mut out, name);
-            push_string(&mut out, value);
-        }
-        out.split_off(1)
-    }
-}
 
 /// One version of one object.
 pub struct StoredObject {
@@ -117,7 +58,10 @@ impl StoredObject {
         match path {
             "metadata.name" => self.key.name(),
             "metadata.namespace" => self.key.namespace(),
-            _ => shape.fields.iter().position(|have| have == path).map_or("", |at| &self.fields[at]),
+            _ => match shape.fields.iter().zip(&self.fields).find(|(have, _)| *have == path).map_or("", |it| it.1) {
+                "" if !shape.custom && matches!(path, "spec.unschedulable" | "spec.hostNetwork") => "false",
+                value => value,
+            },
         }
     }
 
@@ -279,14 +223,20 @@ impl<'a> Draft<'a> {
         same_but(&self.body, &other.body, "status")
     }
 
+    /// True if nothing but metadata differs.
+    pub(crate) fn same_content(&self, other: &Draft<'_>) -> bool {
+        same_but(&self.body, &other.body, "")
+    }
+
     /// True if nothing differs but the version.
     pub(crate) fn same_object(&self, other: &Draft<'_>) -> bool {
         self.generation == other.generation
+            && self.generate_name == other.generate_name
             && self.deleted == other.deleted
             && self.grace == other.grace
             && self.finalizers == other.finalizers
             && same_but(&self.meta, &other.meta, "")
-            && same_but(&self.body, &other.body, "")
+            && self.same_content(other)
     }
 
     /// The object as it will be stored under `version`.
@@ -426,6 +376,7 @@ pub(crate) fn dense(body: &[u8]) -> Result<Cow<'_, str>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use informer_core::Resource;
 
     fn pods() -> Shape {
         Shape::new(&Resource::namespaced("", "v1", "pods", "Pod"), false)

@@ -6,7 +6,7 @@
 //! requirement, or several wrong fields, only the first one is named, and a value in a set is always `values[0]`.
 
 use crate::names::{key_refusals, value_refusals};
-use crate::object::Shape;
+use crate::shape::Shape;
 use informer_core::selector::{
     Expected, FieldSelector, LabelError, LabelPart, LabelSelector, SelectorError, SelectorProblem,
 };

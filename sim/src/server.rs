@@ -14,14 +14,20 @@
 
 mod crd;
 mod delete;
+mod discovery;
+mod garbage;
+mod patch;
+mod prepare;
 mod read;
 mod route;
+mod subresource;
 mod write;
 
 use crate::body::{Left, ListBody, WatchBody, WatchEnd, push_error};
 use crate::config::{Config, Options};
 use crate::message::{CallId, HttpRequest, Input, Output};
-use crate::object::{Draft, Shape, StoredObject};
+use crate::object::{Draft, StoredObject};
+use crate::shape::Shape;
 use crate::status::Status;
 use crate::table::Table;
 use informer_core::object::{Key, Resource};
@@ -61,6 +67,13 @@ pub struct Server {
     waiting: BTreeSet<CallId>,
     ready: VecDeque<CallId>,
     outputs: VecDeque<Output>,
+    /// Tables that `register_common` added and that `register` may still replace.
+    replaceable: BTreeSet<usize>,
+    collector: Option<garbage::Collector>,
+    /// The request being handled is a dry run, so `store` and `remove` change nothing.
+    dry_run: bool,
+    /// Warnings for the response to the request being handled.
+    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -117,6 +130,10 @@ impl Server {
             waiting: BTreeSet::new(),
             ready: VecDeque::new(),
             outputs: VecDeque::new(),
+            replaceable: BTreeSet::new(),
+            collector: None,
+            dry_run: false,
+            warnings: Vec::new(),
             config,
         };
         server.register(crd::resource(), Options { custom: false, status_subresource: true });
@@ -129,6 +146,11 @@ impl Server {
     ///
     /// If it is served already.
     pub fn register(&mut self, resource: Resource, options: Options) {
+        if let Some(at) = self.table_of(&resource).filter(|at| self.replaceable.remove(at)) {
+            self.tables[at].reshape(Shape::new(&resource, options.custom), options.status_subresource);
+            self.tables[at].resource = resource;
+            return;
+        }
         assert!(self.table_of(&resource).is_none(), "register: {resource} is served already; register it once");
         let shape = Shape::new(&resource, options.custom);
         self.add_table(resource, shape, options.status_subresource);
@@ -148,6 +170,12 @@ impl Server {
     pub fn register_common(&mut self) {
         for (resource, options) in crate::common::resources() {
             self.register(resource, options);
+        }
+        for (resource, options) in crate::common::optional_resources() {
+            if self.table_of(&resource).is_none() {
+                self.register(resource, options);
+                self.replaceable.insert(self.tables.len() - 1);
+            }
         }
     }
 
@@ -311,6 +339,7 @@ impl Server {
 
     /// Asks again what waited for a version that has come.
     fn settle(&mut self) {
+        self.collect_garbage();
         let ripe: Vec<CallId> = self
             .waiting
             .iter()
@@ -329,6 +358,7 @@ impl Server {
 
     fn serve(&mut self, id: CallId, request: HttpRequest) {
         let answer = self.route(&request);
+        self.dry_run = false;
         self.answer(id, &request, answer);
     }
 
@@ -341,6 +371,7 @@ impl Server {
         };
         let mut whole = |status, kind, text: String, more: Vec<(&'static str, String)>| {
             let mut more = more;
+            more.extend(self.warnings.drain(..).map(|text| ("warning", format!("299 - {text:?}"))));
             more.push(("content-length", text.len().to_string()));
             self.outputs.push_back(head(status, kind, more));
             self.outputs.push_back(Output::Body { id, bytes: text.into_bytes() });
@@ -391,6 +422,32 @@ impl Server {
     /// Writes one version of one object, or its deletion, into its table, and wakes who watches.
     fn commit(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         self.version += 1;
+        self.track_owners(at, key, new.as_ref());
+        self.mirror_event(at, key, new.as_ref());
+        self.append(at, key, new)
+    }
+
+    /// The two Event APIs show the same objects, so a write to one is also a write to the other.
+    fn mirror_event(&mut self, at: usize, key: &Key, new: Option<&StoredObject>) {
+        let kind = self.tables[at].shape.builtin_name();
+        let group = match kind {
+            "core.Event" => "events.k8s.io",
+            "events.Event" => "",
+            _ => return,
+        };
+        let Some(&other) = self.routes.get(&route::of(group, "v1", "events")) else { return };
+        let converted = new.map(|event| {
+            let mut draft = Draft::read(event.json()).expect("stored objects are JSON");
+            for (from, to) in crate::kinds::event_renames(kind) {
+                draft.set(to, draft.get(from));
+                draft.set(from, None);
+            }
+            draft.finish(&self.tables[other].shape, self.version)
+        });
+        self.append(other, key, converted);
+    }
+
+    fn append(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         let new = new.map(Arc::new);
         debug_assert!(new.as_ref().is_none_or(|object| object.version() == self.version && object.key() == key));
         let cursors = self.tables[at].watches.iter().filter_map(|id| match self.calls.get(id) {
@@ -423,6 +480,10 @@ impl Server {
 
     /// Stores an object under a new version.
     fn store(&mut self, at: usize, draft: &Draft<'_>) -> Arc<StoredObject> {
+        if self.dry_run {
+            let old = self.tables[at].get(Key::new(&draft.namespace, &draft.name).as_str());
+            return Arc::new(draft.finish(&self.tables[at].shape, old.map_or(0, |old| old.version())));
+        }
         let object = draft.finish(&self.tables[at].shape, self.version + 1);
         let key = object.key().clone();
         self.commit(at, &key, Some(object)).expect("an object was written")

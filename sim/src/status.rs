@@ -65,7 +65,7 @@ struct ListMeta<'a> {
 }
 
 impl Cause {
-    fn new(reason: &'static str, field: impl Into<Cow<'static, str>>, message: String) -> Self {
+    pub(crate) fn new(reason: &'static str, field: impl Into<Cow<'static, str>>, message: String) -> Self {
         Cause { reason, message, field: field.into() }
     }
 
@@ -74,13 +74,27 @@ impl Cause {
     }
 
     /// `value` as JSON.
-    pub(crate) fn unsupported(field: &'static str, value: impl fmt::Display, supported: &str) -> Self {
+    pub(crate) fn unsupported(field: impl Into<Cow<'static, str>>, value: impl fmt::Display, supported: &str) -> Self {
         let message = format!("Unsupported value: {value}: supported values: {supported}");
         Cause::new("FieldValueNotSupported", field, message)
     }
 
     pub(crate) fn required(field: &'static str, why: &str) -> Self {
         Cause::new("FieldValueRequired", field, format!("Required value: {why}").trim_end().into())
+    }
+
+    pub(crate) fn missing(field: impl Into<Cow<'static, str>>) -> Self {
+        Cause::new("FieldValueRequired", field, "Required value".into())
+    }
+
+    pub(crate) fn wrong_type(path: &str, expected: &str, found: &str) -> Self {
+        let message = format!("Invalid value: {found:?}: {path} in body must be of type {expected}: {found:?}");
+        Cause::new("FieldValueTypeInvalid", path.to_owned(), message)
+    }
+
+    /// The message, if the value has the wrong type.
+    pub(crate) fn type_error(&self) -> Option<&str> {
+        (self.reason == "FieldValueTypeInvalid").then_some(&self.message)
     }
 
     pub(crate) fn invalid(
@@ -91,7 +105,7 @@ impl Cause {
         Cause::new("FieldValueInvalid", field, format!("Invalid value: {value}: {why}"))
     }
 
-    pub(crate) fn too_long(field: &'static str, bytes: usize) -> Self {
+    pub(crate) fn too_long(field: impl Into<Cow<'static, str>>, bytes: usize) -> Self {
         Cause::new("FieldValueTooLong", field, format!("Too long: may not be more than {bytes} bytes"))
     }
 }
@@ -119,6 +133,20 @@ impl Status {
     fn with(mut self, details: Details) -> Self {
         self.details = Some(Box::new(details));
         self
+    }
+
+    pub(crate) fn with_causes(self, causes: Vec<Cause>) -> Self {
+        self.with(Details { causes, ..Details::default() })
+    }
+
+    /// A request that a real server supports. The code is 400 so that clients neither retry nor take it for "not found".
+    pub(crate) fn not_simulated(what: impl fmt::Display) -> Self {
+        Status::bad_request(format!("{what} is not simulated by informer-sim; use a real API server"))
+    }
+
+    pub(crate) fn unsupported_media_type(accepted: &[&str]) -> Self {
+        let start = "the body of the request was in an unknown format - accepted media types include";
+        Status::new(415, "UnsupportedMediaType", format!("{start}: {}", accepted.join(", ")))
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {

@@ -12,7 +12,8 @@
 //! bound, so that draining a driver late only delays.
 
 use crate::message::CallId;
-use crate::object::{Shape, StoredObject};
+use crate::object::{Draft, StoredObject};
+use crate::shape::Shape;
 use informer_core::object::{Key, Resource};
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::time::{Duration, Time};
@@ -107,6 +108,23 @@ impl Table {
             watches: BTreeSet::new(),
             gone: false,
         }
+    }
+
+    pub(crate) fn subresources(&self) -> impl Iterator<Item = &'static str> {
+        let pods = self.shape.builtin_name() == "core.Pod";
+        let all = [("status", self.status_subresource), ("scale", self.shape.scale.is_some()), ("eviction", pods)];
+        all.into_iter().filter_map(|(name, served)| served.then_some(name))
+    }
+
+    /// Takes the type information of a changed CRD.
+    pub(crate) fn reshape(&mut self, shape: Shape, status_subresource: bool) {
+        if shape.fields != self.shape.fields {
+            for object in Arc::make_mut(&mut self.objects).values_mut() {
+                let draft = Draft::read(object.json()).expect("stored objects are JSON");
+                *object = Arc::new(draft.finish(&shape, object.version()));
+            }
+        }
+        (self.shape, self.status_subresource) = (shape, status_subresource);
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<&Arc<StoredObject>> {
@@ -242,7 +260,6 @@ pub(crate) fn range<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::Draft;
 
     fn table() -> Table {
         let resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");

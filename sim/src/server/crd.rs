@@ -12,7 +12,8 @@
 use super::delete::{DeleteOptions, Deleted};
 use super::{Server, WatchEnd};
 use crate::names::{NameRule, identifier_refusals};
-use crate::object::{Draft, Shape, StoredObject};
+use crate::object::{Draft, StoredObject};
+use crate::shape::{OtherNames, ScalePaths, Shape};
 use crate::status::{Cause, Named, Status};
 use crate::table::Table;
 use crate::text::push_string;
@@ -34,7 +35,7 @@ pub(super) fn resource() -> Resource {
 pub(super) struct Definition {
     resource: Resource,
     status_subresource: bool,
-    fields: Vec<String>,
+    shape: Shape,
 }
 
 #[derive(Deserialize, Default)]
@@ -51,6 +52,8 @@ struct Spec {
 struct Names {
     plural: String,
     kind: String,
+    #[serde(flatten)]
+    other: OtherNames,
 }
 
 #[derive(Deserialize, Default)]
@@ -59,6 +62,7 @@ struct VersionSpec {
     name: String,
     served: bool,
     storage: bool,
+    schema: serde_json::Value,
     subresources: Option<Subresources>,
     selectable_fields: Vec<SelectableField>,
 }
@@ -67,6 +71,7 @@ struct VersionSpec {
 #[serde(default)]
 struct Subresources {
     status: Option<serde_json::Value>,
+    scale: Option<ScalePaths>,
 }
 
 #[derive(Deserialize, Default)]
@@ -83,7 +88,7 @@ impl Spec {
                 causes.push(Cause::invalid(field, format_args!("{value:?}"), format_args!("{but}{}", why.join(","))));
             }
         };
-        let Spec { group, names: Names { plural, kind }, .. } = self;
+        let Spec { group, names: Names { plural, kind, .. }, .. } = self;
         if !group.is_empty() {
             let mut why = NameRule::Subdomain.refusals(group);
             if why.is_empty() && !group.contains('.') {
@@ -143,11 +148,17 @@ impl Definition {
         }
         let (Some(version), true) = (version, causes.is_empty()) else { return Err(Status::invalid(&named, causes)) };
         let Spec { group, names, .. } = &spec;
-        Ok(Definition {
-            resource: Resource::dynamic(group, &version.name, &names.plural, &names.kind, spec.scope == "Namespaced"),
-            status_subresource: version.subresources.as_ref().is_some_and(|sub| sub.status.is_some()),
-            fields: version.selectable_fields.iter().map(|f| f.json_path.trim_start_matches('.').to_owned()).collect(),
-        })
+        let resource = Resource::dynamic(group, &version.name, &names.plural, &names.kind, spec.scope == "Namespaced");
+        let subresources = version.subresources.as_ref();
+        let mut shape = Shape::new(&resource, true);
+        shape.fields =
+            version.selectable_fields.iter().map(|f| f.json_path.trim_start_matches('.').to_owned()).collect();
+        shape.names = names.other.clone();
+        shape.scale = subresources.and_then(|all| all.scale.clone());
+        shape.declared = Some(crate::schema::of_object(version.schema.get("openAPIV3Schema")));
+        shape.other_versions =
+            spec.versions.iter().filter(|it| it.served && !it.storage).map(|it| it.name.clone()).collect();
+        Ok(Definition { resource, status_subresource: subresources.is_some_and(|all| all.status.is_some()), shape })
     }
 }
 
@@ -171,9 +182,7 @@ impl Server {
     pub(super) fn establish(&mut self, key: &Key, definition: Definition) {
         let resource = definition.resource;
         if self.table_of(&resource).is_none() {
-            let mut shape = Shape::new(&resource, true);
-            shape.fields = definition.fields;
-            self.add_table(resource.clone(), shape, definition.status_subresource);
+            self.add_table(resource.clone(), definition.shape, definition.status_subresource);
         }
         let since = self.now_text();
         let condition = |kind: &str, reason: &str, message: &str| {
@@ -199,6 +208,19 @@ impl Server {
         let mut draft = Draft::read(old.json()).expect("what is stored is JSON");
         draft.set("status", Some(&status));
         self.store(self.crds(), &draft);
+    }
+
+    /// Applies the schema and subresources of an updated definition to later requests.
+    /// The version, kind and scope that it was created with stay.
+    pub(super) fn redefine(&mut self, definition: Definition, old: &StoredObject) {
+        let Some(at) = self.defined_by(old).filter(|_| !self.dry_run) else { return };
+        let table = &mut self.tables[at];
+        if (&table.shape.api_version, &table.shape.kind) == (&definition.shape.api_version, &definition.shape.kind) {
+            table.reshape(definition.shape, definition.status_subresource);
+        } else {
+            table.shape.other_versions = definition.shape.other_versions;
+            table.shape.other_versions.push(definition.resource.version.into());
+        }
     }
 
     /// Begins to delete a definition. Answers it as it is marked, also if it is gone by then.

@@ -9,8 +9,8 @@
 //!          └ period ───────────────────────────► MODIFIED ───────────────────────────────────────►
 //! ```
 //!
-//! An object that is marked stays so, and gets no new finalizers. No garbage collector runs here, and no kubelet: whoever
-//! tests plays their part, as with a real API server alone.
+//! An object that is marked stays so, and gets no new finalizers. There is no kubelet, and the garbage collector is
+//! optional, so a test may have to play their part.
 
 use super::route::Target;
 use super::{Answer, Server};
@@ -41,10 +41,11 @@ pub(super) struct DeleteOptions {
     version: Option<String>,
     /// No Pod has time to stop, nor is it marked where nothing else holds it.
     at_once: bool,
+    dry_run: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Dependents {
+pub(super) enum Dependents {
     /// They go first, and a finalizer holds the owner until then.
     Foreground,
     Background,
@@ -86,6 +87,10 @@ impl DeleteOptions {
         DeleteOptions { at_once: true, dependents: Some(Dependents::Background), ..DeleteOptions::default() }
     }
 
+    pub(super) fn propagating(dependents: Dependents) -> Self {
+        DeleteOptions { dependents: Some(dependents), ..DeleteOptions::default() }
+    }
+
     fn parse(request: &HttpRequest) -> Result<Self, Status> {
         let sent =
             if request.body.is_empty() { Sent::of_query(&request.query)? } else { Sent::of_body(&request.body)? };
@@ -119,12 +124,10 @@ impl DeleteOptions {
             let options = Named { group: "meta.k8s.io".into(), kind: "DeleteOptions".into(), name: String::new() };
             return Err(Status::invalid(&options, causes));
         }
-        if !dry_run.is_empty() {
-            return Err(no_dry_run("deleted"));
-        }
+        let dry_run = !dry_run.is_empty();
         let Preconditions { uid, resource_version: version } = sent.preconditions.unwrap_or_default();
         let tells = sent.orphan_dependents == Some(false);
-        Ok(DeleteOptions { grace: sent.grace_period_seconds, dependents, tells, uid, version, at_once: false })
+        Ok(DeleteOptions { grace: sent.grace_period_seconds, dependents, tells, uid, version, at_once: false, dry_run })
     }
 
     fn check(&self, old: &StoredObject, named: &Named) -> Result<(), Status> {
@@ -145,13 +148,6 @@ impl DeleteOptions {
         };
         Err(Status::conflict(named, why))
     }
-}
-
-/// A server that took a dry run for a real one would do what nobody asked for.
-pub(super) fn no_dry_run(done: &str) -> Status {
-    Status::bad_request(format!(
-        "dryRun is not simulated, so nothing was {done}: leave it out, or ask a real API server"
-    ))
 }
 
 impl Sent {
@@ -194,12 +190,14 @@ impl Sent {
 impl Server {
     pub(super) fn delete_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
         let options = DeleteOptions::parse(request)?;
+        self.dry_run |= options.dry_run;
         let old = self.find(target)?;
         options.check(&old, &self.by_kind(target))?;
         let answers_object = answers_with_object(&self.tables[target.table].resource);
         let (status, text) = match self.delete_object(target.table, &old, &options) {
             Deleted::Waits(object) if options.tells => (202, object.json().to_owned()),
             Deleted::Waits(object) => (200, object.json().to_owned()),
+            Deleted::Gone(object) if answers_object && self.dry_run => (200, object.json().to_owned()),
             Deleted::Gone(object) if answers_object => {
                 let last = Draft::read(object.json()).expect("what is stored is JSON");
                 (200, last.finish(&self.tables[target.table].shape, self.version).json().to_owned())
@@ -213,6 +211,7 @@ impl Server {
     /// refused ends it.
     pub(super) fn delete_collection(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
         let delete = DeleteOptions::parse(request)?;
+        self.dry_run |= delete.dry_run;
         let answer = self.list_page(target, ListOptions::parse(&request.query)?)?;
         if let Answer::List(list) = &answer {
             for object in list.items() {
@@ -325,6 +324,9 @@ impl Server {
 
     /// Takes an object out of its table, and what its end leads to.
     pub(super) fn remove(&mut self, at: usize, old: &StoredObject) {
+        if self.dry_run {
+            return;
+        }
         self.commit(at, old.key(), None);
         if at == self.crds() {
             self.retire(old);

@@ -1,11 +1,13 @@
 //! What a request is about: the resource, namespace, name and verb behind a method and a path.
 
-use super::{Answer, MAX_BODY, Server};
+use super::prepare::WriteOptions;
+use super::{Answer, MAX_BODY, Server, patch};
 use crate::message::HttpRequest;
+use crate::protobuf;
 use crate::query::ListOptions;
 use crate::status::Status;
 use crate::table::Table;
-use informer_core::wire::{percent_decode, query_pairs};
+use informer_core::wire::percent_decode;
 
 /// The key of [`Server::routes`].
 pub(super) fn of(group: &str, version: &str, plural: &str) -> String {
@@ -20,9 +22,16 @@ pub(super) struct Target {
     pub(super) namespace: String,
     /// Empty for a collection.
     pub(super) name: String,
-    pub(super) status: bool,
+    /// Empty for the object itself.
+    pub(super) subresource: &'static str,
     /// `/watch/` stood in the path, an older way to ask for one.
     pub(super) watch: bool,
+}
+
+impl Target {
+    pub(super) fn is_status(&self) -> bool {
+        self.subresource == "status"
+    }
 }
 
 /// The path leads nowhere.
@@ -31,6 +40,8 @@ enum Lost {
     Resource,
     /// Anywhere else: plain text, as also for a custom resource that is gone (W15).
     Page,
+    /// With an error of its own.
+    Refused(Status),
 }
 
 impl Server {
@@ -53,8 +64,12 @@ impl Server {
             }
             _ => {}
         }
+        if let Some(document) = self.discover(&request.path) {
+            return if request.method == "GET" { Ok(document) } else { Err(Status::method_not_allowed()) };
+        }
         let target = match self.target(&request.path) {
             Ok(target) => target,
+            Err(Lost::Refused(status)) => return Err(status),
             Err(Lost::Resource) => return Err(Status::not_found()),
             Err(Lost::Page) => return Ok(Answer::Text { status: 404, text: "404 page not found\n" }),
         };
@@ -62,25 +77,49 @@ impl Server {
             let text = "only the following media types are accepted: application/json, application/json;stream=watch";
             return Err(Status::new(406, "NotAcceptable", text));
         }
-        if matches!(request.method.as_str(), "POST" | "PUT" | "PATCH")
-            && query_pairs(&request.query).any(|(name, value)| name == "dryRun" && !value.is_empty())
-        {
-            return Err(super::delete::no_dry_run("written"));
-        }
+        let converted = self.convert_body(&target, request)?;
+        let request = converted.as_ref().unwrap_or(request);
+        let writes = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
+        let options = if writes { WriteOptions::parse(&target, request)? } else { WriteOptions::default() };
+        self.dry_run = options.dry_run;
         let everywhere = self.tables[target.table].resource.namespaced && target.namespace.is_empty();
-        match (request.method.as_str(), target.name.is_empty(), target.status) {
+        match (request.method.as_str(), target.name.is_empty(), target.subresource) {
             ("GET", true, _) => {
                 let mut options = ListOptions::parse(&request.query)?;
                 options.watch |= target.watch;
                 if options.watch { self.watch(&target, options) } else { self.list_page(&target, options) }
             }
-            ("POST", true, _) if !everywhere => self.create(&target, request),
+            ("POST", true, _) if !everywhere => self.create(&target, &request.body, options),
             ("DELETE", true, _) if !everywhere => self.delete_collection(&target, request),
-            ("GET", false, _) => self.get_one(&target, request),
-            ("PUT", false, _) => self.update(&target, request),
-            ("PATCH", false, _) => self.patch(&target, request),
-            ("DELETE", false, false) => self.delete_one(&target, request),
+            ("GET", false, "" | "status") => self.get_one(&target, request),
+            ("PUT", false, "" | "status") => self.update(&target, request, options),
+            ("PATCH", false, "" | "status") => self.patch(&target, request, options),
+            ("DELETE", false, "") => self.delete_one(&target, request),
+            ("GET", false, "scale") => {
+                Ok(Answer::Json { status: 200, text: self.scale_of(&target, self.find(&target)?.json())? })
+            }
+            ("PUT" | "PATCH", false, "scale") => self.write_scale(&target, request, options),
+            ("POST", false, "eviction") => self.evict(&target, &request.body),
             _ => Err(Status::method_not_allowed()),
+        }
+    }
+
+    /// Checks the content type. Returns the request with a JSON body if it has a protobuf one.
+    fn convert_body(&self, target: &Target, request: &HttpRequest) -> Result<Option<HttpRequest>, Status> {
+        let patches = patch::media_types(self.tables[target.table].shape.custom);
+        match request.media_type() {
+            media if request.method == "PATCH" && !patches.contains(&media) => {
+                Err(Status::unsupported_media_type(patches))
+            }
+            _ if request.body.is_empty() => Ok(None),
+            protobuf::MEDIA_TYPE => match protobuf::to_json(&request.body) {
+                Ok(json) => Ok(Some(request.clone().body(json.to_string()))),
+                Err(why) => Err(Status::bad_request(format!("error decoding protobuf: {why}"))),
+            },
+            "application/yaml" | "application/cbor" if !request.body.starts_with(b"{") => {
+                Err(Status::not_simulated("a YAML or CBOR request body"))
+            }
+            _ => Ok(None),
         }
     }
 
@@ -110,6 +149,10 @@ impl Server {
         }
         let [plural, rest @ ..] = rest else { return Err(Lost::Page) };
         let Some(&table) = self.routes.get(&of(group, version, plural)) else {
+            let mut same = self.served().filter(|it| it.resource.group == group && it.resource.plural == *plural);
+            if same.any(|table| table.shape.other_versions.iter().any(|other| other == version)) {
+                return Err(Lost::Refused(Status::not_simulated("a CRD version other than the first storage version")));
+            }
             let served = |table: &Table| !table.gone && !table.shape.custom && table.resource.group == group;
             return Err(if self.tables.iter().any(served) { Lost::Resource } else { Lost::Page });
         };
@@ -118,9 +161,17 @@ impl Server {
         match rest {
             [] | [""] => {}
             [name] => target.name = (*name).into(),
-            [name, "status"] if table.status_subresource => {
+            [name, subresource] => {
                 target.name = (*name).into();
-                target.status = true;
+                target.subresource = match table.subresources().find(|served| served == subresource) {
+                    Some(served) => served,
+                    // A real server reports the custom object as missing, even if it exists.
+                    None if table.shape.custom => return Err(Lost::Refused(Status::missing(&self.by_plural(&target)))),
+                    None if is_real_subresource(plural, subresource) => {
+                        return Err(Lost::Refused(Status::not_simulated(format_args!("{plural}/{subresource}"))));
+                    }
+                    None => return Err(Lost::Resource),
+                };
             }
             _ => return Err(Lost::Resource),
         }
@@ -133,6 +184,17 @@ impl Server {
         }
         Ok(target)
     }
+}
+
+fn is_real_subresource(plural: &str, subresource: &str) -> bool {
+    matches!(
+        (plural, subresource),
+        ("pods", "attach" | "binding" | "ephemeralcontainers" | "exec" | "log" | "portforward" | "resize")
+            | ("pods" | "nodes" | "services", "proxy")
+            | ("namespaces", "finalize")
+            | ("replicationcontrollers", "scale")
+            | ("serviceaccounts", "token")
+    )
 }
 
 /// True if plain JSON is among what the client takes; tables and partial metadata are other representations.

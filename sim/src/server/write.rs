@@ -1,12 +1,12 @@
 //! Writing: create, update and patch, over HTTP with all checks, and directly for tests and tools.
 
+use super::prepare::WriteOptions;
 use super::route::Target;
 use super::{Answer, Server, crd};
 use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject, dense};
 use crate::query::version_of_object;
 use crate::status::{Cause, Named, Status};
-use crate::text::{members, merge};
 use crate::validate::Rules;
 use informer_core::object::{Key, Resource};
 use std::borrow::Cow;
@@ -20,7 +20,7 @@ const GENERATED_FROM: usize = 58;
 
 /// How an object is to be replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Replace {
+pub(super) enum Replace {
     /// A uid that the new text names must be that of the old one.
     ByPut,
     ByPatch,
@@ -48,7 +48,7 @@ impl Server {
     }
 
     /// Reads an object out of a body and checks that it is one of the target's.
-    fn read_draft<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
+    pub(super) fn read_draft<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
         let mut draft = self.read_typed(target, text)?;
         if !draft.namespace.is_empty() && draft.namespace != target.namespace {
             return Err(Status::bad_request(
@@ -97,9 +97,14 @@ impl Server {
         dense(body).map_err(|error| self.unrecognized(target, &error))
     }
 
-    pub(super) fn create(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
-        let text = self.body_text(target, &request.body)?;
+    pub(super) fn create(&mut self, target: &Target, body: &[u8], options: WriteOptions) -> Result<Answer, Status> {
+        let text = self.body_text(target, body)?;
         let mut draft = self.read_draft(target, &text)?;
+        if !target.name.is_empty() {
+            // An update or apply of a missing object.
+            check_name(target, &draft)?;
+            draft.version.clear();
+        }
         if !draft.version.is_empty() {
             return Err(Status::internal("resourceVersion should not be set on objects to be created"));
         }
@@ -116,8 +121,12 @@ impl Server {
             let pod = table.resource.group.is_empty() && table.resource.plural == "pods";
             draft.set("status", if pod { Some(r#"{"phase":"Pending"}"#) } else { definition.as_deref() });
         }
-        let object = self.insert(target, draft)?;
-        Ok(Answer::Json { status: 201, text: object.json().to_owned() })
+        let text = self.prepare(target, &draft, None, options)?;
+        let mut text = self.insert(target, self.read_draft(target, &text)?)?.json().to_owned();
+        if self.dry_run {
+            text = text.replacen(r#","resourceVersion":"0""#, "", 1);
+        }
+        Ok(Answer::Json { status: 201, text })
     }
 
     /// Names, checks and stores a new object.
@@ -151,7 +160,7 @@ impl Server {
             draft.generation = Some(1);
         }
         let object = self.store(target.table, &draft);
-        if let Some(definition) = definition {
+        if let Some(definition) = definition.filter(|_| !self.dry_run) {
             self.establish(&key, definition);
         }
         Ok(object)
@@ -188,44 +197,37 @@ impl Server {
         )
     }
 
-    pub(super) fn update(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
+    pub(super) fn update(
+        &mut self,
+        target: &Target,
+        request: &HttpRequest,
+        options: WriteOptions,
+    ) -> Result<Answer, Status> {
         let text = self.body_text(target, &request.body)?;
-        self.replace(target, &text, Replace::ByPut)
-    }
-
-    pub(super) fn patch(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
-        let media = request.value("content-type").map_or("", |value| value.split(';').next().unwrap_or("").trim());
-        if media != "application/merge-patch+json" {
-            return Err(Status::new(
-                415,
-                "UnsupportedMediaType",
-                "the body of the request was in an unknown format - accepted media types include: \
-                 application/merge-patch+json",
-            ));
+        let kind = self.tables[target.table].shape.builtin_name();
+        let creates =
+            matches!(kind, "coordination.Lease" | "core.Endpoints" | "core.Event" | "events.Event" | "core.Service");
+        if !creates || target.is_status() || self.find(target).is_ok() {
+            return self.replace(target, &text, Replace::ByPut, options);
         }
-        let broken = |error: &dyn std::fmt::Display| Status::bad_request(format!("error decoding patch: {error}"));
-        let patch = dense(&request.body).map_err(|error| broken(&error))?;
-        members(&patch).map_err(|error| broken(&error))?;
-        let old = self.find(target)?;
-        let text = merge(old.json(), &patch).map_err(|error| Status::bad_request(error.to_string()))?;
-        self.replace(target, &text, Replace::ByPatch)
+        let uid = self.read_draft(target, &text)?.uid;
+        if !uid.is_empty() {
+            let why = format!("Precondition failed: UID in precondition: {uid}, UID in object meta: ");
+            return Err(Status::conflict(&self.by_plural(target), why));
+        }
+        self.create(target, &request.body, options)
     }
 
     /// Puts another text in the place of an object.
-    fn replace(&mut self, target: &Target, text: &str, how: Replace) -> Result<Answer, Status> {
+    pub(super) fn replace(
+        &mut self,
+        target: &Target,
+        text: &str,
+        how: Replace,
+        options: WriteOptions,
+    ) -> Result<Answer, Status> {
         let mut draft = self.read_draft(target, text)?;
-        let name = &target.name;
-        if draft.name.is_empty() {
-            return Err(Status::bad_request(format!(
-                "the name of the object ({name} based on URL) was undeterminable: name must be provided"
-            )));
-        }
-        if draft.name != *name {
-            return Err(Status::bad_request(format!(
-                "the name of the object ({}) does not match the name on the URL ({name})",
-                draft.name
-            )));
-        }
+        check_name(target, &draft)?;
         let old = self.find(target)?;
         let table = &self.tables[target.table];
         let named = self.by_plural(target);
@@ -243,7 +245,7 @@ impl Server {
             None | Some(_) => {}
         }
         let before = Draft::read(old.json()).expect("what is stored is JSON");
-        if target.status {
+        if target.is_status() {
             self.keep_but_status(target, &mut draft, &before);
         } else if table.status_subresource {
             draft.set("status", before.get("status"));
@@ -252,7 +254,8 @@ impl Server {
             draft.deleted.clone_from(&before.deleted);
         }
         draft.grace = draft.grace.or(before.grace);
-        let object = self.overwrite(target, draft, &before, &old)?;
+        let text = self.prepare(target, &draft, Some(&old), options)?;
+        let object = self.overwrite(target, self.read_draft(target, &text)?, &before, &old)?;
         Ok(Answer::Json { status: 200, text: object.json().to_owned() })
     }
 
@@ -295,20 +298,25 @@ impl Server {
         if draft.uid.is_empty() {
             draft.uid = old.uid().into();
         }
-        let causes = self.rules(target).of_update(&draft, before, target.status);
+        let causes = self.rules(target).of_update(&draft, before, target.is_status());
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
         }
         if target.table == self.crds() {
-            crd::Definition::read(&draft)?;
+            self.redefine(crd::Definition::read(&draft)?, old);
         }
         let shape = &self.tables[target.table].shape;
         draft.created.clone_from(&before.created);
-        if draft.generate_name.is_empty() {
-            draft.generate_name.clone_from(&before.generate_name);
-        }
         if shape.generations || draft.generation.is_none() {
-            let counts = shape.generations && !draft.same_spec(before);
+            let same = match shape.builtin_name() {
+                // Without the subresource, status is a field like any other.
+                _ if shape.custom && !self.tables[target.table].status_subresource => draft.same_content(before),
+                "apps.Deployment" if !target.is_status() => {
+                    draft.same_spec(before) && draft.pairs("annotations") == before.pairs("annotations")
+                }
+                _ => draft.same_spec(before),
+            };
+            let counts = shape.generations && !same;
             draft.generation = before.generation.map(|generation| generation.saturating_add(counts.into()));
         }
         if before.is_dying() && before.grace.unwrap_or(0) == 0 && draft.finalizers.is_empty() {
@@ -363,6 +371,9 @@ impl Server {
                 let before = Draft::read(old.json()).expect("what is stored is JSON");
                 draft.deleted.clone_from(&before.deleted);
                 draft.grace = before.grace;
+                if draft.generate_name.is_empty() {
+                    draft.generate_name.clone_from(&before.generate_name);
+                }
                 self.overwrite(&target, draft, &before, &old)?
             }
         };
@@ -370,4 +381,20 @@ impl Server {
         let is_there = self.tables[table].get(key.as_str()).is_some();
         Ok(if is_there { object.version() } else { self.version })
     }
+}
+
+fn check_name(target: &Target, draft: &Draft<'_>) -> Result<(), Status> {
+    let name = &target.name;
+    if draft.name.is_empty() {
+        return Err(Status::bad_request(format!(
+            "the name of the object ({name} based on URL) was undeterminable: name must be provided"
+        )));
+    }
+    if draft.name != *name {
+        return Err(Status::bad_request(format!(
+            "the name of the object ({}) does not match the name on the URL ({name})",
+            draft.name
+        )));
+    }
+    Ok(())
 }

@@ -180,11 +180,6 @@ fn bad_options_are_refused_before_anything_is_looked_for() {
             "422 Invalid DeleteOptions.meta.k8s.io \"\" is invalid: dryRun: Unsupported value: [\"Some\"]: supported values: \
              \"All\"",
         ),
-        (
-            "",
-            r#"{"dryRun":["All"]}"#,
-            "400 BadRequest dryRun is not simulated, so nothing was deleted: leave it out, or ask a real API server",
-        ),
         ("", r#"{"kind":"Foo"}"#, "400 BadRequest no kind \"Foo\" is registered for version \"v1\""),
         ("?gracePeriodSeconds=soon", "", "400 BadRequest strconv.ParseInt: parsing \"soon\": invalid syntax"),
     ] {
@@ -206,9 +201,10 @@ fn no_dry_run_writes_anything() {
         ("PUT", format!("{CM}/a"), r#"{"metadata":{"name":"a"}}"#),
         ("PATCH", format!("{CM}/a"), r#"{"data":{"k":"v"}}"#),
         ("DELETE", CM.to_owned(), ""),
+        ("DELETE", format!("{CM}/a"), r#"{"dryRun":["All"]}"#),
     ] {
-        let refusal = world.send(method, &format!("{target}?dryRun=All"), body).refusal();
-        assert!(refusal.starts_with("400 BadRequest dryRun is not simulated"), "{method}: {refusal}");
+        let answer = world.send(method, &format!("{target}?dryRun=All"), body);
+        assert_eq!(answer.status, if method == "POST" { 201 } else { 200 }, "{method}: {}", answer.text());
     }
     assert_eq!(world.server.version(), 6);
 }

@@ -1,6 +1,8 @@
 //! What clients see of the simulated API server: lists, watches and writes in virtual time, a model, and loopback HTTP.
 
+mod apply;
 mod delete;
+mod garbage;
 mod list;
 mod model;
 mod odd;

@@ -220,7 +220,7 @@ fn odd_requests_never_break_it() {
         for method in ["GET", "POST", "PUT", "PATCH", "DELETE", ""] {
             for body in [&b"\xff\xfe"[..], b"null", b"{\"metadata\":null}", b"{\"metadata\":{\"name\":7}}"] {
                 let answer = world.ask(HttpRequest::new(method, path).body(body));
-                assert!(answer.status >= 400, "{method} {path}");
+                assert_eq!(answer.status < 400, (method, path) == ("GET", "/api"), "{method} {path}");
             }
         }
     }

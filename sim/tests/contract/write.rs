@@ -263,7 +263,7 @@ fn bad_patches_are_refused() {
         let refusal = world.send("PATCH", target, broken).refusal();
         assert!(refusal.starts_with("400 BadRequest error decoding patch: "), "{refusal}");
     }
-    let other = HttpRequest::new("PATCH", target).header("Content-Type", "application/json-patch+json").body("[]");
+    let other = HttpRequest::new("PATCH", target).header("Content-Type", "application/json").body("[]");
     assert_eq!(world.ask(other).status, 415);
 }
 

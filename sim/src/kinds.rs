@@ -1,0 +1,158 @@
+//! Rules of single built-in kinds: Deployment, Service, Secret, ConfigMap, Lease and Event.
+//!
+//! Kinds are named as in `schema/builtin.txt`. Stored objects may have any shape, so no function here assumes one.
+
+use crate::schema::normalize::fill_defaults;
+use crate::schema::{Schema, take, text};
+use crate::status::Cause;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::{Value, json};
+
+/// The fields that a core Event and an `events.k8s.io` Event name differently.
+const EVENT_FIELDS: [(&str, &str); 7] = [
+    ("involvedObject", "regarding"),
+    ("message", "note"),
+    ("reportingComponent", "reportingController"),
+    ("source", "deprecatedSource"),
+    ("firstTimestamp", "deprecatedFirstTimestamp"),
+    ("lastTimestamp", "deprecatedLastTimestamp"),
+    ("count", "deprecatedCount"),
+];
+
+/// The fields that field selectors may name besides name and namespace.
+pub(crate) fn selectable_fields(kind: &str) -> Vec<String> {
+    let (reference, fields) = match kind {
+        "core.Pod" => (
+            None,
+            "spec.nodeName spec.restartPolicy spec.schedulerName spec.serviceAccountName spec.hostNetwork status.phase \
+             status.podIP status.nominatedNodeName",
+        ),
+        "core.Secret" => (None, "type"),
+        "core.Node" => (None, "spec.unschedulable"),
+        "core.Namespace" => (None, "status.phase"),
+        "core.Service" => (None, "spec.clusterIP spec.type"),
+        "core.Event" => (Some("involvedObject"), "reason reportingComponent type"),
+        "events.Event" => (Some("regarding"), "reason reportingController type"),
+        _ => (None, ""),
+    };
+    let parts = ["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"];
+    let parts = parts.into_iter().filter_map(|part| Some(format!("{}.{part}", reference?)));
+    parts.chain(fields.split_whitespace().map(str::to_owned)).collect()
+}
+
+/// Fills in the defaults of Deployments, Services and Secrets.
+pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
+    if matches!(kind, "apps.Deployment" | "core.Service" | "core.Secret") {
+        fill_defaults(object, schema);
+    }
+    match kind {
+        "apps.Deployment" => {
+            if let Some(strategy) = object.pointer_mut("/spec/strategy").filter(|it| it["type"] == "RollingUpdate") {
+                default(strategy, "rollingUpdate", json!({"maxUnavailable": "25%", "maxSurge": "25%"}));
+            }
+            for list in ["/spec/template/spec/containers", "/spec/template/spec/initContainers"] {
+                for container in items_mut(object, list) {
+                    let image = text(&container["image"]).rsplit('/').next().unwrap_or_default();
+                    let latest = image.ends_with(":latest") || !(image.is_empty() || image.contains(':'));
+                    default(container, "imagePullPolicy", if latest { "Always" } else { "IfNotPresent" }.into());
+                }
+            }
+        }
+        "core.Service" => {
+            for port in items_mut(object, "/spec/ports") {
+                default(port, "targetPort", port["port"].clone());
+            }
+            if object["spec"]["type"] != "ExternalName" {
+                default(&mut object["spec"], "internalTrafficPolicy", "Cluster".into());
+            }
+        }
+        "core.Secret" => {
+            let Some(Value::Object(plain)) = take(object, "stringData") else { return };
+            default(object, "data", json!({}));
+            if let Some(data) = object["data"].as_object_mut() {
+                data.extend(plain.into_iter().map(|(key, value)| (key, BASE64_STANDARD.encode(text(&value)).into())));
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Gives a new Service a cluster IP made from `serial`, and keeps the old one if an update leaves it out.
+pub(crate) fn allocate_address(service: &mut Value, old: Option<&Value>, serial: u64) {
+    let Some(spec) = service.get_mut("spec").filter(|spec| spec["type"] != "ExternalName") else { return };
+    let address = match old {
+        Some(old) if old["spec"] == *spec => return,
+        Some(old) if old["spec"]["clusterIP"].is_string() => old["spec"]["clusterIP"].clone(),
+        Some(_) | None => std::net::Ipv4Addr::from(0x0a60_0000 | (serial as u32 & 0xf_ffff)).to_string().into(),
+    };
+    default(spec, "clusterIP", address);
+    default(spec, "clusterIPs", json!([spec["clusterIP"]]));
+    default(spec, "ipFamilies", json!(["IPv4"]));
+    default(spec, "ipFamilyPolicy", "SingleStack".into());
+}
+
+/// Checks the immutable and required fields that controllers most often get wrong.
+pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>) -> Vec<Cause> {
+    let mut causes = Vec::new();
+    let immutable = match kind {
+        "apps.Deployment" | "apps.ReplicaSet" | "apps.DaemonSet" | "apps.StatefulSet" => "spec.selector",
+        "core.Secret" => "type",
+        "core.Service" if new["spec"]["type"] != "ExternalName" => "spec.clusterIP",
+        "events.Event" => "regarding reason note type eventTime action related reportingController reportingInstance",
+        _ => "",
+    };
+    for path in immutable.split_whitespace() {
+        let [new, old] = [new, old.unwrap_or(new)].map(|object| path.split('.').fold(object, |at, name| &at[name]));
+        if !old.is_null() && old != new {
+            causes.push(Cause::invalid(path, new, "field is immutable"));
+        }
+    }
+    match (kind, old) {
+        ("core.Secret" | "core.ConfigMap", Some(old)) if old["immutable"] == true => {
+            let changed = ["immutable", "data", "binaryData"].into_iter().filter(|&name| old[name] != new[name]);
+            causes.extend(changed.map(|name| Cause::forbidden(name, "field is immutable when `immutable` is set")));
+        }
+        ("coordination.Lease", _) => {
+            if let Some(seconds @ ..=0) = new["spec"]["leaseDurationSeconds"].as_i64() {
+                causes.push(Cause::invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0"));
+            }
+        }
+        ("events.Event", _) => validate_event(new, old.is_none(), &mut causes),
+        _ => {}
+    }
+    causes
+}
+
+fn validate_event(event: &Value, is_new: bool, causes: &mut Vec<Cause>) {
+    if event["series"].is_object() && event["series"]["count"].as_i64() < Some(2) {
+        causes.push(Cause::invalid("series.count", r#""""#, "should be at least 2"));
+    }
+    if !is_new {
+        return;
+    }
+    let required = ["eventTime", "reportingController", "reportingInstance", "action", "reason"];
+    causes.extend(required.into_iter().filter(|&name| event[name].is_null()).map(Cause::missing));
+    for (name, most) in [("reportingInstance", 128), ("action", 128), ("reason", 128), ("note", 1024)] {
+        if text(&event[name]).len() > most {
+            causes.push(Cause::invalid(name, r#""""#, format_args!("can have at most {most} characters")));
+        }
+    }
+    if !matches!(text(&event["type"]), "Normal" | "Warning") {
+        causes.push(Cause::invalid("type", r#""""#, format_args!("has invalid value: {}", text(&event["type"]))));
+    }
+}
+
+/// Each field name of an Event of type `kind`, with its name in the other Event API.
+pub(crate) fn event_renames(kind: &str) -> [(&'static str, &'static str); 7] {
+    EVENT_FIELDS.map(|(core, events)| if kind == "core.Event" { (core, events) } else { (events, core) })
+}
+
+fn default(object: &mut Value, name: &str, value: Value) {
+    if let Some(fields) = object.as_object_mut() {
+        fields.entry(name).or_insert(value);
+    }
+}
+
+fn items_mut<'a>(object: &'a mut Value, pointer: &str) -> &'a mut [Value] {
+    object.pointer_mut(pointer).and_then(Value::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
+}

@@ -1,0 +1,140 @@
+//! Validates a value against a schema. CEL rules are not evaluated.
+
+use super::{Schema, items, join};
+use crate::status::Cause;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use regex_lite::Regex;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+/// Adds what is wrong with `value` to `causes`. As on a real server, a part that equals its `old` value is accepted.
+pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    if !schema.0.is_object() || old == Some(value) || (value.is_null() && schema.flag("nullable")) {
+        return;
+    }
+    let expected = if schema.flag("x-kubernetes-int-or-string") { "integer,string" } else { schema.text("type") };
+    let found = type_name(value);
+    if !(expected.is_empty() || expected.contains(found) || (expected, found) == ("number", "integer")) {
+        causes.push(Cause::wrong_type(path, expected, found));
+        return;
+    }
+    let allowed = items(&schema.0["enum"]);
+    if !allowed.is_empty() && !allowed.contains(value) {
+        let allowed: Vec<String> = allowed.iter().map(Value::to_string).collect();
+        causes.push(Cause::unsupported(path.to_owned(), value, &allowed.join(", ")));
+    }
+    check_alternatives(value, schema, path, causes);
+    match value {
+        Value::Null | Value::Bool(_) => {}
+        Value::Number(number) => check_number(number.as_f64().unwrap_or_default(), schema, path, causes),
+        Value::String(text) => check_string(text, schema, path, causes),
+        Value::Array(list) => {
+            check_count(list.len(), "Items", schema, path, causes);
+            let mut keys = BTreeSet::new();
+            for (at, item) in list.iter().enumerate() {
+                let path = format!("{path}[{at}]");
+                check(item, None, schema.items(), &path, causes);
+                if let Some(key) = schema.is_associative().then(|| keys.replace(schema.item_key(item))).flatten() {
+                    causes.push(Cause::new("FieldValueDuplicate", path, format!("Duplicate value: {}", &key[2..])));
+                }
+            }
+        }
+        Value::Object(fields) => {
+            check_count(fields.len(), "Properties", schema, path, causes);
+            for (name, value) in fields.iter().filter(|(name, _)| !(path.is_empty() && *name == "metadata")) {
+                check(value, old.and_then(|old| old.get(name)), schema.field(name), &join(path, name), causes);
+            }
+            let missing = schema.texts("required").filter(|name| !fields.contains_key(*name));
+            causes.extend(missing.map(|name| Cause::missing(join(path, name))));
+        }
+    }
+}
+
+fn type_name(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(number) if number.as_f64().is_some_and(|number| number.fract() == 0.0) => "integer",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
+}
+
+fn should(path: &str, value: impl std::fmt::Display, rule: String) -> Cause {
+    Cause::invalid(path.to_owned(), value, format_args!("{path} in body should {rule}"))
+}
+
+fn check_alternatives(value: &Value, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    let passes = |schema: &&Value| {
+        let mut causes = Vec::new();
+        check(value, None, Schema(schema), path, &mut causes);
+        causes.is_empty()
+    };
+    for keyword in ["allOf", "anyOf", "oneOf", "not"] {
+        let Some(rule) = schema.0.get(keyword) else { continue };
+        let passed = items(rule).iter().filter(passes).count();
+        let valid = match keyword {
+            "allOf" => passed == items(rule).len(),
+            "anyOf" => passed > 0,
+            "oneOf" => passed == 1,
+            _ => !passes(&rule),
+        };
+        if !valid {
+            causes.push(should(path, r#""""#, format!("satisfy the {keyword} rule of its schema")));
+        }
+    }
+}
+
+fn check_number(number: f64, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    for (keyword, exclusive, word, sign) in
+        [("minimum", "exclusiveMinimum", "greater", 1.0), ("maximum", "exclusiveMaximum", "less", -1.0)]
+    {
+        let Some(limit) = schema.0[keyword].as_f64() else { continue };
+        let exclusive = schema.flag(exclusive);
+        if (number - limit) * sign < 0.0 || (exclusive && number == limit) {
+            let or_equal = if exclusive { "" } else { " or equal to" };
+            causes.push(should(path, number, format!("be {word} than{or_equal} {limit}")));
+        }
+    }
+}
+
+fn check_string(text: &str, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    static TIME: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.(\d+))?(?:Z|[+-]\d\d:\d\d)$").expect("the pattern is valid")
+    });
+    let length = || text.chars().count() as u64;
+    if let Some(least) = schema.0["minLength"].as_u64().filter(|&least| length() < least) {
+        causes.push(should(path, format_args!("{text:?}"), format!("be at least {least} chars long")));
+    }
+    if let Some(most) = schema.0["maxLength"].as_u64().filter(|&most| length() > most) {
+        causes.push(Cause::too_long(path.to_owned(), most as usize));
+    }
+    let pattern = schema.0["pattern"].as_str().and_then(|pattern| Regex::new(pattern).ok());
+    if let Some(pattern) = pattern.filter(|pattern| !pattern.is_match(text)) {
+        causes.push(should(path, format_args!("{text:?}"), format!("match '{pattern}'")));
+    }
+    match schema.text("format") {
+        // The value may be a secret, so the error does not repeat it.
+        "byte" if BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).is_err() => {
+            causes.push(Cause::wrong_type(path, "byte", "illegal base64 data"));
+        }
+        "date-time" if !TIME.is_match(text) => causes.push(Cause::wrong_type(path, "date-time", text)),
+        "micro-time" if TIME.captures(text).and_then(|time| time.get(1)).is_none_or(|digits| digits.len() != 6) => {
+            causes.push(Cause::wrong_type(path, "date-time with six fractional digits", text));
+        }
+        _ => {}
+    }
+}
+
+fn check_count(count: usize, of: &str, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    if let Some(least) = schema.0[format!("min{of}")].as_u64().filter(|&least| (count as u64) < least) {
+        causes.push(should(path, count, format!("have at least {least} {}", of.to_lowercase())));
+    }
+    if let Some(most) = schema.0[format!("max{of}")].as_u64().filter(|&most| count as u64 > most) {
+        let message = format!("Too many: {count}: must have at most {most} items");
+        causes.push(Cause::new("FieldValueTooMany", path.to_owned(), message));
+    }
+}

@@ -1,0 +1,54 @@
+//! Removes unknown and empty fields, and fills in defaults.
+
+use super::builtin::{ALWAYS, OMIT_EMPTY};
+use super::{Schema, join};
+use serde_json::{Value, json};
+
+/// Removes the nulls and zero values that the server does not store. Adds the paths of unknown fields to `unknown`, and
+/// removes those fields unless `keep_unknown` is set.
+pub(crate) fn prune(value: &mut Value, schema: Schema<'_>, path: &str, keep_unknown: bool, unknown: &mut Vec<String>) {
+    if let Value::Object(fields) = value {
+        fields.retain(|name, value| {
+            if !schema.allows(name) {
+                unknown.push(join(path, name));
+                return keep_unknown;
+            }
+            let schema = schema.field(name);
+            if !schema.0.is_object() {
+                return true;
+            }
+            prune(value, schema, &join(path, name), keep_unknown, unknown);
+            if value.is_null() { schema.flag("nullable") } else { !(is_zero(value) && schema.flag(OMIT_EMPTY)) }
+        });
+    } else if let Value::Array(items) = value {
+        for (at, item) in items.iter_mut().enumerate() {
+            prune(item, schema.items(), &format!("{path}[{at}]"), keep_unknown, unknown);
+        }
+    }
+}
+
+/// True for the zero value of a Go type.
+pub(crate) fn is_zero(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(value) => !value,
+        Value::Number(number) => number.as_i64() == Some(0),
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+    }
+}
+
+/// Adds each missing field that has a default, if its parent exists.
+pub(crate) fn fill_defaults(value: &mut Value, schema: Schema<'_>) {
+    if let Value::Object(fields) = value {
+        for (name, field) in schema.0["properties"].as_object().into_iter().flatten() {
+            if let Some(default) = field.get("default").cloned().or_else(|| field.get(ALWAYS).map(|_| json!({}))) {
+                fields.entry(name).or_insert(default);
+            }
+        }
+        fields.iter_mut().for_each(|(name, value)| fill_defaults(value, schema.field(name)));
+    } else if let Value::Array(items) = value {
+        items.iter_mut().for_each(|item| fill_defaults(item, schema.items()));
+    }
+}

@@ -1,0 +1,79 @@
+//! The `scale` and `eviction` subresources.
+
+use super::patch::{APPLY, patched};
+use super::prepare::{WriteOptions, parse};
+use super::route::Target;
+use super::write::Replace;
+use super::{Answer, Server};
+use crate::message::HttpRequest;
+use crate::schema::{Schema, text};
+use crate::status::{Cause, Named, Status};
+use crate::text::merge;
+use serde_json::{Value, json};
+
+impl Server {
+    /// The `Scale` of an object.
+    pub(super) fn scale_of(&self, target: &Target, json: &str) -> Result<String, Status> {
+        let object = parse(json.as_bytes())?;
+        let paths = self.tables[target.table].shape.scale.clone().unwrap_or_default();
+        let at = |path: &str| object.pointer(&path.replace('.', "/")).unwrap_or(&Value::Null);
+        let names = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"].into_iter();
+        let metadata: Value = names.filter_map(|name| Some((name, object["metadata"].get(name)?.clone()))).collect();
+        let mut scale = json!({"kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata, "spec": {}});
+        if let Some(replicas @ 1..) = at(&paths.spec_replicas_path).as_i64() {
+            scale["spec"]["replicas"] = replicas.into();
+        }
+        scale["status"]["replicas"] = at(&paths.status_replicas_path).as_i64().unwrap_or(0).into();
+        let selector = at(&paths.label_selector_path);
+        if let Some(labels) = selector["matchLabels"].as_object() {
+            let mut terms: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={}", text(value))).collect();
+            terms.sort_unstable();
+            scale["status"]["selector"] = terms.join(",").into();
+        } else if selector.is_string() {
+            scale["status"]["selector"] = selector.clone();
+        }
+        Ok(scale.to_string())
+    }
+
+    pub(super) fn write_scale(
+        &mut self,
+        target: &Target,
+        request: &HttpRequest,
+        options: WriteOptions,
+    ) -> Result<Answer, Status> {
+        let old = self.find(target)?;
+        let scale = match (request.method.as_str(), request.media_type()) {
+            ("PUT", _) => parse(&request.body)?,
+            (_, APPLY) => return Err(Status::not_simulated("server-side apply of the scale subresource")),
+            _ => parse(patched(&self.scale_of(target, old.json())?, request, Schema(&Value::Null))?.as_bytes())?,
+        };
+        let replicas = scale.pointer("/spec/replicas").cloned().unwrap_or(json!(0));
+        if !replicas.is_u64() {
+            let named = Named { group: "autoscaling".into(), kind: "Scale".into(), name: target.name.clone() };
+            let cause = Cause::invalid("spec.replicas", replicas, "must be greater than or equal to 0");
+            return Err(Status::invalid(&named, vec![cause]));
+        }
+        let path = self.tables[target.table].shape.scale.clone().unwrap_or_default().spec_replicas_path;
+        let names = ["name", "uid", "resourceVersion"].into_iter();
+        let mut patch = path.trim_start_matches('.').rsplit('.').take(64).fold(replicas, |at, name| json!({name: at}));
+        patch["metadata"] = names.filter_map(|name| Some((name, scale["metadata"][name].as_str()?))).collect();
+        let text = merge(old.json(), &patch.to_string()).map_err(|error| Status::bad_request(error.to_string()))?;
+        let mut answer = self.replace(target, &text, Replace::ByPut, options)?;
+        if let Answer::Json { text, .. } = &mut answer {
+            *text = self.scale_of(target, text)?;
+        }
+        Ok(answer)
+    }
+
+    /// Deletes a Pod. Disruption budgets are not consulted.
+    pub(super) fn evict(&mut self, target: &Target, body: &[u8]) -> Result<Answer, Status> {
+        let eviction = parse(body)?;
+        if eviction["metadata"]["name"] != target.name {
+            return Err(Status::bad_request("name in URL does not match name in Eviction object"));
+        }
+        let options = eviction.get("deleteOptions").filter(|options| !options.is_null());
+        self.delete_one(target, &HttpRequest::default().body(options.map(Value::to_string).unwrap_or_default()))?;
+        let text = r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Success","code":201}"#.into();
+        Ok(Answer::Json { status: 201, text })
+    }
+}

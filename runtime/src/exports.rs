@@ -14,7 +14,7 @@ pub use crate::events::acked::{Item, ItemOptions};
 pub use crate::factory::{FactoryOptions, Leased};
 pub use crate::handler::{HandlerOptions, Registration};
 pub use crate::informer::manual::{FedSpec, Feeder, Refused};
-pub use crate::informer::{InformerHandle, InformerSpec};
+pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec};
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
 pub use crate::{Behind, Config, Error, Lagging};
 pub use informer_core::controller::{

@@ -60,6 +60,7 @@ impl FactoryCore {
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
                 seed: options.seed.unwrap_or_else(random_seed),
+                defaults: options.defaults,
                 fixed_seed: options.seed,
                 wall_clock: options.wall_clock.unwrap_or_else(|| Arc::new(system_wall_clock)),
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),

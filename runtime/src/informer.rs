@@ -3,6 +3,7 @@
 mod adapter;
 mod context;
 pub(crate) mod decode_pool;
+mod defaults;
 #[doc(hidden)]
 pub mod driver;
 mod handle;
@@ -19,6 +20,7 @@ pub mod wait;
 #[doc(hidden)]
 pub use adapter::ForAdapters;
 pub(crate) use context::Shared;
+pub use defaults::InformerDefaults;
 pub use handle::InformerHandle;
 pub use spec::InformerSpec;
 pub(crate) use state::{Command, Inner, Owner};

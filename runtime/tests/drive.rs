@@ -39,6 +39,8 @@ mod preloaded;
 mod reads;
 #[path = "drive/recreated.rs"]
 mod recreated;
+#[path = "drive/settings.rs"]
+mod settings;
 #[path = "drive/stop_one.rs"]
 mod stop_one;
 #[cfg(feature = "async")]

@@ -3,6 +3,7 @@
 use crate::object::{DecodeError, Object, Resource, repair_utf8};
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 type Build<T> = dyn Fn(&[u8], &Resource) -> Result<T, DecodeError> + Send + Sync;
@@ -45,6 +46,13 @@ impl<T: Object> Codec<T> {
 }
 
 impl<T: 'static> Codec<T> {
+    /// Rewrites each object's JSON before it is decoded. An error quarantines the object.
+    #[doc(hidden)]
+    pub fn map_json(self, rewrite: impl Fn(&[u8]) -> Result<Vec<u8>, DecodeError> + Send + Sync + 'static) -> Self {
+        let build = self.build;
+        Codec { build: Arc::new(move |json: &[u8], resource: &Resource| build(&rewrite(json)?, resource)), ..self }
+    }
+
     /// Adds a transform: it runs once for each object that the server sends, before anyone sees the object, and never
     /// on a resync or for a deletion that was missed (B087). It may change the type. Identity and version stand
     /// beside the value, out of its reach.

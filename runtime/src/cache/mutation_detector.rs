@@ -54,7 +54,7 @@ type ContentHash<T> = dyn Fn(&T) -> u64 + Send + Sync;
 
 /// How cached objects are checked; see the [module](self).
 pub struct MutationCheck<T> {
-    hash: Arc<ContentHash<T>>,
+    hashes: Vec<Arc<ContentHash<T>>>,
     period: Duration,
     panics: bool,
 }
@@ -63,7 +63,7 @@ impl<T> MutationCheck<T> {
     /// With a function that gives the same number for the same content. One that panics on an object leaves it unchecked.
     pub fn new(hash: impl Fn(&T) -> u64 + Send + Sync + 'static) -> Self {
         let hash = Quiet::new(hash);
-        MutationCheck { hash: Arc::new(move |value: &T| hash(value)), period: DEFAULT_PERIOD, panics: false }
+        MutationCheck { hashes: vec![Arc::new(move |value: &T| hash(value))], period: DEFAULT_PERIOD, panics: false }
     }
 
     /// With the type's own `Hash`.
@@ -89,6 +89,22 @@ impl<T> MutationCheck<T> {
     pub fn panicking(mut self) -> Self {
         self.panics = true;
         self
+    }
+
+    /// Combines two checks into one that detects what either does.
+    pub(crate) fn and(mut self, other: Option<Self>) -> Self {
+        if let Some(other) = other {
+            self.hashes.extend(other.hashes);
+            self.period = self.period.min(other.period);
+            self.panics |= other.panics;
+        }
+        self
+    }
+
+    fn hash(&self, value: &T) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        self.hashes.iter().for_each(|hash| hasher.write_u64(hash(value)));
+        hasher.finish()
     }
 
     pub(crate) fn describe(&self) -> String {
@@ -149,7 +165,7 @@ impl<T> Detector<T> {
     }
 
     fn hash(&self, object: &Obj<T>) -> Option<u64> {
-        guard::call(|| (self.check.hash)(object)).ok()
+        guard::call(|| self.check.hash(object)).ok()
     }
 
     /// Before a change is in the store: takes the hashes of its next objects, from this one on. True if there are more.

@@ -1,24 +1,26 @@
 //! [`FactoryOptions`]: the settings of a factory.
 
 use crate::clock::{AsyncRuntime, WallClock};
+use crate::informer::InformerDefaults;
 use crate::observe::{Gate, Observer};
 
 /// Options of a factory.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct FactoryOptions {
-    /// Is told what happens.
+    /// Settings for every informer of the factory.
+    pub defaults: InformerDefaults,
+    /// Receives failures, requests and other events.
     pub observer: Option<Observer>,
-    /// Asked before each request: fault injection. One that panics refuses the request.
+    /// A hook that runs before each list or watch request, for fault injection. If it panics, the request fails.
     pub gate: Option<Gate>,
-    /// Drives all jitter: for tests that must repeat. Random by default.
+    /// Seeds all jitter, for repeatable tests. Random by default.
     pub seed: Option<u64>,
-    /// How many threads may decode large batches beside the driver, or for it if drivers are tasks; 0 for none. By
-    /// default as many as there are other processors, at most seven, and one more if drivers are tasks. They are
-    /// started when a batch of more than 16 KiB comes, and wait, once there are, for the next one. Decoders, transforms
-    /// and index functions run on them.
+    /// The number of threads that decode large batches; 0 decodes on the driver. The default is the number of
+    /// processors minus one, at most seven, plus one on an async runtime. The threads start with the first batch over
+    /// 16 KiB and then stay. Decoders, transforms and index functions run on them.
     pub decode_threads: Option<usize>,
-    /// The wall clock, in place of the system's: for tests of a suspend. A panic of it counts as no answer.
+    /// Replaces the system's wall clock, for tests of a suspended machine. A reading that panics is skipped.
     pub wall_clock: Option<WallClock>,
     /// The asynchronous runtime whose tasks drive the informers. For adapters.
     #[doc(hidden)]
@@ -26,9 +28,15 @@ pub struct FactoryOptions {
 }
 
 impl FactoryOptions {
-    /// With an observer.
+    /// Creates the default options with an observer.
     pub fn observed(observer: Observer) -> Self {
         FactoryOptions { observer: Some(observer), ..FactoryOptions::default() }
+    }
+
+    /// Sets the [`defaults`](Self::defaults) field.
+    #[must_use]
+    pub fn with_defaults(self, defaults: InformerDefaults) -> Self {
+        FactoryOptions { defaults, ..self }
     }
 }
 

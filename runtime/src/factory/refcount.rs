@@ -5,7 +5,7 @@ use crate::sync::Arc;
 use std::fmt;
 use std::ops::Deref;
 
-/// Keeps an informer going, among others: see [`Leased`].
+/// One counted reference to an informer; see [`Leased`].
 pub struct Lease(Arc<dyn Leasable + Send + Sync>);
 
 pub(super) trait Leasable {
@@ -47,8 +47,8 @@ impl Drop for Lease {
     }
 }
 
-/// An informer `I` that stops when the last of its leases is dropped, and nobody asked for it without one: for a scope
-/// that is wanted for a time, as in one namespace of many. Handlers and listers do not keep it going.
+/// An informer that stops when its last lease is dropped, unless it was also requested without a lease. Use it for a
+/// scope that is needed for a limited time. Handlers and listers do not keep it running.
 #[derive(Clone)]
 pub struct Leased<I> {
     informer: I,

@@ -1,14 +1,14 @@
-//! The registry: which informers a factory has, which of them wait for a start, and who uses them.
+//! Tracks a factory's informers, which of them wait for a start, and how many leases each has.
 //!
 //! ```text
-//! asked for ──► unstarted ──► driven ──► stopped: out of the registry, asked for again it is a fresh one
+//! requested ──► unstarted ──► driven ──► stopped: the next request creates a new informer
 //!                   └──────────────────────┘
 //! ```
 //!
-//! For adapters there is [`Leased`]. An informer leaves when it is stopped by name, or when the last [`Lease`] on it is
-//! dropped and nobody asked for it without one. It is out of the registry before its driver hears of it, so who asks for
-//! the same afterwards never gets one that is about to end (B060). One whose driver died by itself stays, so that a
-//! wait for the sync can name it, until it is asked for again. Informers hold their registry weakly.
+//! An informer leaves the registry when it is stopped, or when its last lease is dropped and it was never requested
+//! without one. It leaves before its driver is notified, so a later request never gets an informer that is about to
+//! stop. An informer whose driver died stays until it is requested again, so that a wait for the sync can name it.
+//! Informers hold a weak reference to their registry.
 
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -19,6 +19,7 @@ use crate::guard::drop_quietly;
 use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::{InformerHandle, InformerSpec, Inner, Owner, Shared, Status};
+use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex};
 use informer_core::factory::{Fingerprint, Registry, Scope};
@@ -64,6 +65,7 @@ impl InformerRegistry {
         shared: &Arc<Shared>,
         lease: bool,
     ) -> Result<InformerHandle<T>, Error> {
+        let spec = shared.defaults.apply(spec);
         let options = options(&spec);
         self.get_or_make(spec, options, shared, lease, |driver, _| Box::new(driver))
     }
@@ -74,7 +76,7 @@ impl InformerRegistry {
         spec: FedSpec<T>,
         shared: &Arc<Shared>,
     ) -> Result<(InformerHandle<T>, Feeder<T>), Error> {
-        let spec = spec.into_spec();
+        let spec = shared.defaults.apply_resync(spec.into_spec());
         let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
         let options = options(&spec).with("source", format_args!("feeder {number}"));
         let mut made = None;
@@ -88,7 +90,7 @@ impl InformerRegistry {
 
     fn get_or_make<T: Send + Sync + 'static>(
         self: &Arc<Self>,
-        spec: InformerSpec<T>,
+        mut spec: InformerSpec<T>,
         options: Fingerprint,
         shared: &Arc<Shared>,
         lease: bool,
@@ -99,6 +101,7 @@ impl InformerRegistry {
             SavedError::check_of(saved.of(), &scope.to_string())?;
             SavedError::check_schema(saved.schema(), spec.saved_as())?;
         }
+        let ignored = spec.take_ignored();
         // Dropped behind the lock if nobody needs it: it holds what users gave us, perhaps a lease of another informer.
         let (mut asked, mut twice) = (Some(spec), Vec::new());
         let mut members = self.members.lock();
@@ -132,6 +135,9 @@ impl InformerRegistry {
         drop(members);
         drop(dead);
         twice.into_iter().for_each(drop_quietly);
+        for setting in ignored.into_iter().chain(asked.iter().flat_map(InformerSpec::ignored_if_shared)) {
+            shared.observe(&Observed::Ignored(&format!("{}: {setting}", handle.0.status.subject)));
+        }
         Ok(handle)
     }
 

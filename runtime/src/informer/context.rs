@@ -1,5 +1,6 @@
 //! The state that all informers of a factory share.
 
+use super::defaults::InformerDefaults;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::{Observed, Observer, tell};
@@ -12,6 +13,7 @@ pub(crate) struct Shared {
     /// Something that a waiter may be waiting for has changed.
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
+    pub(crate) defaults: InformerDefaults,
     pub(crate) seed: u64,
     pub(crate) fixed_seed: Option<u64>,
     pub(crate) clock: Clock,

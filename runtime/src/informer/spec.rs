@@ -15,7 +15,12 @@ use informer_core::{Object, Resource};
 use std::any::{TypeId, type_name};
 use std::fmt;
 
-/// What an informer reads, and how. Two requests for the same type and scope must agree.
+/// Describes an informer: its resource, namespace, selectors and settings.
+///
+/// Selectors, transforms and mutation checks add up when their method is called again. For a setting with one value,
+/// the last call wins. Requests for the same type, namespace and selectors share one informer, and their other settings
+/// must agree.
+#[doc(alias = "ListOptions", alias = "SharedIndexInformerOptions")]
 pub struct InformerSpec<T> {
     pub(crate) codec: Codec<T>,
     pub(crate) config: InformerConfig,
@@ -26,100 +31,189 @@ pub struct InformerSpec<T> {
     /// The form of what is saved, if it has a name of the user's.
     pub(crate) schema: Option<String>,
     pub(crate) mutations: Option<MutationCheck<T>>,
+    pub(super) explicit: Explicit,
+    /// A transform is a function pointer or captures values, so its type does not identify it.
+    opaque_transform: bool,
+    /// Settings that have no effect, for the factory to report.
+    ignored: Vec<String>,
+}
+
+/// The settings that the user chose, which factory defaults must not replace.
+#[derive(Default)]
+pub(super) struct Explicit {
+    pub(super) namespace: bool,
+    pub(super) resync: bool,
+    pub(super) strategy: bool,
+    pub(super) page_size: bool,
+    pub(super) min_watch_timeout: bool,
+    pub(super) tuning: bool,
+    pub(super) defaults: bool,
+}
+
+/// Adds the requirements of the selector `more` to `query`. In both selector grammars a comma means "and".
+pub(super) fn require(query: &mut Option<String>, more: Option<&str>) {
+    let Some(more) = more.filter(|more| !more.trim().is_empty()) else { return };
+    *query = Some(query.as_ref().map_or_else(|| more.to_string(), |query| format!("{query},{more}")));
+}
+
+/// Sets `setting` to `value` unless that is the default. Returns whether it did.
+fn set_if_changed<V: PartialEq>(setting: &mut V, value: V, default: &V) -> bool {
+    let changed = value != *default;
+    if changed {
+        *setting = value;
+    }
+    changed
 }
 
 impl<T: Object> InformerSpec<T> {
-    /// All objects of a type that has a resource of its own.
+    /// Describes an informer for all objects of `T`.
     #[allow(clippy::new_without_default)] // what it reads depends on the type; nobody wants it by default
     pub fn new() -> Self {
         const { assert!(!T::DYNAMIC, "this type stands for many resources: use InformerSpec::of(resource)") };
         InformerSpec::of(T::resource())
     }
 
-    /// All objects of a resource, for a type that stands for many.
+    /// Describes an informer for all objects of `resource`. Use it with types that fit any resource, such as
+    /// `DynamicObject`.
     pub fn of(resource: Resource) -> Self {
-        let config = InformerConfig::new(resource.clone());
-        let (codec, transform) = (Codec::new(resource), String::new());
-        InformerSpec { codec, config, resync: Duration::ZERO, transform, saved: None, schema: None, mutations: None }
+        InformerSpec::with_codec(Codec::new(resource))
     }
 }
 
 impl<T: 'static> InformerSpec<T> {
-    /// Everything that the machine can be told, in place of what was set before; the resource stays.
+    pub(crate) fn with_codec(codec: Codec<T>) -> Self {
+        InformerSpec {
+            config: InformerConfig::new(codec.resource().clone()),
+            codec,
+            resync: Duration::ZERO,
+            transform: String::new(),
+            saved: None,
+            schema: None,
+            mutations: None,
+            explicit: Explicit::default(),
+            opaque_transform: false,
+            ignored: Vec::new(),
+        }
+    }
+
+    /// Applies the fields of `config` that differ from their defaults, as the matching methods would. Other settings keep their
+    /// values, and selectors add up. Use it for settings that have no method, such as size limits.
+    ///
+    /// The resource and the `preloaded` version in `config` have no effect, which is reported as
+    /// [`Observed::Ignored`](crate::observe::Observed::Ignored).
     pub fn configured(mut self, config: InformerConfig) -> Self {
-        let resource = self.config.reflector.resource;
-        self.config = config;
-        self.config.reflector.resource = resource;
-        self
+        let default = InformerConfig::new(self.config.reflector.resource.clone());
+        if config.preloaded.is_some() {
+            self.ignored.push("InformerConfig::preloaded is ignored; pass the saved state to preloaded()".to_string());
+        }
+        set_if_changed(&mut self.config.queue, config.queue, &default.queue);
+        set_if_changed(&mut self.config.in_flight_bytes, config.in_flight_bytes, &default.in_flight_bytes);
+        set_if_changed(&mut self.config.min_resync, config.min_resync, &default.min_resync);
+        self.config.strict_decode |= config.strict_decode;
+        self.config.fed |= config.fed;
+
+        let (own, new, default) = (&mut self.config.reflector, config.reflector, default.reflector);
+        if new.resource != own.resource {
+            self.ignored.push(format!("the resource {} passed to configured() is ignored", new.resource));
+        }
+        require(&mut own.label_selector, new.label_selector.as_deref());
+        require(&mut own.field_selector, new.field_selector.as_deref());
+        set_if_changed(&mut own.limits, new.limits, &default.limits);
+        self.explicit.strategy |= set_if_changed(&mut own.strategy, new.strategy, &default.strategy);
+        self.explicit.page_size |= set_if_changed(&mut own.page_size, new.page_size, &default.page_size);
+        self.explicit.min_watch_timeout |=
+            set_if_changed(&mut own.min_watch_timeout, new.min_watch_timeout, &default.min_watch_timeout);
+        self.explicit.tuning |= set_if_changed(&mut own.tuning, new.tuning, &default.tuning);
+        match new.namespace {
+            Some(namespace) => self.namespace(&namespace),
+            None => self,
+        }
     }
 
-    /// Only the objects of one namespace.
+    /// Watches one namespace, or all namespaces if `namespace` is empty.
+    ///
+    /// A second call replaces the first, and a cluster-scoped resource ignores the namespace. Both are reported as
+    /// [`Observed::Ignored`](crate::observe::Observed::Ignored).
     pub fn namespace(mut self, namespace: &str) -> Self {
-        self.config.reflector.namespace = Some(namespace.to_string());
+        let new = Some(namespace.to_string()).filter(|namespace| !namespace.is_empty());
+        let old = std::mem::replace(&mut self.config.reflector.namespace, new);
+        if !self.config.reflector.resource.namespaced && !namespace.is_empty() {
+            self.ignored.push(format!("namespace {namespace:?} is ignored because the resource is cluster-scoped"));
+        } else if let Some(old) = old.filter(|old| self.explicit.namespace && old != namespace) {
+            self.ignored.push(format!("namespace {old:?} is replaced by {namespace:?}; a spec has one namespace"));
+        }
+        self.explicit.namespace = true;
         self
     }
 
-    /// Only the objects that `selector` selects. An object that leaves the selection is reported as deleted (C9).
+    /// Watches only objects that match `selector` and any earlier label selector. An object that stops matching is
+    /// reported as deleted.
     ///
     /// # Panics
     ///
-    /// If the selector selects nothing: an informer over nothing is a mistake, and the server has no word for it.
+    /// If the selector is [`LabelSelector::nothing`], which a request cannot express.
     pub fn labels(mut self, selector: &LabelSelector) -> Self {
-        let query = selector.to_query().expect("a selector that selects something");
-        self.config.reflector.label_selector = Some(query).filter(|query| !query.is_empty());
+        let query = selector.to_query().expect("the label selector must be able to match an object");
+        require(&mut self.config.reflector.label_selector, Some(&query));
         self
     }
 
-    /// Only the objects that `selector` selects by their fields.
+    /// Watches only objects that match `selector` and any earlier field selector.
     pub fn fields(mut self, selector: &FieldSelector) -> Self {
-        self.config.reflector.field_selector = Some(selector.to_query()).filter(|query| !query.is_empty());
+        require(&mut self.config.reflector.field_selector, Some(&selector.to_query()));
         self
     }
 
-    /// Repeats every object to the handlers in this period; at least a second. Never by default.
+    /// Delivers every cached object to the handlers again once per `period`, which is raised to at least one second.
+    /// Zero, the default, turns this off.
     pub fn resync(mut self, period: Duration) -> Self {
         self.resync = period;
+        self.explicit.resync = true;
         self
     }
 
-    /// How the first state is read.
+    /// Chooses between a streaming list and a paged list.
     pub fn strategy(mut self, strategy: ListStrategy) -> Self {
         self.config.reflector.strategy = strategy;
+        self.explicit.strategy = true;
         self
     }
 
-    /// Objects per page of a list; 0 asks for all at once. 500 by default.
+    /// Sets the number of objects per list page. The default is 500, and 0 turns paging off.
     pub fn page_size(mut self, objects: u32) -> Self {
         self.config.reflector.page_size = objects;
+        self.explicit.page_size = true;
         self
     }
 
-    /// Watches ask for a time in [this, twice this]. 5 minutes by default.
+    /// Makes each watch request a random timeout between `timeout` and twice that. The default is 5 minutes.
     pub fn min_watch_timeout(mut self, timeout: Duration) -> Self {
         self.config.reflector.min_watch_timeout = timeout;
+        self.explicit.min_watch_timeout = true;
         self
     }
 
-    /// Waits and bounds of the reflector.
+    /// Sets the reflector's backoff, timeouts and limits.
     pub fn tuning(mut self, tuning: Tuning) -> Self {
         self.config.reflector.tuning = tuning;
+        self.explicit.tuning = true;
         self
     }
 
-    /// In which order the changes of a watch are applied. That of the wire by default.
+    /// Chooses the order in which watch events are applied. The default is the order of arrival.
     pub fn queue(mut self, queue: QueueKind) -> Self {
         self.config.queue = queue;
         self
     }
 
-    /// A list with an object that does not decode fails as a whole, as in client-go.
+    /// Fails the whole list if one object cannot be decoded, as client-go does.
     pub fn strict(mut self) -> Self {
         self.config.strict_decode = true;
         self
     }
 
-    /// Changes each object before it is stored, also its type: once per object that the server sends. Keys, uids and
-    /// versions stand beside the value, out of reach.
+    /// Changes each object that the server sends before it is cached, possibly to another type. Runs after any earlier
+    /// transform. The key, uid and version are stored separately and cannot be changed.
     ///
     /// ```
     /// use informer_core::{DynamicObject, Resource};
@@ -133,16 +227,17 @@ impl<T: 'static> InformerSpec<T> {
     ///
     /// # Panics
     ///
-    /// If a saved state or a check for mutations was given before: both are of the changed objects, so
-    /// [`preloaded`](Self::preloaded) and [`check_mutations`](Self::check_mutations) come after.
+    /// If [`preloaded`](Self::preloaded) or [`check_mutations`](Self::check_mutations) was called before. Both apply to
+    /// transformed objects, so call them afterwards.
+    #[doc(alias = "SetTransform")]
     pub fn transform<U: 'static, F>(self, transform: F) -> InformerSpec<U>
     where
         F: Fn(T) -> Result<U, DecodeError> + Send + Sync + 'static,
     {
-        assert!(self.saved.is_none(), "a saved state is of transformed objects: call preloaded() after transform()");
+        assert!(self.saved.is_none(), "saved state holds transformed objects: call preloaded() after transform()");
         assert!(
             self.mutations.is_none(),
-            "a check is of transformed objects: call check_mutations() after transform()"
+            "the check applies to transformed objects: call check_mutations() after transform()"
         );
         let transform = Quiet::new(transform);
         let transforms = format!("{} {} {:?};", self.transform, type_name::<F>(), TypeId::of::<F>());
@@ -157,24 +252,30 @@ impl<T: 'static> InformerSpec<T> {
             saved: None,
             schema: self.schema,
             mutations: None,
+            explicit: self.explicit,
+            opaque_transform: self.opaque_transform || size_of::<F>() > 0,
+            ignored: self.ignored,
         }
     }
 
-    /// Looks for changes of cached objects, which a type with interior mutability allows; see [`crate::cache::mutation_detector`].
+    /// Detects changes made to cached objects through interior mutability; see [`MutationCheck`]. Several checks run
+    /// together, at the shortest of their periods, and panic if any of them is set to.
     pub fn check_mutations(mut self, check: MutationCheck<T>) -> Self {
-        self.mutations = Some(check);
+        self.mutations = Some(check.and(self.mutations));
         self
     }
 
-    /// Begins with the state of an earlier run, as [`InformerHandle::saved`] gave it: readers have it at once, and when the
-    /// first list is complete, handlers are told of it as their initial state, then of what changed since, deletions
-    /// included; then they are synced ([`informer_core::saved`] says more). Nothing is synced before that.
+    /// Starts with the cache of an earlier run, from [`InformerHandle::saved`](super::InformerHandle::saved).
     ///
-    /// The objects are as the transform left them: it is not run on them. An informer that is there already goes on with
-    /// what it has. A state of another collection or form is an error where the informer is asked for:
-    /// [`read_saved`](Self::read_saved) finds it before.
+    /// Listers see it at once. After the first list, handlers receive it as their initial state, then the changes
+    /// since, including deletions. Only then is the informer synced. The transform does not run on saved objects.
+    ///
+    /// If the informer already exists, the state is ignored and that is reported. State of another collection or schema
+    /// makes the request for the informer fail; [`read_saved`](Self::read_saved) detects that earlier.
     pub fn preloaded(mut self, saved: Saved<T>) -> Self {
-        self.saved = Some(saved);
+        if self.saved.replace(saved).is_some() {
+            self.ignored.push("preloaded() was called again, so the earlier saved state is ignored".to_string());
+        }
         self
     }
 
@@ -215,6 +316,21 @@ impl<T: 'static> InformerSpec<T> {
     ) -> Result<Saved<T>, SavedError> {
         let of = Scope::of(&self.config.reflector).to_string();
         Saved::read_as(&of, self.saved_as(), lines, build)
+    }
+
+    /// Takes the messages about settings that have no effect on any informer.
+    pub(crate) fn take_ignored(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.ignored)
+    }
+
+    /// Messages about the settings that an existing informer can neither adopt nor compare with its own.
+    pub(crate) fn ignored_if_shared(&self) -> impl Iterator<Item = String> + use<T> {
+        let settings = [
+            self.saved.is_some().then_some("cache; the saved state is ignored"),
+            self.mutations.is_some().then_some("mutation check; hash functions cannot be compared"),
+            self.opaque_transform.then_some("transform; captured values and function pointers cannot be compared"),
+        ];
+        settings.into_iter().flatten().map(|kept| format!("the informer already exists and keeps its own {kept}"))
     }
 
     /// The name of the form in which objects are saved.

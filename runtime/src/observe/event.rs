@@ -103,8 +103,8 @@ pub enum Observed<'a> {
         /// Its name.
         handler: &'a str,
     },
-    /// Something that the environment asks for and this version passes over, told when a factory is made: see
-    /// [`Config::ignored`](crate::Config::ignored).
+    /// A setting has no effect: one from [the environment](crate::Config::ignored), reported when the factory is
+    /// created, or one in an [`InformerSpec`](crate::informer::InformerSpec), reported when the informer is requested.
     Ignored(&'a str),
 }
 

@@ -214,7 +214,7 @@ fn b099_whatever_is_read_a_hundred_times_is_the_same_each_time() {
 
 /// As text it would be none, and the server would send everything.
 #[test]
-#[should_panic = "a selector that selects something"]
+#[should_panic = "the label selector must be able to match an object"]
 fn b107_a_selector_of_nothing_makes_no_informer() {
     _ = spec().labels(&LabelSelector::nothing());
 }

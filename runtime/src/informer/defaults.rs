@@ -1,0 +1,224 @@
+//! [`InformerDefaults`]: settings that a factory applies to all of its informers.
+
+use super::spec::{InformerSpec, require};
+use crate::guard::Quiet;
+use crate::sync::Arc;
+use informer_core::object::DecodeError;
+use informer_core::reflector::{ListStrategy, Tuning};
+use informer_core::selector::{FieldSelector, LabelSelector};
+use informer_core::time::Duration;
+use informer_core::{Object, Resource};
+use serde_json::Value;
+use std::any::{Any, type_name};
+use std::fmt;
+
+type JsonTransform = Arc<dyn Fn(&mut Value) + Send + Sync>;
+type TypedTransform<T> = Arc<dyn Fn(&mut T) + Send + Sync>;
+
+/// Settings for every informer of a factory; see [`FactoryOptions::defaults`](crate::factory::FactoryOptions::defaults).
+///
+/// A value in an [`InformerSpec`] overrides the default. Selectors and transforms add up.
+/// [`InformerSpec::without_defaults`] opts out. A manually fed informer takes only the resync period.
+///
+/// ```
+/// use informer_runtime::factory::FactoryOptions;
+/// use informer_runtime::informer::InformerDefaults;
+/// use std::time::Duration;
+///
+/// let defaults = InformerDefaults::new()
+///     .namespace("shop")
+///     .labels(&"app.kubernetes.io/managed-by=shop-operator".parse()?)
+///     .resync(Duration::from_secs(600))
+///     .resync_of("pods".parse()?, Duration::from_secs(30));
+/// let options = FactoryOptions::default().with_defaults(defaults);
+/// # Ok::<(), informer_runtime::Error>(())
+/// ```
+#[doc(alias = "SharedInformerOption")]
+#[derive(Clone, Default)]
+#[must_use]
+pub struct InformerDefaults {
+    namespace: Option<String>,
+    labels: Option<String>,
+    fields: Option<String>,
+    resync: Option<Duration>,
+    resync_overrides: Vec<(Resource, Duration)>,
+    strategy: Option<ListStrategy>,
+    page_size: Option<u32>,
+    min_watch_timeout: Option<Duration>,
+    tuning: Option<Tuning>,
+    json_transforms: Vec<JsonTransform>,
+    /// Each is a `TypedTransform` of some type.
+    typed_transforms: Vec<Arc<dyn Any + Send + Sync>>,
+}
+
+impl InformerDefaults {
+    /// Creates defaults that change nothing.
+    pub fn new() -> Self {
+        InformerDefaults::default()
+    }
+
+    /// Sets the namespace for namespaced resources. A spec watches all namespaces with `.namespace("")`.
+    #[doc(alias = "WithNamespace")]
+    pub fn namespace(mut self, namespace: &str) -> Self {
+        self.namespace = Some(namespace.to_string()).filter(|namespace| !namespace.is_empty());
+        self
+    }
+
+    /// Adds a label selector to every informer.
+    ///
+    /// # Panics
+    ///
+    /// If the selector is [`LabelSelector::nothing`], which a request cannot express.
+    #[doc(alias = "WithTweakListOptions")]
+    pub fn labels(mut self, selector: &LabelSelector) -> Self {
+        let query = selector.to_query().expect("the label selector must be able to match an object");
+        require(&mut self.labels, Some(&query));
+        self
+    }
+
+    /// Adds a field selector to every informer. The server rejects a field that a resource does not support.
+    pub fn fields(mut self, selector: &FieldSelector) -> Self {
+        require(&mut self.fields, Some(&selector.to_query()));
+        self
+    }
+
+    /// Sets the default for [`InformerSpec::resync`].
+    pub fn resync(mut self, period: Duration) -> Self {
+        self.resync = Some(period);
+        self
+    }
+
+    /// Overrides the resync period for the resource of `T`. Zero turns resync off.
+    #[doc(alias = "WithCustomResyncConfig")]
+    pub fn resync_for<T: Object>(self, period: Duration) -> Self {
+        const { assert!(!T::DYNAMIC, "this type has no resource of its own: use resync_of(resource, period)") };
+        self.resync_of(T::resource(), period)
+    }
+
+    /// Overrides the resync period for `resource`, in any API version and as any Rust type. Zero turns resync off.
+    pub fn resync_of(mut self, resource: Resource, period: Duration) -> Self {
+        self.resync_overrides.push((resource, period));
+        self
+    }
+
+    /// Sets the default for [`InformerSpec::strategy`].
+    pub fn strategy(mut self, strategy: ListStrategy) -> Self {
+        self.strategy = Some(strategy);
+        self
+    }
+
+    /// Sets the default for [`InformerSpec::page_size`].
+    pub fn page_size(mut self, objects: u32) -> Self {
+        self.page_size = Some(objects);
+        self
+    }
+
+    /// Sets the default for [`InformerSpec::min_watch_timeout`].
+    pub fn min_watch_timeout(mut self, timeout: Duration) -> Self {
+        self.min_watch_timeout = Some(timeout);
+        self
+    }
+
+    /// Sets the default for [`InformerSpec::tuning`].
+    pub fn tuning(mut self, tuning: Tuning) -> Self {
+        self.tuning = Some(tuning);
+        self
+    }
+
+    /// Edits the JSON of every object before it is decoded, for example to remove `metadata.managedFields`.
+    ///
+    /// Each object is parsed and written one more time, which [`transform_for`](Self::transform_for) avoids. List items may
+    /// lack `kind` and `apiVersion`. The cache's key, uid and version come from the original JSON. A panic quarantines the object.
+    #[doc(alias = "WithTransform")]
+    pub fn transform(mut self, transform: impl Fn(&mut Value) + Send + Sync + 'static) -> Self {
+        let transform = Quiet::new(transform);
+        self.json_transforms.push(Arc::new(move |object| transform(object)));
+        self
+    }
+
+    /// Edits each object of every `Informer<T>`, after the spec's own transforms. A panic quarantines the object.
+    pub fn transform_for<T: 'static>(mut self, transform: impl Fn(&mut T) + Send + Sync + 'static) -> Self {
+        let transform = Quiet::new(transform);
+        let transform: TypedTransform<T> = Arc::new(move |object| transform(object));
+        self.typed_transforms.push(Arc::new(transform));
+        self
+    }
+
+    /// Applies a factory's defaults, unless the spec has chosen its own.
+    pub(crate) fn apply<T: 'static>(&self, spec: InformerSpec<T>) -> InformerSpec<T> {
+        if spec.explicit.defaults { spec } else { spec.with_defaults(self) }
+    }
+
+    pub(crate) fn apply_resync<T>(&self, mut spec: InformerSpec<T>) -> InformerSpec<T> {
+        let Resource { group, plural, .. } = &spec.config.reflector.resource;
+        let specific = self.resync_overrides.iter().rfind(|(of, _)| of.group == *group && of.plural == *plural);
+        fill(&mut spec.resync, spec.explicit.resync, specific.map(|(_, period)| *period).or(self.resync));
+        spec
+    }
+
+    /// The address of a transform identifies it when two requests for one informer are compared.
+    fn apply_transforms<T: 'static>(&self, mut spec: InformerSpec<T>) -> InformerSpec<T> {
+        if !self.json_transforms.is_empty() {
+            let transforms = self.json_transforms.clone();
+            spec.transform.extend(
+                transforms.iter().map(|one| format!(" default for JSON at {:p};", Arc::as_ptr(one).cast::<()>())),
+            );
+            spec.codec = spec.codec.map_json(move |json| {
+                let mut object = serde_json::from_str(&String::from_utf8_lossy(json)).map_err(DecodeError::new)?;
+                transforms.iter().for_each(|transform| transform(&mut object));
+                serde_json::to_vec(&object).map_err(DecodeError::new)
+            });
+        }
+        for transform in self.typed_transforms.iter().filter_map(|one| one.downcast_ref::<TypedTransform<T>>().cloned())
+        {
+            spec.transform +=
+                &format!(" default for {} at {:p};", type_name::<T>(), Arc::as_ptr(&transform).cast::<()>());
+            spec.codec = spec.codec.map(move |mut object| {
+                transform(&mut object);
+                Ok(object)
+            });
+        }
+        spec
+    }
+}
+
+impl<T: 'static> InformerSpec<T> {
+    /// Applies `defaults` now, in place of the factory's. Call it after the spec's transforms and before
+    /// [`read_saved`](Self::read_saved), which needs the final namespace and selectors.
+    pub fn with_defaults(mut self, defaults: &InformerDefaults) -> Self {
+        let (config, explicit) = (&mut self.config.reflector, &self.explicit);
+        if config.resource.namespaced {
+            fill(&mut config.namespace, explicit.namespace, defaults.namespace.clone().map(Some));
+        }
+        require(&mut config.label_selector, defaults.labels.as_deref());
+        require(&mut config.field_selector, defaults.fields.as_deref());
+        fill(&mut config.strategy, explicit.strategy, defaults.strategy);
+        fill(&mut config.page_size, explicit.page_size, defaults.page_size);
+        fill(&mut config.min_watch_timeout, explicit.min_watch_timeout, defaults.min_watch_timeout);
+        fill(&mut config.tuning, explicit.tuning, defaults.tuning.clone());
+        defaults.apply_transforms(defaults.apply_resync(self.without_defaults()))
+    }
+
+    /// Ignores the factory's [`InformerDefaults`].
+    pub fn without_defaults(mut self) -> Self {
+        self.explicit.defaults = true;
+        self
+    }
+}
+
+fn fill<V>(setting: &mut V, explicit: bool, default: Option<V>) {
+    if let Some(default) = default.filter(|_| !explicit) {
+        *setting = default;
+    }
+}
+
+impl fmt::Debug for InformerDefaults {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("InformerDefaults")
+            .field("namespace", &self.namespace)
+            .field("labels", &self.labels)
+            .field("fields", &self.fields)
+            .field("resync", &self.resync)
+            .finish_non_exhaustive()
+    }
+}

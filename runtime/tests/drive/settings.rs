@@ -1,0 +1,177 @@
+//! How the settings of a spec combine with each other and with a factory's defaults.
+
+use super::*;
+use informer_core::Version;
+use informer_core::informer::InformerConfig;
+use informer_runtime::cache::mutation_detector::MutationCheck;
+use informer_runtime::informer::InformerDefaults;
+use informer_runtime::informer::manual::FedSpec;
+
+fn nodes() -> InformerSpec<DynamicObject> {
+    InformerSpec::of(Resource::cluster("", "v1", "nodes", "Node"))
+}
+
+fn with_defaults(defaults: &InformerDefaults) -> FactoryCore {
+    factory_with(FactoryOptions::default().with_defaults(defaults.clone()))
+}
+
+/// The path, label selector, field selector and page size of the first request.
+fn first_request(factory: &FactoryCore, spec: InformerSpec<DynamicObject>) -> String {
+    factory.informer(spec).unwrap();
+    let request = Hand::take(factory).tell(IoEvent::Start).0.remove(0);
+    let query = ["labelSelector", "fieldSelector", "limit"].map(|name| request.query_value(name).unwrap_or("-"));
+    format!("{} {}", request.path, query.join(" "))
+}
+
+/// A factory, and a function that takes its reports of ignored settings and mutations.
+fn reporting() -> (FactoryCore, impl Fn() -> Vec<String>) {
+    let reports = Arc::new(Mutex::new(Vec::new()));
+    let sink = Arc::clone(&reports);
+    let options = FactoryOptions::observed(Arc::new(move |observed| {
+        if matches!(observed, Observed::Ignored(_) | Observed::Mutated { .. }) {
+            sink.lock().push(observed.to_string());
+        }
+    }));
+    let factory = factory_with(options);
+    reports.lock().clear();
+    (factory, move || std::mem::take(&mut *reports.lock()))
+}
+
+#[track_caller]
+fn assert_reports(reports: &[String], expected: &[&str]) {
+    let matches = reports.len() == expected.len() && reports.iter().zip(expected).all(|(got, want)| got.contains(want));
+    assert!(matches, "{reports:?}");
+}
+
+#[test]
+fn repeated_selectors_add_up() {
+    let spec = ["a=1", "b=2", ""].iter().fold(spec(), |spec, text| spec.labels(&text.parse().unwrap()));
+    let spec = ["x=1", "y!=2", ""].iter().fold(spec, |spec, text| spec.fields(&text.parse().unwrap()));
+    assert_eq!(first_request(&factory(), spec), "/api/v1/pods a=1,b=2 x=1,y!=2 500");
+}
+
+#[test]
+fn configured_keeps_earlier_settings() {
+    let mut config = InformerConfig::new(pods());
+    config.reflector.label_selector = Some("b=2".into());
+    config.reflector.page_size = 9;
+    let spec = spec().namespace("web").labels(&"a=1".parse().unwrap()).page_size(7).configured(config);
+    assert_eq!(first_request(&factory(), spec), "/api/v1/namespaces/web/pods a=1,b=2 - 9");
+}
+
+#[test]
+fn settings_without_effect_are_reported() {
+    let (factory, reports) = reporting();
+    factory.informer(spec().namespace("a").namespace("a")).unwrap();
+    factory.informer(spec().namespace("a")).unwrap();
+    assert_reports(&reports(), &[]);
+    factory.informer(spec().namespace("a").namespace("b").transform(Ok)).unwrap();
+    assert_reports(&reports(), &[r#"namespace "a" is replaced by "b""#]);
+    let mut config = InformerConfig::new(pods());
+    config.preloaded = Some(Version::new("5"));
+    factory.informer(nodes().namespace("a").configured(config)).unwrap();
+    assert_reports(&reports(), &["cluster-scoped", "preloaded is ignored", "resource pods"]);
+}
+
+#[test]
+fn settings_that_an_existing_informer_cannot_adopt_are_reported() {
+    let (factory, reports) = reporting();
+    let informer = factory.informer(spec()).unwrap();
+    let mut hand = Hand::take(&factory);
+    hand.list(&["a"]);
+    factory.informer(spec().preloaded(informer.saved().unwrap()).preloaded(informer.saved().unwrap())).unwrap();
+    assert_reports(&reports(), &["earlier saved state is ignored", "keeps its own cache"]);
+
+    let constant = |value: u8| spec().transform(move |_| Ok(value)).check_mutations(MutationCheck::by_hash());
+    factory.informer(constant(1)).unwrap();
+    assert_reports(&reports(), &[]);
+    factory.informer(constant(2)).unwrap();
+    assert_reports(&reports(), &["keeps its own mutation check", "keeps its own transform"]);
+}
+
+#[test]
+fn repeated_mutation_checks_all_run() {
+    let check = |at: usize| MutationCheck::new(move |cells: &[AtomicU32; 2]| cells[at].load(Ordering::Relaxed).into());
+    for at in 0..2 {
+        let (factory, reports) = reporting();
+        let spec = spec().transform(|_| Ok(<[AtomicU32; 2]>::default()));
+        let informer = factory.informer(spec.check_mutations(check(0)).check_mutations(check(1))).unwrap();
+        let mut hand = Hand::take(&factory);
+        hand.list(&["a"]);
+        informer.lister().get(&key("a")).unwrap()[at].store(1, Ordering::Relaxed);
+        hand.update(6..=6);
+        assert_reports(&reports(), &["web/a"]);
+
+        let spec = FedSpec::of(Resource::namespaced("example.com", "v1", "cells", "Cell"));
+        let (_, feeder) = factory.fed(spec.check_mutations(check(0)).check_mutations(check(1))).unwrap();
+        let cells = Obj::new(key("b"), informer_core::Uid::new("u"), Version::new("1"), <[AtomicU32; 2]>::default());
+        feeder.list([cells.clone()], Version::new("1")).unwrap();
+        cells[at].store(1, Ordering::Relaxed);
+        feeder.delete(&key("b")).unwrap();
+        assert_reports(&reports(), &["web/b"]);
+    }
+}
+
+#[test]
+fn defaults_fill_in_what_the_spec_leaves_open() {
+    let defaults = InformerDefaults::new()
+        .namespace("shop")
+        .labels(&"a=1".parse().unwrap())
+        .fields(&"x=1".parse().unwrap())
+        .strategy(ListStrategy::Paged)
+        .page_size(7);
+    for (spec, expected) in [
+        (InformerSpec::of(pods()), "/api/v1/namespaces/shop/pods a=1 x=1 7"),
+        (spec().with_defaults(&defaults), "/api/v1/namespaces/shop/pods a=1 x=1 7"),
+        (nodes(), "/api/v1/nodes a=1 x=1 7"),
+        (spec().namespace("web").page_size(500), "/api/v1/namespaces/web/pods a=1 x=1 500"),
+        (spec().namespace("").labels(&"b=2".parse().unwrap()), "/api/v1/pods b=2,a=1 x=1 7"),
+        (spec().without_defaults(), "/api/v1/pods - - 500"),
+    ] {
+        assert_eq!(first_request(&with_defaults(&defaults), spec), expected);
+    }
+}
+
+#[test]
+fn resync_comes_from_the_spec_then_the_resource_then_the_factory() {
+    let seconds = Duration::from_secs;
+    let general = InformerDefaults::new().resync(seconds(2)).resync_of("services".parse().unwrap(), seconds(1));
+    let specific = general.clone().resync_of(pods(), seconds(3));
+    for (defaults, spec, expected) in [
+        (&general, spec(), Some(2)),
+        (&specific, spec(), Some(3)),
+        (&specific, spec().resync(seconds(4)), Some(4)),
+        (&specific, spec().resync(Duration::ZERO), None),
+    ] {
+        let factory = with_defaults(defaults);
+        let (_registration, mut events) = factory.informer(spec).unwrap().channel(HandlerOptions::default());
+        let mut hand = Hand::take(&factory);
+        hand.list(&["a"]);
+        told(&mut events);
+        let first = (1..6).find(|second| {
+            hand.tell_at(Time::ZERO + seconds(*second), IoEvent::Tick);
+            told(&mut events) == ["resync web/a@5"]
+        });
+        assert_eq!(first, expected);
+    }
+}
+
+#[test]
+fn default_transforms_surround_those_of_the_spec() {
+    let defaults = InformerDefaults::new()
+        .transform(|object| object["trace"] = "json".into())
+        .transform_for(|trace: &mut String| trace.push_str(", typed"))
+        .transform_for(|_: &mut u8| panic!("no informer has this type"));
+    let traced = || {
+        spec().transform(|object: DynamicObject| {
+            let object: serde_json::Value = serde_json::from_str(object.json()).unwrap();
+            Ok(format!("{}, spec", object["trace"].as_str().unwrap()))
+        })
+    };
+    let factory = with_defaults(&defaults);
+    factory.informer(traced()).unwrap();
+    let shared = factory.informer(traced().with_defaults(&defaults)).unwrap();
+    assert!(matches!(factory.informer(traced().without_defaults()), Err(Error::Conflict(_))));
+    Hand::take(&factory).list(&["a"]);
+    assert_eq!(*shared.lister().get(&key("a")).unwrap(), "json, spec, typed");
+}

@@ -133,7 +133,7 @@ impl Driver {
             match informer.drive.poll(clock.now()) {
                 IoAction::Send(request) => {
                     let name = (at, request.id);
-                    let link = open(&self.inner, name, request, informer.drive.enter());
+                    let link = open(&self.inner, name, request, &*informer.drive);
                     self.links.insert(name, link);
                 }
                 IoAction::Cancel(id) => {

@@ -102,7 +102,7 @@ impl Inner {
     }
 }
 
-informer_runtime::factory_methods!();
+informer_runtime::factory_methods!(ListerWatcher, from_blocking);
 
 impl Factory {
     /// Creates a factory with options, such as an observer.

@@ -109,12 +109,15 @@ mod factory;
 mod informer;
 mod request;
 mod shared;
+mod standalone;
 mod transport;
 
 pub use client::{Api, Client, EventRecorder};
 pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
+pub use runtime::informer::source::ListerWatcher;
+pub use standalone::RunningInformer;
 
 pub use informer_core as core;
 pub use informer_runtime as runtime;

@@ -14,7 +14,8 @@ use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
 use informer_runtime::guard;
-use informer_runtime::sync::Life;
+use informer_runtime::informer::driver::Drive;
+use informer_runtime::informer::source::Source;
 use informer_runtime::sync::{Arc, deadline};
 use informer_runtime::transport::error::Fault;
 use informer_runtime::transport::flow_control;
@@ -26,10 +27,11 @@ use std::time::Instant;
 pub(crate) type Link = flow_control::Link<Handle>;
 
 /// Sends a request on a thread of its own.
-pub(crate) fn open(inner: &Arc<Inner>, name: Name, request: Request, of_informer: Option<Life>) -> Arc<Link> {
-    let link = Arc::new(Link::new(inner.core.lives().enter(), of_informer));
+pub(crate) fn open(inner: &Arc<Inner>, name: Name, request: Request, informer: &dyn Drive) -> Arc<Link> {
+    let source = informer.source();
+    let link = Arc::new(Link::new(inner.core.lives().enter(), informer.enter()));
     let reader = Reader { inner: Arc::clone(inner), link: Arc::clone(&link), name, told_connected: Cell::new(false) };
-    let thread = std::thread::Builder::new().name("informer-conn".into()).spawn(move || reader.run(&request));
+    let thread = std::thread::Builder::new().name("informer-conn".into()).spawn(move || reader.run(&request, source));
     if let Err(error) = thread {
         let end = End::Broken(format!("no thread for a connection: {error}"));
         inner.tell_driver(ForDriver::Came(name, Event::End(end)));
@@ -57,8 +59,8 @@ struct Reader {
 }
 
 impl Reader {
-    fn run(self, request: &Request) {
-        self.report(|reader| reader.talk(request));
+    fn run(self, request: &Request, source: Option<Source>) {
+        self.report(|reader| reader.talk(request, source));
     }
 
     /// However the talk ends, also by a panic: the machine would wait for an answer that nobody brings.
@@ -68,9 +70,22 @@ impl Reader {
         self.push(Event::End(end));
     }
 
-    fn talk(&self, request: &Request) -> Result<(), Fault> {
+    fn talk(&self, request: &Request, source: Option<Source>) -> Result<(), Fault> {
         let transport = &self.inner.client.transport;
         self.inner.core.ask_gate(request).map_err(|error| Fault::refused(&error).because(error))?;
+        if let Some(Source::Blocking(respond)) = source {
+            self.push(Event::Connected);
+            let (head, chunks) = respond(request);
+            self.push(Event::Head(head));
+            for chunk in chunks {
+                let chunk = chunk?;
+                if !chunk.is_empty() {
+                    self.push(Event::Body(chunk));
+                }
+                go_on(self.link.wait_for_room())?;
+            }
+            return Ok(());
+        }
         let outgoing = Outgoing::request(&transport.config, request)?;
         let limits = Limits { connect: deadline(Instant::now(), request.connect_within), answer: None };
         let mut answer = transport.exchange(&outgoing, &limits, self)?;

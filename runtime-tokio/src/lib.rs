@@ -137,6 +137,7 @@ mod factory;
 mod informer;
 mod items;
 mod request;
+mod standalone;
 mod time;
 mod transport;
 
@@ -145,6 +146,8 @@ pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use items::ItemStream;
+pub use runtime::informer::source::AsyncListerWatcher;
+pub use standalone::RunningInformer;
 
 pub use informer_core as core;
 pub use informer_runtime as runtime;

@@ -71,6 +71,8 @@ pub enum Error {
         /// The error that the reason tells of, for programs; for people, the reason has all of it.
         source: Option<Box<dyn std::error::Error + Send + Sync>>,
     },
+    /// The spec for a custom source of this resource has a namespace or selector, which only an API server can apply.
+    ScopedSource(String),
 }
 
 /// One informer that is not synced, and why.
@@ -151,6 +153,9 @@ impl fmt::Display for Error {
                 f,
                 "{subject}: the factory has no server to read from: make it with a client, or feed the informer (Factory::fed)"
             ),
+            Error::ScopedSource(resource) => {
+                write!(f, "{resource}: namespaces and selectors do not apply to a custom source; filter in the source")
+            }
             Error::NotFed { informer, why } => write!(f, "{informer}: {why}"),
             Error::Api(refused) => refused.fmt(f),
             Error::Transport { request, reason, .. } => write!(f, "{request}: {reason}"),
@@ -177,6 +182,7 @@ impl std::error::Error for Error {
             | Error::Stopped
             | Error::StillRunning(_)
             | Error::Offline(_)
+            | Error::ScopedSource(_)
             | Error::NotFed { .. } => None,
         }
     }

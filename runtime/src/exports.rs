@@ -2,6 +2,7 @@
 
 pub use crate::api::{ApiError, DEFAULT_TIMEOUT, DeleteOptions, Deletion, Preconditions, PropagationPolicy};
 pub use crate::api::{FieldValidation, ListOptions, ObjectList, Operation, PatchType, Scale, set_condition};
+pub use crate::cache::indexer::Indexer;
 pub use crate::cache::lister::{Index, Lister};
 pub use crate::cache::mutation_detector::MutationCheck;
 pub use crate::cache::own_writes::OwnWrites;
@@ -14,6 +15,7 @@ pub use crate::events::acked::{Item, ItemOptions};
 pub use crate::factory::{FactoryOptions, Leased};
 pub use crate::handler::{HandlerOptions, Registration};
 pub use crate::informer::manual::{FedSpec, Feeder, Refused};
+pub use crate::informer::source::{SourceError, SourceEvent};
 pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec};
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
 pub use crate::{Behind, Config, Error, Lagging};

@@ -19,6 +19,7 @@ use crate::guard;
 use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
+use crate::informer::source::Source;
 use crate::informer::{InformerHandle, InformerSpec, Shared, Status};
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -166,6 +167,16 @@ impl FactoryCore {
     /// If there is an informer of this type and resource, for one has one source; if the factory was stopped.
     pub fn fed<T: Send + Sync + 'static>(&self, spec: FedSpec<T>) -> Result<(InformerHandle<T>, Feeder<T>), Error> {
         self.registry.fed(spec, &self.shared)
+    }
+
+    /// Implements `Factory::informer_from`.
+    #[doc(hidden)]
+    pub fn informer_from<T: Send + Sync + 'static>(
+        &self,
+        source: &Source,
+        spec: InformerSpec<T>,
+    ) -> Result<InformerHandle<T>, Error> {
+        self.registry.with_source(source, spec, &self.shared)
     }
 
     /// True if [`take_unstarted`](Self::take_unstarted) has something to take. Who needs a thread for it gets that

@@ -11,6 +11,7 @@ pub mod manual;
 mod reclaim;
 #[cfg(all(test, shuttle))]
 mod schedules;
+pub mod source;
 mod spec;
 mod state;
 mod status;

@@ -5,9 +5,11 @@ mod client;
 mod controller;
 mod fed;
 mod forms;
+mod indexer;
 mod informer;
 mod leave;
 mod sockets;
+mod sources;
 #[cfg(target_os = "linux")]
 mod start;
 mod stop;

@@ -3,7 +3,7 @@
 use crate::support::*;
 use informer_blocking::core::reflector::Phase;
 use informer_blocking::{Client, Config, Controller, Error, Factory, FactoryOptions, Outcome};
-use std::io::Read;
+use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
@@ -44,12 +44,30 @@ fn a_factory_stops_while_the_server_does_not_answer_a_list() {
 
 #[test]
 fn a_factory_stops_inside_the_body_of_a_list() {
-    let script = Script::start(|_| Reply::Answer(200, r#"{"kind":"ConfigMapList","metadata":{}"#.into()));
+    let (closed, is_closed) = mpsc::channel();
+    let script = Script::start(move |_| {
+        let closed = closed.clone();
+        Reply::talk(move |stream| {
+            let item = r#"{"metadata":{"namespace":"ns","name":"a","uid":"u","resourceVersion":"1"}}"#;
+            let start = format!(r#"{{"kind":"ConfigMapList","metadata":{{"resourceVersion":"1"}},"items":[{item},"#);
+            write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: 100000\r\n\r\n{start}").unwrap();
+            until_closed(stream);
+            _ = closed.send(());
+        })
+    });
     let factory = factory(&script.url());
-    factory.informer::<ConfigMap>();
+    let (decoded, is_decoded) = mpsc::channel();
+    let maps = factory.informer_with(paged().transform(move |map| {
+        _ = decoded.send(());
+        Ok(map)
+    }));
     factory.start();
-    eventually("the request is out", || !script.requests().is_empty());
+    is_decoded.recv_timeout(PATIENCE).expect("the first item is decoded");
+    assert!(maps.phase() == Phase::Listing && is_closed.try_recv().is_err());
     stops(&factory);
+    is_closed.recv_timeout(PATIENCE).expect("the connection is closed");
+    assert!(!maps.has_synced() && maps.lister().is_empty());
+    assert_eq!(script.requests().len(), 1);
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod leave;
 mod panics;
 mod paused;
 mod sockets;
+mod sources;
 mod stop;
 mod support;
 mod tls;

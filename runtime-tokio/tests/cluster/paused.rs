@@ -270,3 +270,14 @@ async fn a_controller_whose_source_nobody_starts_says_so_in_ten_seconds_of_the_p
     factory.stop(HOUR).await.unwrap();
     assert!(told.try_recv().is_err(), "a stop is no loss");
 }
+
+#[tokio::test(start_paused = true)]
+async fn quiet_watch_of_a_custom_source_stays_open() {
+    let script = crate::sources::script::Script::with_objects(1);
+    let calls = script.calls.clone();
+    let spec = informer_tokio::InformerSpec::<crate::support::ConfigMap>::new();
+    let maps = informer_tokio::RunningInformer::start_from(script, spec, |_| {}).unwrap();
+    tokio::time::sleep(Duration::from_secs(3600)).await;
+    assert_eq!(calls.lines(), ["list", "watch 1"]);
+    assert!(maps.last_failure().is_none() && maps.degraded_since().is_none());
+}

@@ -162,6 +162,22 @@ impl<T> SharedStore<T> {
         committed
     }
 
+    /// Changes a store that has no informer, under the write lock. Return removed values, so that they drop outside it.
+    pub(crate) fn edit<R>(&self, change: impl FnOnce(&mut Store<T>) -> R) -> R {
+        let _changing = self.changing("a value is written");
+        change(&mut self.store.write())
+    }
+
+    /// Like `edit`, but changes a copy and swaps it in: readers do not wait, and a panic changes nothing.
+    pub(crate) fn edit_copy<R>(&self, change: impl FnOnce(&mut Store<T>) -> R) -> R {
+        let changing = self.changing("its values are replaced");
+        let mut copy = self.read(Store::clone);
+        let result = change(&mut copy);
+        std::mem::swap(&mut *self.store.write(), &mut copy);
+        drop(changing); // before the old values
+        result
+    }
+
     /// Gives the store the state of an earlier run, before anybody else has it. Gives back what it has twice.
     pub(crate) fn preload(&self, saved: Saved<T>) -> Vec<Obj<T>> {
         let (objects, version) = saved.into_parts();

@@ -70,7 +70,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
                 IoAction::Send(request) => {
                     let (in_flight, sink) = inbox.open(request.id);
                     requests.insert(request.id, in_flight);
-                    let work = request::run(Arc::clone(&factory), Box::new(request), sink);
+                    let work = request::run(Arc::clone(&factory), informer.source(), Box::new(request), sink);
                     factory.spawn(informer.enter(), || false, work);
                 }
                 IoAction::Cancel(id) => drop(requests.remove(&id)),

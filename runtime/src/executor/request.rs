@@ -3,6 +3,7 @@
 use super::inbox::ResponseSink;
 use super::shared::AsyncFactory;
 use crate::guard::guarded;
+use crate::informer::source::Source;
 use crate::sync::Arc;
 use crate::transport::error::Fault;
 use informer_core::reflector::End;
@@ -12,11 +13,23 @@ use std::pin::pin;
 use std::task::Poll;
 
 /// Runs a request until it ends or the driver cancels it. `request` is boxed so that a long watch does not keep room for it.
-pub(super) async fn run(factory: Arc<AsyncFactory>, request: Box<Request>, sink: ResponseSink) {
+pub(super) async fn run(factory: Arc<AsyncFactory>, source: Option<Source>, request: Box<Request>, sink: ResponseSink) {
     let _close = CloseIfStopping(&factory);
     let mut work = pin!(async {
         let exchange = guarded(async {
             factory.core.ask_gate(&request).map_err(|error| Fault::refused(&error).because(error))?;
+            if let Some(Source::Async(respond)) = source {
+                return Box::pin(async {
+                    sink.connected().await;
+                    let (head, mut next_chunk) = respond(&request).await;
+                    sink.head(head).await;
+                    while let Some(chunk) = poll_fn(&mut next_chunk).await {
+                        sink.chunk(chunk?.into()).await;
+                    }
+                    Ok(())
+                })
+                .await;
+            }
             let exchange = factory.transport.exchange(*{ request }, &sink);
             exchange.await
         });

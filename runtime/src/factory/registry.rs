@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::guard::drop_quietly;
 use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
+use crate::informer::source::Source;
 use crate::informer::{InformerHandle, InformerSpec, Inner, Owner, Shared, Status};
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -86,6 +87,22 @@ impl InformerRegistry {
             Box::new(drive)
         })?;
         Ok((informer, made.expect("nobody else asks for this feeder")))
+    }
+
+    /// A new informer that reads from a custom source. Like a fed informer, it is never shared.
+    pub(crate) fn with_source<T: Send + Sync + 'static>(
+        self: &Arc<Self>,
+        source: &Source,
+        spec: InformerSpec<T>,
+        shared: &Arc<Shared>,
+    ) -> Result<InformerHandle<T>, Error> {
+        let spec = shared.defaults.apply_resync(spec.for_custom_source()?);
+        let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
+        let options = options(&spec).with("source", format_args!("custom source {number}"));
+        self.get_or_make(spec, options, shared, false, |mut driver, _| {
+            driver.source = Some(source.clone());
+            Box::new(driver)
+        })
     }
 
     fn get_or_make<T: Send + Sync + 'static>(

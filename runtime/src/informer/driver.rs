@@ -54,6 +54,7 @@ use crate::guard::lock_order::{self, Held, Section};
 use crate::guard::{Quiet, drop_each, drop_quietly};
 use crate::handler::{Channel, Pushed};
 use crate::informer::reclaim::Replaced;
+use crate::informer::source::Source;
 use crate::informer::{Command, InformerSpec, Inner};
 use crate::observe::Observed;
 use crate::observe::tracing::Span;
@@ -122,6 +123,10 @@ pub trait Drive: Send {
     }
     /// Nothing has come, and the adapter is about to wait. What was kept for the next event is let go of.
     fn rest(&mut self) {}
+    /// The custom source that responds to this informer's requests in place of the server.
+    fn source(&self) -> Option<Source> {
+        None
+    }
 }
 
 /// The longest that an informer which runs lets its driver sleep: a suspend of the machine stops the clock that drivers
@@ -152,6 +157,7 @@ pub(crate) struct InformerDriver<T> {
     /// A change that waits for the detector, and how many of its objects that has seen.
     unseen: Option<(Commit<T>, usize)>,
     life: Option<Life>,
+    pub(crate) source: Option<Source>,
 }
 
 impl<T: Send + Sync + 'static> InformerDriver<T> {
@@ -176,6 +182,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             detector,
             unseen: None,
             life: Some(life),
+            source: None,
         }
     }
 
@@ -429,6 +436,10 @@ impl<T: Send + Sync + 'static> Drive for InformerDriver<T> {
 
     fn enter(&self) -> Option<Life> {
         Some(self.inner.status.lives.enter())
+    }
+
+    fn source(&self) -> Option<Source> {
+        self.source.clone()
     }
 
     fn rest(&mut self) {

@@ -1,10 +1,11 @@
 //! The adapters' `Factory`.
 
-/// Adds the methods that all adapters share to `Factory`, which has the field `inner`.
+/// Adds the methods that all adapters share to `Factory`, which has the field `inner`. The arguments are the adapter's
+/// source trait and the `Source` constructor for it.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! factory_methods {
-    () => {
+    ($source:ident, $erase:ident) => {
         mod common {
             use super::Factory;
             use crate::{Client, Error, FactoryOptions, FedSpec, Feeder, Informer, InformerSpec, Lagging, Leased};
@@ -109,6 +110,26 @@ macro_rules! factory_methods {
                     Ok(Leased::new(Informer::new(handle, Arc::clone(&self.inner)), lease))
                 }
 
+                /// Creates an informer that lists and watches `source` instead of the API server. It starts with the next
+                /// [`start`](Self::start), and works in an [offline](Self::offline) factory.
+                ///
+                /// The spec's resync period, transforms, backoff and saved state apply. Its list strategy, page size and
+                /// watch timeouts do not: a list is one call, and a watch lasts until the source ends it.
+                ///
+                /// # Errors
+                ///
+                /// If `spec` has a namespace or selector, an informer for this type and resource already exists, or the
+                /// factory has stopped.
+                #[doc(alias = "NewSharedIndexInformer", alias = "NewReflector")]
+                pub fn informer_from<T: Send + Sync + 'static>(
+                    &self,
+                    source: impl crate::$source,
+                    spec: InformerSpec<T>,
+                ) -> Result<Informer<T>, Error> {
+                    let source = $crate::informer::source::Source::$erase(source);
+                    Ok(Informer::new(self.inner.core.informer_from(&source, spec)?, Arc::clone(&self.inner)))
+                }
+
                 /// Creates an informer that you populate yourself through the returned [`Feeder`].
                 ///
                 /// Use it to cache data that does not come from Kubernetes, or to test a controller without a server, as in
@@ -207,7 +228,7 @@ macro_rules! async_factory {
             }
         }
 
-        $crate::factory_methods!();
+        $crate::factory_methods!(AsyncListerWatcher, from_async);
 
         impl Factory {
             /// Creates a factory with options, such as an observer.

@@ -129,14 +129,14 @@ mod tests {
 
     #[test]
     fn the_kubeconfig_that_is_written_names_the_server() {
-        let path = std::env::temp_dir().join(format!("informer-serve-{}.yaml", std::process::id()));
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("config");
         write_kubeconfig(&path, "http://127.0.0.1:4710").unwrap();
         let again = write_kubeconfig(&path, "http://127.0.0.1:4711");
         let config = Config::from_kubeconfig(&path, None);
         fs::write(&path, "kind: Config").unwrap();
         let refused = write_kubeconfig(&path, "http://127.0.0.1:4712").unwrap_err().to_string();
         let kept = fs::read_to_string(&path).unwrap();
-        fs::remove_file(&path).unwrap();
         again.unwrap();
         assert_eq!(config.unwrap().server.to_string(), "http://127.0.0.1:4711");
         assert_eq!(refused, format!("{}: is there already, and not from here; name another file", path.display()));

@@ -179,12 +179,11 @@ fn a_scenario_ends_with_0_1_or_2() {
     );
     assert_eq!((&outcome["name"], &outcome["runtime"]), (&"relist-order".into(), &"virtual".into()));
 
-    let folder = std::env::temp_dir().join(format!("informer-command-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let file = |change: &dyn Fn(&mut Value)| {
         let mut scenario: Value = serde_json::from_str(&std::fs::read_to_string(&sample).unwrap()).unwrap();
         change(&mut scenario);
-        let path = folder.join("relist-order.json");
+        let path = folder.path().join("relist-order.json");
         std::fs::write(&path, scenario.to_string()).unwrap();
         path.to_str().unwrap().to_string()
     };
@@ -204,5 +203,4 @@ fn a_scenario_ends_with_0_1_or_2() {
     }
     let (code, _, error) = finished(&["scenario", "/nowhere/x.json"]);
     assert!(code == Some(2) && error.contains("/nowhere/x.json"), "{error}");
-    std::fs::remove_dir_all(&folder).unwrap();
 }

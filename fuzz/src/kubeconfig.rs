@@ -34,10 +34,9 @@ pub fn run(data: &[u8]) {
 
 /// Everything that a user may get to see of a file.
 fn read(bytes: &[u8]) -> Vec<String> {
-    let path = std::env::temp_dir().join(format!("informer-fuzz-{}.kubeconfig", std::process::id()));
-    std::fs::write(&path, bytes).expect("write the file");
-    let loaded = Config::from_kubeconfig(&path, None);
-    let _ = std::fs::remove_file(&path); // a file that stays is no reason to fail
+    let file = tempfile::NamedTempFile::new().expect("create the file");
+    std::fs::write(&file, bytes).expect("write the file");
+    let loaded = Config::from_kubeconfig(&file, None);
     let mut shown = Vec::new();
     let mut show = |error: &dyn Error| {
         shown.push(format!("{error} {error:?}"));

@@ -367,7 +367,8 @@ fn a_refused_token_is_read_again_from_its_file() {
         informer_sim::Server::new(informer_sim::Config { token: Some("new".into()), ..Default::default() });
     server.register_common();
     let served = serve(server);
-    let path = std::env::temp_dir().join(format!("informer-blocking-token-{}", std::process::id()));
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("token");
     std::fs::write(&path, "old").unwrap();
     let config = Config::from_url(&served.url()).unwrap().with_token_source(TokenSource::file(&path));
     let client = Client::connect(config).unwrap();
@@ -386,7 +387,6 @@ fn a_refused_token_is_read_again_from_its_file() {
     std::fs::write(&path, "new").unwrap();
     factory.synced(PATIENCE).unwrap();
     factory.stop(STOP).unwrap();
-    std::fs::remove_file(&path).unwrap();
 }
 
 #[test]

@@ -117,7 +117,8 @@ fn a_server_on_a_unix_socket_is_reached_in_both_spellings() {
 
     let served = serve(server());
     put(&served, "m", "1");
-    let path = std::env::temp_dir().join(format!("informer-blocking-{}.sock", std::process::id()));
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("api.sock");
     let listener = UnixListener::bind(&path).unwrap();
     let behind = served.addr();
     // The threads end with the test process.

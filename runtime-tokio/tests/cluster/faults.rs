@@ -186,7 +186,8 @@ async fn a_token_that_is_replaced_opens_the_door() {
 #[tokio::test]
 async fn a_refused_token_file_is_read_again_at_once() {
     let served = guarded();
-    let file = std::env::temp_dir().join(format!("informer-tokio-token-{}", std::process::id()));
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("token");
     std::fs::write(&file, "stale").unwrap();
     let source = TokenSource::file(&file);
     // Read once, it would be kept for a minute.
@@ -195,7 +196,6 @@ async fn a_refused_token_file_is_read_again_at_once() {
     let config = Config::from_url(&served.url()).unwrap().with_token_source(source);
     let client = Client::connect(config).unwrap();
     let created = client.create("web", &ConfigMap::new("a", "1")).await;
-    std::fs::remove_file(&file).unwrap();
     assert_eq!(created.unwrap().text(), "1");
 }
 

@@ -107,7 +107,8 @@ async fn a_server_on_a_unix_socket_is_reached_in_both_spellings() {
 
     let served = serve();
     put(&served, "web/a", "1");
-    let path = std::env::temp_dir().join(format!("informer-tokio-{}.sock", std::process::id()));
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("api.sock");
     let listener = UnixListener::bind(&path).unwrap();
     let behind = served.addr();
     tokio::spawn(async move {

@@ -85,25 +85,16 @@ impl fmt::Debug for Log {
 }
 
 /// A folder that goes with this.
-pub(crate) struct Folder(PathBuf);
+pub(crate) struct Folder(tempfile::TempDir);
 
 impl Folder {
     pub(crate) fn new(name: &str) -> Self {
-        let name = format!("{}-{name}-{}", env!("CARGO_PKG_NAME"), std::process::id());
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir(&path).unwrap();
-        Folder(path)
+        Folder(tempfile::TempDir::with_prefix(name).unwrap())
     }
 
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
-        std::fs::write(self.0.join(name), text).unwrap();
-        self.0.join(name)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        std::fs::write(self.0.path().join(name), text).unwrap();
+        self.0.path().join(name)
     }
 }
 

@@ -4,30 +4,19 @@ use super::*;
 use informer_runtime::config::HttpVersion;
 use informer_runtime::transport::tls::TlsSource;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A folder that is gone when the test ends.
-struct Folder(PathBuf);
+struct Folder(tempfile::TempDir);
 
 impl Folder {
     fn new() -> Self {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
-        let name = format!("informer-tls-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir(&path).unwrap();
-        Folder(path)
+        Folder(tempfile::tempdir().unwrap())
     }
 
     fn write(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.0.join(name);
+        let path = self.0.path().join(name);
         std::fs::write(&path, text).unwrap();
         path
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
@@ -65,15 +54,15 @@ fn a_mounted_volume_that_swaps_its_link_is_followed() {
     let folder = Folder::new();
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     for (name, ca) in [("..1", &old), ("..2", &new)] {
-        std::fs::create_dir(folder.0.join(name)).unwrap();
-        std::fs::write(folder.0.join(name).join("ca.crt"), &ca.pem).unwrap();
+        std::fs::create_dir(folder.0.path().join(name)).unwrap();
+        std::fs::write(folder.0.path().join(name).join("ca.crt"), &ca.pem).unwrap();
     }
     let point_to = |name: &str| {
-        std::os::unix::fs::symlink(folder.0.join(name), folder.0.join("next")).unwrap();
-        std::fs::rename(folder.0.join("next"), folder.0.join("..data")).unwrap();
+        std::os::unix::fs::symlink(folder.0.path().join(name), folder.0.path().join("next")).unwrap();
+        std::fs::rename(folder.0.path().join("next"), folder.0.path().join("..data")).unwrap();
     };
     point_to("..1");
-    let source = source(&https().with_ca_file(folder.0.join("..data").join("ca.crt")));
+    let source = source(&https().with_ca_file(folder.0.path().join("..data").join("ca.crt")));
     point_to("..2");
     assert_eq!(next(&source, &new.issue(&["127.0.0.1"], |_| ()), None), Ok("hello".into()));
 }
@@ -160,7 +149,7 @@ fn paths_of_a_kubeconfig_are_followed_and_inline_data_is_not() {
         Config::from_kubeconfig(path, None).unwrap().tls.files
     };
     let files = kubeconfig("certificate-authority: ca.crt", "client-certificate: me.crt, client-key: me.key");
-    let at = |name: &str| Some(folder.0.join(name));
+    let at = |name: &str| Some(folder.0.path().join(name));
     assert_eq!((files.ca, files.client_cert, files.client_key), (at("ca.crt"), at("me.crt"), at("me.key")));
     let data = "LS0tLS1CRUdJTg==";
     let files = kubeconfig(

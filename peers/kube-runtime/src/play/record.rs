@@ -128,10 +128,9 @@ mod tests {
 
     #[test]
     fn a_recording_is_rewritten_for_more_than_times_only() {
-        let folder = std::env::temp_dir().join(format!("kube-rs-record-{}", std::process::id()));
-        let wrote =
-            [outcome(3, "5"), outcome(4, "5"), outcome(4, "6")].map(|new| record(&folder, &new).expect("written"));
-        fs::remove_dir_all(&folder).expect("a folder");
+        let folder = tempfile::tempdir().expect("a folder");
+        let wrote = [outcome(3, "5"), outcome(4, "5"), outcome(4, "6")]
+            .map(|new| record(folder.path(), &new).expect("written"));
         assert_eq!(wrote, [true, false, true]);
     }
 }

@@ -39,6 +39,7 @@ macro_rules! debug_is_display {
 
 mod compat;
 pub mod controller;
+pub mod credentials;
 pub mod decode;
 mod event;
 pub mod fifo;

@@ -6,3 +6,4 @@ macro_rules! page {
         mod $module {}
     };
 }
+page!(connecting, "connecting.md");

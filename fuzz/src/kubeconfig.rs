@@ -36,7 +36,8 @@ pub fn run(data: &[u8]) {
 fn read(bytes: &[u8]) -> Vec<String> {
     let file = tempfile::NamedTempFile::new().expect("create the file");
     std::fs::write(&file, bytes).expect("write the file");
-    let loaded = Config::from_kubeconfig(&file, None);
+    // Fuzz input must never run a program or contact an issuer.
+    let loaded = Config::from_kubeconfig(&file, None).and_then(Config::forbid_plugins);
     let mut shown = Vec::new();
     let mut show = |error: &dyn Error| {
         shown.push(format!("{error} {error:?}"));

@@ -46,7 +46,7 @@ impl Client {
 
     /// The configuration of this client.
     pub fn config(&self) -> &Config {
-        &self.transport.config
+        self.transport.config()
     }
 
     fn send(&self, attempt: Attempt) -> Result<Response, Fault> {

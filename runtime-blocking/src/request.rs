@@ -86,7 +86,7 @@ impl Reader {
             }
             return Ok(());
         }
-        let outgoing = Outgoing::request(&transport.config, request)?;
+        let outgoing = Outgoing::request(transport.config(), request)?;
         let limits = Limits { connect: deadline(Instant::now(), request.connect_within), answer: None };
         let mut answer = transport.exchange(&outgoing, &limits, self)?;
         self.push(Event::Head(std::mem::take(&mut answer.head)));
@@ -168,7 +168,7 @@ mod tests {
         let Some(ForDriver::Came((0, RequestId(7)), Event::End(End::Broken(text)))) = told.pop_front() else {
             panic!("no end")
         };
-        assert_eq!(text, "what carries out the request panicked: no luck");
+        assert_eq!(text, "the request panicked: no luck");
         assert!(told.is_empty());
         factory.stop(Duration::from_secs(2)).unwrap();
     }

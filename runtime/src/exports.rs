@@ -8,7 +8,7 @@ pub use crate::cache::mutation_detector::MutationCheck;
 pub use crate::cache::own_writes::OwnWrites;
 pub use crate::cache::pages::{Page, PageToken, Pages};
 pub use crate::clock::WallClock;
-pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Pings, Secret, TokenSource};
+pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Impersonation, Pings, Secret, TokenSource};
 pub use crate::controller::{Context, GATE_PATIENCE};
 pub use crate::error::Refusal;
 pub use crate::events::acked::{Item, ItemOptions};

@@ -2,11 +2,16 @@
 
 pub mod blocking_call;
 pub mod connect;
+mod credentials;
 pub mod error;
 pub mod flow_control;
 pub mod http1;
 pub mod idle_pool;
+mod oidc;
 pub mod request;
+pub mod reuse;
+pub mod route;
 pub(crate) mod send_gate;
 pub mod stream_limit;
 pub mod tls;
+pub mod tunnel;

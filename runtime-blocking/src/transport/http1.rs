@@ -8,123 +8,18 @@
 //! than [`TURN`] before the other has its turn: a server that answers before it has taken the whole request waits until
 //! its answer is read, and must not find us waiting for it.
 
-use super::socket::{Handle, Socket};
+use super::socket::Handle;
+use super::stream::Stream;
 use informer_core::wire::Head;
 use informer_runtime::fault::Fault;
 use informer_runtime::http1::{Exchange, Part};
 use informer_runtime::outgoing::{Outgoing, Unanswered};
-use rustls::{ClientConnection, StreamOwned};
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 
 /// How long a write or read waits while the other may be what the server waits for. Most requests go out with the first
 /// write, and nobody waits.
 const TURN: Duration = Duration::from_millis(10);
-
-enum Stream {
-    Plain(Socket),
-    Tls(Box<StreamOwned<ClientConnection, Socket>>),
-}
-
-impl Stream {
-    fn socket(&mut self) -> &mut Socket {
-        match self {
-            Stream::Plain(socket) => socket,
-            Stream::Tls(stream) => &mut stream.sock,
-        }
-    }
-
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
-            let read = match self {
-                Stream::Plain(socket) => socket.read(buffer),
-                Stream::Tls(stream) => {
-                    let StreamOwned { conn, sock } = &mut **stream;
-                    let read = read_tls(conn, sock, buffer);
-                    if matches!(&read, Err(error) if error.kind() == ErrorKind::InvalidData) {
-                        // The server is told why, if it listens.
-                        sock.hurry();
-                        let _ = conn.write_tls(sock);
-                    }
-                    read
-                }
-            };
-            match read {
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                read => return read,
-            }
-        }
-    }
-
-    /// Writes some of it.
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        loop {
-            let written = match self {
-                Stream::Plain(socket) => socket.write(bytes),
-                // What it was given before goes first: it takes only so much ahead.
-                Stream::Tls(stream) => flush_tls(stream).and_then(|()| stream.conn.writer().write(bytes)),
-            };
-            match written {
-                Ok(0) => return Err(ErrorKind::WriteZero.into()),
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                written => return written,
-            }
-        }
-    }
-
-    /// False if the other side has closed it, or has said something unasked, which is lost then. It may have come long ago,
-    /// and lie in TLS.
-    fn is_quiet(&mut self) -> bool {
-        let read = match self {
-            Stream::Plain(socket) => socket.at_once(|mut socket| socket.read(&mut [0])),
-            Stream::Tls(stream) => {
-                let StreamOwned { conn, sock } = &mut **stream;
-                sock.at_once(|mut socket| read_tls(conn, &mut socket, &mut [0]))
-            }
-        };
-        matches!(read, Err(error) if error.kind() == ErrorKind::WouldBlock)
-    }
-
-    /// True if TLS has something to write: the rest of what it was given, or an answer of its own.
-    fn holds_back(&self) -> bool {
-        match self {
-            Stream::Plain(_) => false,
-            Stream::Tls(stream) => stream.conn.wants_write(),
-        }
-    }
-
-    /// Writes that.
-    fn flush(&mut self) -> io::Result<()> {
-        match self {
-            Stream::Plain(_) => Ok(()),
-            Stream::Tls(stream) => flush_tls(stream),
-        }
-    }
-}
-
-/// Writes, and reads nothing: `StreamOwned` reads where a write would wait, and then keeps that from its reader.
-fn flush_tls(stream: &mut StreamOwned<ClientConnection, Socket>) -> io::Result<()> {
-    while stream.conn.wants_write() {
-        match stream.conn.write_tls(&mut stream.sock) {
-            Ok(0) => return Err(ErrorKind::WriteZero.into()),
-            Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
-            Ok(_) | Err(_) => {}
-        }
-    }
-    Ok(())
-}
-
-/// Reads, and writes nothing that waits: `StreamOwned` would first send what the server does not take.
-fn read_tls(tls: &mut ClientConnection, socket: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
-    loop {
-        match tls.reader().read(buffer) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-            read => return read,
-        }
-        tls.read_tls(socket)?;
-        tls.process_new_packets().map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
-    }
-}
 
 /// A connection that stands.
 pub(crate) struct Wire {
@@ -139,19 +34,7 @@ pub(crate) struct Wire {
 }
 
 impl Wire {
-    pub(crate) fn plain(socket: Socket) -> Self {
-        Wire::new(Stream::Plain(socket))
-    }
-
-    /// Shakes hands.
-    pub(crate) fn tls(mut socket: Socket, mut tls: ClientConnection) -> io::Result<Self> {
-        while tls.is_handshaking() {
-            tls.complete_io(&mut socket)?;
-        }
-        Ok(Wire::new(Stream::Tls(Box::new(StreamOwned::new(tls, socket)))))
-    }
-
-    fn new(stream: Stream) -> Self {
+    pub(super) fn new(stream: Stream) -> Self {
         Wire { stream, exchange: Exchange::new(), drained: false, blocked: false, deaf: false }
     }
 
@@ -242,19 +125,14 @@ impl Wire {
 impl Drop for Wire {
     /// Another thread may still hold a handle of the socket; the server is to see the end now.
     fn drop(&mut self) {
-        if let Stream::Tls(stream) = &mut self.stream {
-            stream.conn.send_close_notify();
-            // A courtesy: a server that is gone does not need it, and it must not wait.
-            stream.sock.hurry();
-            let _ = stream.conn.write_tls(&mut stream.sock);
-        }
-        self.stream.socket().handle().shut();
+        self.stream.close();
     }
 }
 
 #[cfg(all(test, unix))]
 mod tests {
     use super::*;
+    use crate::transport::socket::Socket;
     use informer_core::Resource;
     use informer_runtime::Config;
     use informer_runtime::api::ApiRequest;
@@ -268,7 +146,7 @@ mod tests {
 
     fn pair() -> (Wire, UnixStream) {
         let (ours, theirs) = UnixStream::pair().unwrap();
-        (Wire::plain(Socket::new(Handle::Unix(ours), Instant::now() + Duration::from_secs(60))), theirs)
+        (Wire::new(Stream::Plain(Socket::new(Handle::Unix(ours), Instant::now() + Duration::from_secs(60)))), theirs)
     }
 
     fn write(bytes: usize) -> Outgoing {

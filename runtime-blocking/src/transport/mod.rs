@@ -2,31 +2,31 @@
 
 mod http1;
 mod socket;
+mod stream;
 
 pub(crate) use http1::Wire;
 pub(crate) use socket::Handle;
 
 use informer_core::wire::Head;
 use informer_runtime::Error;
-use informer_runtime::addresses::{Refusals, shares};
 use informer_runtime::aside::{Answered, Aside};
 use informer_runtime::config::{Config, HttpVersion};
 use informer_runtime::fault::Fault;
 use informer_runtime::idle::Idle;
 use informer_runtime::outgoing::Outgoing;
 use informer_runtime::sync::Arc;
-use informer_runtime::tls::{self, TlsSource};
-use rustls::ClientConnection;
-use rustls_pki_types::ServerName;
+use informer_runtime::transport::connect::dial_blocking;
+use informer_runtime::transport::reuse::may_keep;
+use informer_runtime::transport::route::{Handshake, Route};
 use socket::Socket;
 use std::io;
-use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::time::Instant;
+use stream::Stream;
 
 /// Connections to one API server.
 pub(crate) struct Transport {
-    pub(crate) config: Config,
-    tls: Option<(TlsSource, ServerName<'static>)>,
+    route: Route,
     idle: Idle<Wire>,
     aside: Aside,
     resolved: Answered<Result<Vec<SocketAddr>, Arc<io::Error>>>,
@@ -57,11 +57,12 @@ pub(crate) trait Watcher {
 impl Transport {
     pub(crate) fn new(config: Config) -> Result<Self, Error> {
         config.check_http1("informer-blocking")?;
-        let tls = match TlsSource::new(&config, HttpVersion::Http1)? {
-            None => None,
-            Some(tls) => Some((tls, tls::server_name(&config)?)),
-        };
-        Ok(Transport { config, tls, idle: Idle::default(), aside: Aside::default(), resolved: Answered::default() })
+        let route = Route::new(config, HttpVersion::Http1)?;
+        Ok(Transport { route, idle: Idle::default(), aside: Aside::default(), resolved: Answered::default() })
+    }
+
+    pub(crate) fn config(&self) -> &Config {
+        self.route.config()
     }
 
     /// Sends a request, over an idle connection if it may and there is one, and reads the head of its answer.
@@ -71,29 +72,28 @@ impl Transport {
         limits: &Limits,
         watcher: &dyn Watcher,
     ) -> Result<Answer, Fault> {
-        if outgoing.fresh {
-            // What lies beside a suspect is suspect.
-            self.forget_idle();
-            if let Some((source, _)) = &self.tls {
-                source.suspect();
-            }
+        if self.route.fetches_credentials() {
+            // Like a dial, the wait for a plugin cannot be interrupted, so a stop must not wait for this thread.
+            watcher.dialing()?;
         }
-        // A watch is open for minutes: it gets a connection of its own, and none is kept after it.
-        let may_reuse = !outgoing.fresh && !outgoing.watch;
-        let mut standing = may_reuse.then(|| self.take_idle()).flatten();
-        let mut sends = 0;
+        let timeout = limits.connect.saturating_duration_since(Instant::now());
+        let outgoing = &*self.route.authorize_blocking(outgoing, timeout)?;
+        let mut attempts = self.route.begin(outgoing);
+        if attempts.retires_connections() {
+            self.forget_idle();
+        }
         loop {
-            let opened = standing.is_none();
-            let mut wire = match standing.take() {
-                Some(wire) => wire,
-                None => self.connect(limits.connect, watcher)?,
-            };
+            let idle = attempts.may_take_idle().then(|| self.take_idle()).flatten();
+            let opened = idle.is_none();
+            let mut wire = idle.map_or_else(|| self.connect(outgoing, limits.connect, watcher), Ok)?;
             watcher.connected(&mut wire)?;
             wire.set_deadline(limits.answer)?;
-            sends += 1;
             match wire.ask(outgoing) {
-                Ok(head) => return Ok(Answer { wire, head }),
-                Err(_) if outgoing.may_go_again(sends, wire.unanswered(opened)) => {}
+                Ok(head) => {
+                    self.route.responded(outgoing, head.status);
+                    return Ok(Answer { wire, head });
+                }
+                Err(_) if attempts.retry(wire.unanswered(opened), None) => {}
                 Err(fault) => return Err(fault),
             }
         }
@@ -101,7 +101,7 @@ impl Transport {
 
     /// Keeps the connection of an answer for another request if it is good for one.
     pub(crate) fn keep(&self, mut answer: Answer, outgoing: &Outgoing) {
-        if !outgoing.watch && answer.wire.is_usable() {
+        if may_keep(outgoing.watch) && answer.wire.is_usable() {
             self.idle.keep(answer.wire);
         }
     }
@@ -115,60 +115,38 @@ impl Transport {
         std::iter::from_fn(|| self.idle.take()).find_map(|mut wire| wire.is_usable().then_some(wire))
     }
 
-    fn connect(&self, by: Instant, watcher: &dyn Watcher) -> Result<Wire, Fault> {
+    fn connect(&self, outgoing: &Outgoing, by: Instant, watcher: &dyn Watcher) -> Result<Wire, Fault> {
         watcher.dialing()?;
-        let server = &self.config.server;
-        #[cfg(unix)]
-        if let Some(path) = server.unix_socket() {
-            return self.shake_hands(self.open_unix(path, by)?, by, watcher);
-        }
-        let (mut refusals, mut last) = (Refusals::default(), None);
-        let addresses = self.resolve(by)?;
-        for (address, patience) in shares(addresses, by.saturating_duration_since(Instant::now())) {
-            let left = by.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                refusals.add(address, "the time for it ran out");
-                break;
-            }
-            match TcpStream::connect_timeout(&address, patience.min(left)) {
-                Ok(tcp) => {
-                    // Requests are written whole: waiting for more to send only delays them.
-                    let _ = tcp.set_nodelay(true);
-                    return self.shake_hands(Handle::Tcp(tcp), by, watcher);
-                }
-                Err(error) => {
-                    refusals.add(address, &error);
-                    last = Some(error);
-                }
-            }
-        }
-        let fault = Fault::refused(refusals.of(server.host()));
-        Err(match last {
-            Some(error) => fault.because(error),
-            None => fault,
-        })
-    }
-
-    fn shake_hands(&self, handle: Handle, by: Instant, watcher: &dyn Watcher) -> Result<Wire, Fault> {
+        self.route.reload_files();
+        let handle = self.open(by).map_err(|fault| self.route.dial_failed(fault))?;
         watcher.connecting(&handle)?;
-        let socket = Socket::new(handle, by);
-        let Some((source, name)) = &self.tls else { return Ok(Wire::plain(socket)) };
-        let failed = |error: &(dyn std::error::Error + 'static)| {
-            Fault::broken(format_args!("TLS with {}: {}", self.config.server.authority(), source.failed(error)))
-        };
-        let tls =
-            ClientConnection::new(source.current(), name.clone()).map_err(|error| failed(&error).because(error))?;
-        Wire::tls(socket, tls).map_err(|error| failed(&error).because(error))
+        let mut stream = Stream::Plain(Socket::new(handle, by));
+        for handshake in self.route.handshakes(outgoing) {
+            match handshake {
+                Handshake::Tunnel(tunnel) => tunnel.run(&mut stream)?,
+                Handshake::Tls(tls) => stream = Stream::Tls(Box::new(tls.run(&mut stream)?), Box::new(stream)),
+            }
+        }
+        Ok(Wire::new(stream))
     }
 
-    /// The addresses of the server's host.
+    fn open(&self, by: Instant) -> Result<Handle, Fault> {
+        let peer = self.route.first_hop();
+        #[cfg(unix)]
+        if let Some(path) = peer.unix_socket() {
+            return self.open_unix(path, by);
+        }
+        dial_blocking(peer.host(), self.resolve(by)?, by).map(Handle::Tcp)
+    }
+
+    /// The addresses of the server or its proxy.
     fn resolve(&self, by: Instant) -> Result<Vec<SocketAddr>, Fault> {
-        let (host, port) = (self.config.server.host(), self.config.server.port());
+        let (host, port) = (self.route.first_hop().host(), self.route.first_hop().port());
         if let Ok(ip) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(ip, port)]);
         }
         let late = |why| Fault::refused(format_args!("{host:?} was not resolved in time{why}"));
-        let turn = self.aside.turn(by).ok_or_else(|| late(": the system has not answered an earlier look-up yet"))?;
+        let turn = self.aside.turn(by).ok_or_else(|| late(": an earlier lookup is still running"))?;
         let name = host.to_string();
         let look_up = move || {
             let found = (name.as_str(), port).to_socket_addrs();
@@ -186,7 +164,7 @@ impl Transport {
         match turn.call(by, move || std::os::unix::net::UnixStream::connect(to))? {
             Some(Ok(socket)) => Ok(Handle::Unix(socket)),
             Some(Err(error)) => Err(refused(&error).because(error)),
-            None => Err(refused(&"the time for it ran out")),
+            None => Err(refused(&"timed out")),
         }
     }
 }

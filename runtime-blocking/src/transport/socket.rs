@@ -63,11 +63,12 @@ pub(crate) struct Socket {
     handle: Handle,
     deadline: Option<Instant>,
     patience: Option<Duration>,
+    nonblocking: bool,
 }
 
 impl Socket {
     pub(crate) fn new(handle: Handle, deadline: Instant) -> Self {
-        Socket { handle, deadline: Some(deadline), patience: None }
+        Socket { handle, deadline: Some(deadline), patience: None, nonblocking: false }
     }
 
     pub(crate) fn handle(&self) -> &Handle {
@@ -97,22 +98,18 @@ impl Socket {
         Ok(())
     }
 
-    /// Reads what is there; [`ErrorKind::WouldBlock`] if there is nothing, whatever the deadline.
-    pub(crate) fn at_once(&self, read: impl FnOnce(&Handle) -> io::Result<usize>) -> io::Result<usize> {
-        self.handle.set_nonblocking(true)?;
-        let read = read(&self.handle);
-        self.handle.set_nonblocking(false)?;
-        read
-    }
-
-    /// From now on writes take what there is room for and wait for nothing.
-    pub(crate) fn hurry(&mut self) {
-        self.deadline = None;
-        let _ = self.handle.set_nonblocking(true);
+    /// While on, reads and writes that would wait fail with [`ErrorKind::WouldBlock`], whatever the deadline.
+    pub(crate) fn set_nonblocking(&mut self, on: bool) -> io::Result<()> {
+        self.handle.set_nonblocking(on)?;
+        self.nonblocking = on;
+        Ok(())
     }
 
     /// How long a read or write may take.
     fn left(&self) -> io::Result<Option<Duration>> {
+        if self.nonblocking {
+            return Ok(None);
+        }
         let Some(deadline) = self.deadline else { return Ok(self.patience) };
         let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() { Err(late()) } else { Ok(Some(self.patience.map_or(left, |patience| patience.min(left)))) }
@@ -121,7 +118,7 @@ impl Socket {
     /// A timeout of a socket comes as `WouldBlock` on Unix, as `TimedOut` on Windows.
     fn named<T>(&self, result: io::Result<T>) -> io::Result<T> {
         result.map_err(|error| {
-            if !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) {
+            if self.nonblocking || !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) {
                 return error;
             }
             let is_late = self.patience.is_none() || self.left().is_err();
@@ -131,7 +128,7 @@ impl Socket {
 }
 
 fn late() -> io::Error {
-    io::Error::new(ErrorKind::TimedOut, "the time for it ran out")
+    io::Error::new(ErrorKind::TimedOut, "timed out")
 }
 
 impl Read for Socket {

@@ -168,7 +168,7 @@ fn a_call_ends_at_its_timeout() {
     let client = client(&script.url()).timeout(Duration::from_millis(200));
     let began = Instant::now();
     let error = client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err();
-    assert!(error.to_string().contains("the time for it ran out"), "{error}");
+    assert!(error.to_string().contains("timed out"), "{error}");
     assert!(began.elapsed() < PATIENCE);
 }
 

@@ -2,6 +2,7 @@
 
 mod captured;
 mod client;
+mod connect;
 mod controller;
 mod fed;
 mod forms;

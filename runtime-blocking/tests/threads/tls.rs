@@ -160,18 +160,20 @@ fn a_certificate_of_another_ca_is_refused_with_the_way_out() {
     let config = Config::from_url(&format!("https://{addr}")).unwrap();
     let client = Client::connect(config.clone().with_ca(authority("ours").pem)).unwrap();
     let error = client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().to_string();
-    assert!(error.contains("issued by an unknown CA; give the cluster's CA as certificate-authority"), "{error}");
+    assert!(error.contains("issued by an unknown CA; set the cluster's CA as certificate-authority"), "{error}");
 
     let factory = Factory::new(client);
     factory.informer_with(impatient());
     factory.start();
     eventually("it failed", || factory.lagging().iter().any(|lagging| lagging.failure.is_some()));
     let error = factory.synced(Duration::from_millis(1)).unwrap_err().to_string();
-    assert!(error.contains("issued by an unknown CA"), "{error}");
+    assert!(error.contains("issued by an unknown CA") && error.contains("CertificateError"), "{error}");
     factory.stop(STOP).unwrap();
 
-    // Without a CA there is no client at all; `insecure` is a choice.
-    assert!(Client::connect(config.clone()).unwrap_err().to_string().contains("no CA to check"));
+    // The system roots do not know this CA. A machine without any refuses to create the client.
+    let error = Client::connect(config.clone()).and_then(|client| client.get::<ConfigMap>(&Key::new("ns", "m")));
+    let error = error.unwrap_err().to_string();
+    assert!(error.contains("issued by an unknown CA") || error.contains("no system roots"), "{error}");
     let insecure = Client::connect(config.insecure(true)).unwrap();
     assert!(insecure.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().is_not_found());
 }

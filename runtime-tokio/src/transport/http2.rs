@@ -1,5 +1,8 @@
 //! HTTP/2: many requests at a time on a connection, which has a task of its own.
 //!
+//! This uses `h2` directly. hyper's client hides the server's stream limit, queues requests beyond it, and detaches the task that
+//! owns the socket. Here the limit decides when to open another connection.
+//!
 //! ```text
 //!            ┌──────────── task: reads, writes, pings ────────────┐
 //! open ──► SETTINGS came: Connection ──► place ──► head ──► part … ──► end

@@ -18,7 +18,7 @@
 //! resets the connection that carries them, and would take every list along. Within a connection nobody starves either:
 //! see [`http2`].
 //!
-//! Whether a request is sent again is not decided here: [`Outgoing::may_go_again`] says it.
+//! [`Attempts`] decides which connections a request may use, and whether it is sent again.
 
 mod dial;
 pub(crate) mod http1;
@@ -26,13 +26,13 @@ pub(crate) mod http2;
 mod pool;
 
 use bytes::Bytes;
-use dial::Dialer;
 use informer_core::wire::Head;
 use informer_runtime::config::{HttpVersion, TokenSource};
 use informer_runtime::fault::Fault;
-use informer_runtime::outgoing::{MAX_SENDS, Outgoing, Unanswered};
-use informer_runtime::streams::Streams;
+use informer_runtime::outgoing::{Outgoing, Unanswered};
 use informer_runtime::sync::{Arc, Mutex};
+use informer_runtime::transport::reuse::{Attempts, may_keep};
+use informer_runtime::transport::route::Route;
 use informer_runtime::{Config, Error};
 use pool::Pool;
 use std::future::Future;
@@ -92,15 +92,6 @@ impl Line {
     }
 }
 
-/// Which connections will do.
-#[derive(PartialEq, Eq)]
-enum Pick {
-    Any,
-    /// Any but this one, which has just refused.
-    Not(Streams),
-    New,
-}
-
 /// HTTP/2 connections for requests of one kind.
 #[derive(Default)]
 struct Lane {
@@ -110,19 +101,16 @@ struct Lane {
 }
 
 impl Lane {
-    fn place(&self, pick: &Pick) -> Option<http2::Place> {
+    fn place(&self, attempts: &Attempts<'_>) -> Option<http2::Place> {
         let mut open = self.open.lock();
         open.retain(http2::Connection::is_open);
-        open.iter()
-            .filter(|connection| !matches!(pick, Pick::Not(refused) if refused == connection.streams()))
-            .find_map(http2::Connection::place)
+        open.iter().filter(|connection| attempts.may_share(connection.streams())).find_map(http2::Connection::place)
     }
 }
 
 /// Makes connections to one server, and keeps those that can serve another request.
 pub(crate) struct Connector {
-    config: Arc<Config>,
-    dialer: Dialer,
+    route: Arc<Route>,
     idle: Pool<http1::Connection>,
     watches: Lane,
     others: Lane,
@@ -134,15 +122,13 @@ pub(crate) struct Connector {
 
 impl Connector {
     pub(crate) fn new(config: Config) -> Result<Self, Error> {
-        let dialer = Dialer::new(&config)?;
         let wanted = config.http_version;
         let spoken = match wanted == HttpVersion::Auto {
             true => (!config.server.is_tls()).then_some(HttpVersion::Http1),
             false => Some(wanted),
         };
         Ok(Connector {
-            config: Arc::new(config),
-            dialer,
+            route: Arc::new(Route::new(config, wanted)?),
             idle: Pool::default(),
             watches: Lane::default(),
             others: Lane::default(),
@@ -152,7 +138,7 @@ impl Connector {
     }
 
     pub(crate) fn config(&self) -> &Config {
-        &self.config
+        self.route.config()
     }
 
     /// Makes a request; `None` if the runtime shuts down meanwhile.
@@ -160,12 +146,12 @@ impl Connector {
         &self,
         make: impl FnOnce(&Config) -> Result<Outgoing, Error> + Send + 'static,
     ) -> Option<Result<Outgoing, Error>> {
-        if !matches!(self.config.token, TokenSource::File(_)) {
-            return Some(make(&self.config));
+        if !matches!(self.config().token, TokenSource::File(_)) {
+            return Some(make(self.config()));
         }
         // A network mount that hangs must not stop the tasks of this thread.
-        let config = Arc::clone(&self.config);
-        spawn_blocking(move || make(&config)).await.ok()
+        let route = Arc::clone(&self.route);
+        spawn_blocking(move || make(route.config())).await.ok()
     }
 
     /// Sends a request and waits for the head of its answer. Name resolution, connect and TLS may take `within`; how
@@ -176,38 +162,36 @@ impl Connector {
         within: Duration,
         mut connected: impl FnMut() -> C,
     ) -> Result<Answer, Fault> {
-        let mut pick = Pick::Any;
-        if outgoing.fresh {
-            // What lies beside a suspect is suspect. Streams on them go on.
+        let outgoing = &*self.route.authorize(outgoing, within, tokio::time::sleep).await?;
+        let mut attempts = self.route.begin(outgoing);
+        if attempts.retires_connections() {
             self.retire();
-            self.dialer.suspect();
-            pick = Pick::New;
         }
-        let mut sends = 1;
         loop {
-            let (line, opened) = self.line(outgoing.watch, within, &pick).await?;
+            let (line, opened) = self.line(outgoing, within, &attempts).await?;
             connected().await;
-            let next = match &line {
-                Line::Http2(place) if sends + 1 < MAX_SENDS => Pick::Not(place.streams().clone()),
-                Line::Http1(_) | Line::Http2(_) => Pick::New,
+            let shared = match &line {
+                Line::Http1(_) => None,
+                Line::Http2(place) => Some(place.streams().clone()),
             };
-            let lost = match line.send(outgoing).await {
-                Ok(answer) => return Ok(answer),
-                Err(lost) => lost,
-            };
-            let Lost { fault, unread, dead, answered } = lost;
-            if !outgoing.may_go_again(sends, Unanswered { unread, dead, answered, opened }) {
-                return Err(fault);
+            match line.send(outgoing).await {
+                Ok(answer) => {
+                    self.route.responded(outgoing, answer.head.status);
+                    return Ok(answer);
+                }
+                Err(Lost { fault, unread, dead, answered }) => {
+                    if !attempts.retry(Unanswered { unread, dead, answered, opened }, shared) {
+                        return Err(fault);
+                    }
+                }
             }
-            sends += 1;
-            pick = next;
         }
     }
 
     /// Takes back what is left of an answer that was read to its end.
     pub(crate) async fn finished(&self, answer: Answer, is_watch: bool) {
         if let Body::Http1(body) = answer.body
-            && !is_watch // the next watch opens its own: kept, they would only pile up
+            && may_keep(is_watch)
             && let Some(connection) = body.into_idle().await
         {
             self.idle.keep(connection);
@@ -240,24 +224,29 @@ impl Connector {
     }
 
     /// A connection, and whether it was opened for this request.
-    async fn line(&self, watch: bool, within: Duration, pick: &Pick) -> Result<(Line, bool), Fault> {
-        let lane = if watch { &self.watches } else { &self.others };
-        if let Some(line) = self.standing(lane, watch, pick).await {
+    async fn line(
+        &self,
+        outgoing: &Outgoing,
+        within: Duration,
+        attempts: &Attempts<'_>,
+    ) -> Result<(Line, bool), Fault> {
+        let lane = if outgoing.watch { &self.watches } else { &self.others };
+        if let Some(line) = self.standing(lane, attempts).await {
             return Ok((line, false));
         }
         let mut turn = None;
-        if *pick != Pick::New && self.shares() {
+        if !attempts.needs_new_connection() && self.shares() {
             turn = Some(lane.opening.lock().await);
-            if let Some(line) = self.standing(lane, watch, pick).await {
+            if let Some(line) = self.standing(lane, attempts).await {
                 return Ok((line, false));
             }
             if !self.shares() {
                 turn = None;
             }
         }
-        let (stream, version) = self.dialer.dial(within).await?;
+        let (stream, version) = dial::dial(&self.route, outgoing, within).await?;
         let line = if version == HttpVersion::Http2 {
-            let connection = http2::open(stream, self.dialer.pings()).await?;
+            let connection = http2::open(stream, self.config().pings).await?;
             let place = connection.place().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
             lane.open.lock().push(connection);
             Line::Http2(place)
@@ -269,15 +258,12 @@ impl Connector {
         Ok((line, true))
     }
 
-    async fn standing(&self, lane: &Lane, watch: bool, pick: &Pick) -> Option<Line> {
-        if *pick == Pick::New {
-            return None;
-        }
-        if let Some(place) = lane.place(pick) {
+    async fn standing(&self, lane: &Lane, attempts: &Attempts<'_>) -> Option<Line> {
+        if let Some(place) = lane.place(attempts) {
             return Some(Line::Http2(place));
         }
-        if watch {
-            return None; // over HTTP/1.1 it has one to itself, so that its end can close it
+        if !attempts.may_take_idle() {
+            return None;
         }
         while let Some(mut connection) = self.idle.take() {
             if connection.is_usable().await {

@@ -112,13 +112,13 @@ async fn a_server_of_another_ca_is_named_so() {
     let config = Config::from_url(&format!("https://{front}")).unwrap().with_ca(authority().0);
     let client = Client::connect(config).unwrap();
     let error = client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err().to_string();
-    assert!(error.contains("give the cluster's CA as certificate-authority"), "{error}");
+    assert!(error.contains("set the cluster's CA as certificate-authority"), "{error}");
     let factory = Factory::new(client);
     let maps = factory.informer::<ConfigMap>();
     factory.start();
     eventually("a failure", || maps.last_failure().is_some()).await;
     let failure = maps.last_failure().unwrap().to_string();
-    assert!(failure.contains("give the cluster's CA as certificate-authority"), "{failure}");
+    assert!(failure.contains("set the cluster's CA as certificate-authority"), "{failure}");
     factory.stop(STOP).await.unwrap();
 }
 
@@ -232,9 +232,10 @@ async fn a_certificate_that_is_refused_with_401_is_shown_anew_on_a_new_connectio
 }
 
 #[test]
-fn a_client_without_a_ca_is_refused_before_it_connects() {
-    let error = Client::connect(Config::from_url("https://127.0.0.1:1").unwrap()).unwrap_err().to_string();
-    assert!(error.contains("no CA to check the server's certificate against"), "{error}");
+fn missing_ca_file_does_not_fall_back_to_the_system_roots() {
+    let config = Config::from_url("https://127.0.0.1:1").unwrap().with_ca_file("/nonexistent/ca.crt");
+    let error = Client::connect(config).unwrap_err().to_string();
+    assert!(error.contains("certificate-authority: cannot read"), "{error}");
 }
 
 #[tokio::test]

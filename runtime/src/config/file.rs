@@ -5,10 +5,10 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// The largest kubeconfig that is read: thousands of clusters with their certificates inline fit.
+/// The size limit of a kubeconfig, in bytes. It fits thousands of clusters with inline certificates.
 pub const MAX_KUBECONFIG: u64 = 16 * 1024 * 1024;
 
-/// The largest certificate, key or token file that is read: a bundle of every public CA is a quarter of it.
+/// The size limit of a certificate, key or token file, in bytes: four times a bundle of all public CAs.
 pub const MAX_CREDENTIAL_FILE: u64 = 1024 * 1024;
 
 /// The whole file, or an error that names it; never more than `limit` bytes.

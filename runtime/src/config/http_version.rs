@@ -1,18 +1,18 @@
-//! Which HTTP is spoken with the server, and how a dead connection is found.
+//! The HTTP version, and HTTP/2 health checks.
 
 use std::fmt;
 use std::time::Duration;
 
-/// Which version of HTTP is spoken. `informer-tokio` speaks both, `informer-blocking` HTTP/1.1 alone.
+/// The HTTP version. `informer-tokio` supports both; the other adapters support only HTTP/1.1.
 ///
 /// | | https | http |
 /// |---|---|---|
-/// | `Auto` | what the server chooses (ALPN), asked anew with each connection | HTTP/1.1 |
+/// | `Auto` | negotiated for each connection (ALPN) | HTTP/1.1 |
 /// | `Http1` | HTTP/1.1 | HTTP/1.1 |
-/// | `Http2` | HTTP/2; a server that does not speak it is an error | HTTP/2 without a question (prior knowledge) |
+/// | `Http2` | HTTP/2; a server that does not speak it is an error | HTTP/2 with prior knowledge |
 ///
-/// `Http1` is the way out where a proxy on the way resets long streams together with the connection that carries them:
-/// each watch then has a connection to itself. `Http2` over http is for tests and for meshes, whose sidecar encrypts.
+/// Choose `Http1` if a proxy resets connections that carry long streams: each watch then has its own connection. `Http2`
+/// over http is for tests, and for service meshes whose sidecar encrypts.
 ///
 /// ```
 /// use informer_runtime::config::{Config, HttpVersion};
@@ -24,7 +24,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 #[non_exhaustive]
 pub enum HttpVersion {
-    /// Whatever the server prefers of what the adapter speaks.
+    /// The server's choice among the versions that the adapter supports.
     #[default]
     Auto,
     /// HTTP/1.1: a connection per watch.
@@ -45,8 +45,8 @@ impl HttpVersion {
     }
 }
 
-/// When a connection of HTTP/2 is asked whether its server is there. A connection of HTTP/1.1 is found dead by the silence
-/// of its watch ([`Tuning::watch_silence`](informer_core::reflector::Tuning::watch_silence)).
+/// When to ping an HTTP/2 connection. A dead HTTP/1.1 connection is detected by TCP keepalive and by
+/// [`Tuning::watch_silence`](informer_core::reflector::Tuning::watch_silence).
 ///
 /// ```
 /// use informer_runtime::config::{Config, Pings};
@@ -59,11 +59,9 @@ impl HttpVersion {
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pings {
-    /// After this silence the server is asked: 30 s, as client-go does. A connection that carries nothing is closed
-    /// instead.
+    /// The idle time before a ping; 30 s by default, as in client-go. A connection without streams is closed instead.
     pub after: Duration,
-    /// How long it may take to answer: 15 s. With the silence before it is the 45 s within which a dead connection is
-    /// found.
+    /// The timeout of a ping; 15 s by default. A dead connection is then detected within 45 s.
     pub within: Duration,
 }
 

@@ -1,8 +1,6 @@
 //! The service account that the kubelet mounts into every pod.
 
-use super::{
-    Config, DEFAULT_NAMESPACE, Endpoint, HttpVersion, Pings, Surroundings, TlsFiles, TlsSettings, TokenSource, file,
-};
+use super::{Config, DEFAULT_NAMESPACE, Endpoint, Surroundings, TlsFiles, TlsSettings, TokenSource, file};
 use crate::error::{ConfigError, ConfigErrorKind};
 
 /// Where the kubelet mounts token, CA and namespace.
@@ -10,7 +8,7 @@ pub(crate) const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/service
 
 pub(crate) fn config(around: &Surroundings) -> Result<Config, ConfigError> {
     let (Some(host), Some(port)) = (&around.service_host, &around.service_port) else {
-        let message = "this is no pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not both set; \
+        let message = "this is not a Pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not both set; \
                        give a kubeconfig instead";
         return Err(ConfigError::new(ConfigErrorKind::NotFound, message));
     };
@@ -27,21 +25,14 @@ pub(crate) fn config(around: &Surroundings) -> Result<Config, ConfigError> {
     let namespace = read("namespace").ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let namespace = namespace.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     Ok(Config {
-        server,
         tls: TlsSettings {
             ca: Some(ca),
             files: TlsFiles { ca: Some(mount.join("ca.crt")), ..TlsFiles::default() },
             ..TlsSettings::default()
         },
         token: TokenSource::file(mount.join("token")),
-        basic: None,
         namespace: namespace.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned()),
-        http_version: HttpVersion::default(),
-        pings: Pings::default(),
-        origin: format!("service account {mount:?}"),
-        offline: false,
-        user_agent: None,
-        warnings: Default::default(),
+        ..Config::new(server, format!("service account {mount:?}"))
     })
 }
 

@@ -1,10 +1,7 @@
-//! How to reach one cluster and who we are there: addresses, certificates, tokens, from a kubeconfig or from a pod.
+//! Connection settings: server address, TLS, credentials and proxy, from a kubeconfig or a Pod's service account.
 //!
-//! A [`Config`] is plain data, copied into every client. While informers run, a token may change ([`TokenSource`]), and
-//! so may the files that certificates come from ([`TlsFiles`]). What a kubeconfig can say and this version does not do
-//! (credential plugins, proxies, impersonation) is an error that names the field: to go on without it would mean to be
-//! somebody else, or somewhere else. What the environment of the process asks for and is passed over, which are proxies, is
-//! told by [`Config::ignored`]. No error, `Debug` or `Display` of this module shows a secret.
+//! Each client has a copy of its [`Config`]. Tokens ([`TokenSource`]), certificate files ([`TlsFiles`]) and plugin
+//! credentials are renewed while it runs. Errors, `Debug` and `Display` do not show secrets.
 //!
 //! ```
 //! use informer_runtime::config::Config;
@@ -20,81 +17,86 @@
 //! # Ok::<(), informer_runtime::config::ConfigError>(())
 //! ```
 
+pub(crate) mod auth;
+mod endpoint;
 mod file;
 mod http_version;
 mod in_cluster;
-mod kubeconfig;
+pub(crate) mod kubeconfig;
 mod proxy;
 #[cfg(test)]
 pub(crate) mod scratch;
-mod secret;
-mod token;
-mod url;
+mod search;
+mod tls;
 mod warnings;
 
 pub use crate::error::{ConfigError, ConfigErrorKind};
-pub use crate::transport::tls::{TlsFiles, TlsSettings};
+pub use auth::{BasicAuth, Impersonation, Secret, TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
+pub(crate) use endpoint::RESERVED;
+pub use endpoint::{Endpoint, Scheme};
 pub(crate) use file::read as read_file;
 pub use file::{MAX_CREDENTIAL_FILE, MAX_KUBECONFIG};
 pub use http_version::{ALPN_HTTP2, HttpVersion, Pings};
-pub use secret::Secret;
-pub use token::{TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
-pub use url::{Endpoint, Scheme};
+pub(crate) use proxy::Proxy;
+pub use tls::{TlsFiles, TlsSettings};
 pub(crate) use warnings::Warnings;
 
-use crate::sync::Arc;
-use crate::transport::tls::TlsSource;
-use base64::Engine;
-use std::ffi::OsString;
+use auth::{Plugin, Source};
+use proxy::ProxySetting;
+use search::{Surroundings, load};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
-/// How to reach one cluster and who we are there.
+/// How to connect and authenticate to one cluster.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[doc(alias("RestConfig", "kubeconfig"))]
 pub struct Config {
-    /// Where the API server is.
+    /// The address of the API server.
     pub server: Endpoint,
-    /// How the server's certificate is checked and which one we show; of no effect for http.
+    /// The CA and the client certificate. Not used for an http server.
     pub tls: TlsSettings,
-    /// The bearer token. It is sent over http too: a token there is for servers on this machine only.
+    /// The bearer token. It is also sent over plain http, which is safe only for a local server.
     pub token: TokenSource,
-    /// User and password (RFC 7617), sent if there is no token. API servers since 1.19 do not take them; proxies do.
+    /// A username and password, sent if there is no token. API servers reject them since 1.19, but gateways may not.
     pub basic: Option<BasicAuth>,
-    /// The namespace for those who name none.
+    /// The default namespace.
     pub namespace: String,
-    /// Which HTTP is spoken.
+    /// The HTTP version.
     pub http_version: HttpVersion,
-    /// How a dead connection of HTTP/2 is found.
+    /// The pings that detect a dead HTTP/2 connection.
     pub pings: Pings,
-    /// Where this came from, in words: errors start with it.
+    /// A description of where these settings came from. Error messages start with it.
     pub origin: String,
+    /// The user to act as.
+    pub impersonation: Option<Impersonation>,
+    pub(crate) plugin: Option<Arc<Plugin>>,
+    pub(crate) exec_timeout: Option<Duration>,
+    /// Building a request does not wait for the plugin, because the client's `Route` adds its credential later.
+    pub(crate) authorized_by_route: bool,
+    pub(crate) proxy: ProxySetting,
     /// There is no server.
     pub(crate) offline: bool,
     pub(crate) user_agent: Option<String>,
     pub(crate) warnings: Warnings,
 }
 
-/// A user and a password.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct BasicAuth {
-    /// Without a colon.
-    pub username: String,
-    /// Anything.
-    pub password: Secret,
-}
-
 impl Config {
-    /// A server at `url`: anonymous, namespace `default`.
+    /// An anonymous configuration for the server at `url`, with the namespace `default`. An https server is verified
+    /// against the system roots unless you call [`with_ca`](Self::with_ca).
     ///
     /// # Errors
     ///
-    /// As [`Endpoint::parse`]. An https server also needs [`with_ca`](Self::with_ca) or [`insecure`](Self::insecure):
-    /// what lacks is reported when a connection is made.
+    /// As [`Endpoint::parse`].
     pub fn from_url(url: &str) -> Result<Self, ConfigError> {
         let server = Endpoint::parse(url)?;
         let origin = format!("server {server}");
-        Ok(Config {
+        Ok(Config::new(server, origin))
+    }
+
+    fn new(server: Endpoint, origin: String) -> Self {
+        Config {
             server,
             tls: TlsSettings::default(),
             token: TokenSource::None,
@@ -103,25 +105,30 @@ impl Config {
             http_version: HttpVersion::default(),
             pings: Pings::default(),
             origin,
+            impersonation: None,
+            plugin: None,
+            exec_timeout: None,
+            authorized_by_route: false,
+            proxy: ProxySetting::FromEnvironment,
             offline: false,
             user_agent: None,
-            warnings: Default::default(),
-        })
+            warnings: Warnings::default(),
+        }
     }
 
-    /// No server at all: for a factory whose informers are all [fed](crate::factory::FactoryCore::fed). Whatever would be
-    /// sent is an error that says so, and nothing is looked up or connected.
+    /// A configuration without a server, for a factory whose informers are all populated manually. Every request fails
+    /// without using the network.
     ///
     /// # Panics
     ///
-    /// Never: the address in its place can be read.
+    /// Never: the placeholder address is valid.
     pub fn offline() -> Self {
         // A name that never resolves (RFC 6761), should anybody look at the address.
         let config = Config::from_url("http://offline.invalid").expect("an address that can be read");
         Config { origin: "no server".to_owned(), offline: true, ..config }
     }
 
-    /// True if this is [no server](Self::offline).
+    /// True for [`Config::offline`].
     pub fn is_offline(&self) -> bool {
         self.offline
     }
@@ -146,41 +153,107 @@ impl Config {
         self
     }
 
-    /// The context called `context`, or the current one, of the kubeconfig at `path` (YAML or JSON).
+    /// Loads the named context, or the current one, from the kubeconfig at `path` (YAML or JSON).
     ///
-    /// Rules are kubectl's: paths in it are relative to its folder, inline data wins over a path, and a server that is
-    /// not https gets no credentials. A bare `host:port` is https if the cluster has a CA or is `insecure`.
+    /// As in kubectl, paths are relative to the file, inline data overrides a path, and a server without TLS gets no
+    /// credentials. A bare `host:port` means https if the cluster has a CA or skips verification. A kubeconfig can make the
+    /// client run a program: see [`forbid_plugins`](Self::forbid_plugins).
     ///
     /// # Errors
     ///
-    /// Names the file, the context, cluster or user, the field and the way out. Fields that this version does not
-    /// support are errors: `proxy-url`, `exec`, `auth-provider`, `as`, `as-uid`, `as-groups`, `as-user-extra`.
+    /// The file cannot be read or the context is invalid. The message names the file, the entry and the field.
+    #[doc(alias("BuildConfigFromFlags", "from_custom_kubeconfig"))]
     pub fn from_kubeconfig(path: impl AsRef<Path>, context: Option<&str>) -> Result<Self, ConfigError> {
         kubeconfig::Merged::read([path.as_ref()])?.config(context)
     }
 
-    /// The service account of the pod that this process runs in.
+    /// Uses the service account of the Pod that this process runs in.
     ///
     /// The token file is read again at most every [`TOKEN_FILE_PERIOD`].
     ///
     /// # Errors
     ///
     /// `KUBERNETES_SERVICE_HOST` or `KUBERNETES_SERVICE_PORT` is not set, or a file of the service account is missing.
+    #[doc(alias("InClusterConfig", "incluster"))]
     pub fn in_cluster() -> Result<Self, ConfigError> {
         in_cluster::config(&Surroundings::of_this_process())
     }
 
-    /// What kubectl would use: the files of `KUBECONFIG`, else `~/.kube/config`, else the service account of the pod.
+    /// Loads what kubectl would: the files of `KUBECONFIG`, else `~/.kube/config`, else the Pod's service account.
     ///
-    /// `KUBECONFIG` is a list (`:` between, `;` on Windows). Files that do not exist are skipped. Of several files the
-    /// first one that has a current context, or a cluster, user or context of a name, decides about it alone.
+    /// `KUBECONFIG` is a list separated by `:` (`;` on Windows). Missing files are skipped. The first file that sets the
+    /// current context, or defines a cluster, user or context of a given name, wins.
     ///
     /// # Errors
     ///
     /// As [`from_kubeconfig`](Self::from_kubeconfig) and [`in_cluster`](Self::in_cluster); if nothing was found, names
     /// every place that was looked at.
+    #[doc(alias("infer", "GetConfig"))]
     pub fn load_default() -> Result<Self, ConfigError> {
-        load(&Surroundings::of_this_process())
+        load(&Surroundings::of_this_process(), None)
+    }
+
+    /// Loads the named context from the files of `KUBECONFIG` or from `~/.kube/config`, like `kubectl --context`.
+    ///
+    /// # Errors
+    ///
+    /// As [`load_default`](Self::load_default), except that it never falls back to the Pod's service account.
+    pub fn load_context(context: &str) -> Result<Self, ConfigError> {
+        load(&Surroundings::of_this_process(), Some(context))
+    }
+
+    /// Rejects a configuration with an exec plugin, which runs a program, or an auth provider, which contacts its issuer and
+    /// rewrites the kubeconfig. Loading a kubeconfig does neither, so call this before creating a client.
+    ///
+    /// An untrusted kubeconfig can still name any server, and any local file as its `tokenFile`.
+    ///
+    /// # Errors
+    ///
+    /// The user of the chosen context has `exec` or `auth-provider`.
+    pub fn forbid_plugins(self) -> Result<Self, ConfigError> {
+        let Some(plugin) = &self.plugin else { return Ok(self) };
+        let message = format!("{plugin} is forbidden by this program; use a token or a client certificate");
+        Err(ConfigError::new(ConfigErrorKind::Unsupported, message).at(&self.origin))
+    }
+
+    /// Kills an exec plugin that runs for longer than `timeout`. The default is 60 s, or 5 minutes at a terminal.
+    #[must_use]
+    pub fn with_exec_timeout(mut self, timeout: Duration) -> Self {
+        self.exec_timeout = Some(timeout);
+        self
+    }
+
+    /// Sends every request on behalf of another user.
+    #[must_use]
+    pub fn with_impersonation(mut self, impersonation: Impersonation) -> Self {
+        self.impersonation = Some(impersonation);
+        self
+    }
+
+    /// Connects through the proxy at `scheme://[user:password@]host[:port]`, whatever the environment says.
+    ///
+    /// # Errors
+    ///
+    /// The URL is invalid, or its scheme is not `http`, `https`, `socks5` or `socks5h`.
+    #[doc(alias = "proxy_url")]
+    pub fn with_proxy(mut self, url: &str) -> Result<Self, ConfigError> {
+        self.proxy = ProxySetting::Fixed(Proxy::parse(url)?);
+        Ok(self)
+    }
+
+    /// Connects directly, ignoring `proxy-url`, `HTTPS_PROXY` and `HTTP_PROXY`.
+    #[must_use]
+    pub fn without_proxy(mut self) -> Self {
+        self.proxy = ProxySetting::Direct;
+        self
+    }
+
+    /// Uses this rustls crypto provider. The default is the provider installed for the process when the client is created,
+    /// or else a built-in one based on `ring`.
+    #[must_use]
+    pub fn with_crypto_provider(mut self, provider: impl Into<Arc<rustls::crypto::CryptoProvider>>) -> Self {
+        self.tls.provider = Some(tls::Provider(provider.into()));
+        self
     }
 
     /// Sends `token` with every request.
@@ -203,7 +276,7 @@ impl Config {
         self
     }
 
-    /// Trusts the certificates in `pem`, and no others, to vouch for the server.
+    /// Verifies the server against the certificates in `pem` only.
     #[must_use]
     pub fn with_ca(mut self, pem: impl Into<Vec<u8>>) -> Self {
         self.tls.ca = Some(pem.into());
@@ -219,7 +292,7 @@ impl Config {
         self
     }
 
-    /// Shows a certificate (PEM: ours first, then its intermediates) and proves it with its key (PEM).
+    /// Authenticates with a client certificate, followed by its intermediates, and its key. Both are PEM.
     #[must_use]
     pub fn with_client_certificate(mut self, certificate: impl Into<Vec<u8>>, key: impl Into<Secret>) -> Self {
         self.tls.client_cert = Some(certificate.into());
@@ -247,8 +320,8 @@ impl Config {
         self
     }
 
-    /// True: accepts any certificate of the server, and forgets the CA (as kubectl's flag does). Anybody on the way
-    /// can then read the token: for tests.
+    /// If true, accepts any server certificate and clears the CA, like `--insecure-skip-tls-verify`. Anyone on the network
+    /// path can then read the token, so use it only in tests.
     #[must_use]
     pub fn insecure(mut self, insecure: bool) -> Self {
         self.tls.insecure = insecure;
@@ -259,66 +332,77 @@ impl Config {
         self
     }
 
-    /// The namespace for those who name none.
+    /// Sets the default namespace.
     #[must_use]
     pub fn with_namespace(mut self, namespace: impl Into<String>) -> Self {
         self.namespace = namespace.into();
         self
     }
 
-    /// Speaks this HTTP, and no other.
+    /// Sets the HTTP version.
     #[must_use]
     pub fn with_http_version(mut self, version: HttpVersion) -> Self {
         self.http_version = version;
         self
     }
 
-    /// Asks a silent server of HTTP/2 sooner or later whether it is there.
+    /// Sets how quickly a dead HTTP/2 connection is detected.
     #[must_use]
     pub fn with_pings(mut self, pings: Pings) -> Self {
         self.pings = pings;
         self
     }
 
-    /// The value of the `Authorization` header for a request that starts now: `Bearer …`, `Basic …`, or no header.
-    ///
-    /// `refresh` after a 401: a token file is then read again at once.
-    ///
-    /// # Errors
-    ///
-    /// A token file that cannot be read, or a token or user that cannot stand in a header.
-    pub fn authorization(&self, refresh: bool) -> Result<Option<Secret>, ConfigError> {
+    /// The plugin, unless explicit credentials take precedence over it as they do in kubectl.
+    pub(crate) fn active_plugin(&self) -> Option<&Arc<Plugin>> {
+        let has_header = !matches!(self.token, TokenSource::None) || self.basic.is_some();
+        self.plugin.as_ref().filter(|plugin| match plugin.source {
+            Source::Exec(_) => !has_header && !self.has_certificate(),
+            Source::Oidc(_) => !has_header,
+        })
+    }
+
+    pub(crate) fn selected_proxy(&self) -> Result<Option<Proxy>, ConfigError> {
+        if self.offline { Ok(None) } else { self.proxy.select(&self.server, |name| std::env::var(name).ok()) }
+    }
+
+    /// The settings for TLS with a proxy. kubectl uses those of the cluster; we also accept a publicly trusted proxy.
+    pub(crate) fn for_proxy(&self, proxy: &Proxy) -> Config {
+        let tls = TlsSettings { server_name: None, add_system_roots: true, ..self.tls.clone() };
+        Config { tls, ..Config::new(proxy.endpoint.clone(), self.origin.clone()) }
+    }
+
+    /// The `Authorization` header from the token or password. Runs no plugin.
+    pub(crate) fn static_authorization(&self, refresh: bool) -> Result<Option<Secret>, ConfigError> {
         self.header(refresh).map_err(|error| error.at(&self.origin))
     }
 
-    /// Looks at what can be known before any request: a token or user that can never stand in a header. What somebody
-    /// else may still put right, a token in a file, is not looked at.
+    /// Checks that a fixed token, the username and the impersonation settings are valid in HTTP headers. Reads no token
+    /// file and runs no plugin.
     ///
     /// # Errors
     ///
-    /// As [`authorization`](Self::authorization) would answer each request.
+    /// The error that every request would fail with.
     pub fn check(&self) -> Result<(), ConfigError> {
+        self.impersonation.as_ref().map(Impersonation::headers).transpose().map_err(|error| error.at(&self.origin))?;
         match &self.token {
-            TokenSource::None | TokenSource::Fixed(_) => self.authorization(false).map(drop),
+            TokenSource::None | TokenSource::Fixed(_) => self.static_authorization(false).map(drop),
             TokenSource::Shared(_) | TokenSource::File(_) => Ok(()),
         }
     }
 
-    /// What the environment of this process asks for, other programs obey, and this version passes over: a line for each. It
-    /// is `HTTPS_PROXY`, or `HTTP_PROXY` for an http server, unless `NO_PROXY` names the server or it is on this machine. A
-    /// factory tells its observer ([`Observed::Ignored`](crate::observe::Observed::Ignored)).
+    /// One warning for each environment setting that is ignored: an `HTTPS_PROXY` or `HTTP_PROXY` that is not a valid proxy
+    /// URL. A factory reports them as [`Observed::Ignored`](crate::observe::Observed::Ignored).
     pub fn ignored(&self) -> Vec<String> {
-        if self.is_offline() {
-            return Vec::new();
-        }
-        proxy::ignored(&self.server, |name| std::env::var(name).ok()).into_iter().collect()
+        let error = self.selected_proxy().err();
+        error.iter().map(|error| format!("{error}; connecting to {} directly", self.server)).collect()
     }
 
-    /// For a runtime that speaks HTTP/1.1 alone.
+    /// Checks the HTTP version for an adapter that supports only HTTP/1.1.
     ///
     /// # Errors
     ///
-    /// If HTTP/2 is asked for.
+    /// The configuration requires HTTP/2.
     pub fn check_http1(&self, runtime: &str) -> Result<(), ConfigError> {
         if self.http_version != HttpVersion::Http2 {
             return Ok(());
@@ -330,38 +414,16 @@ impl Config {
     }
 
     fn header(&self, refresh: bool) -> Result<Option<Secret>, ConfigError> {
-        let fail = |message: String| Err(ConfigError::new(ConfigErrorKind::Credential, message));
-        if let Some(token) = self.token.current(refresh)? {
-            let token = token.expose();
-            // A line break here would let a token file write headers of its own.
-            return match token.bytes().position(|byte| !byte.is_ascii_graphic()) {
-                _ if token.is_empty() => fail("the token is empty; give one or none".to_owned()),
-                Some(at) => {
-                    fail(format!("the token cannot be sent: byte {at} is no visible ASCII; put the bare token there"))
-                }
-                None => Ok(Some(Secret::new(format!("Bearer {token}")))),
-            };
+        match (self.token.current(refresh)?, &self.basic) {
+            (Some(token), _) => auth::bearer(&token).map(Some),
+            (None, Some(basic)) if basic.username.contains(':') => Err(auth::credential_error(
+                "the username has a colon, which basic authentication cannot send; use a token",
+            )),
+            (None, basic) => Ok(basic.as_ref().map(BasicAuth::header)),
         }
-        let Some(BasicAuth { username, password }) = &self.basic else { return Ok(None) };
-        if username.contains(':') {
-            return fail("the username has a colon, which basic authentication cannot send; use a token".to_owned());
-        }
-        let both = format!("{username}:{}", password.expose());
-        let encoded = base64::engine::general_purpose::STANDARD.encode(both);
-        Ok(Some(Secret::new(format!("Basic {encoded}"))))
     }
 
-    /// What rustls needs to reach this server as its files are now, or none for http. It offers `http/1.1` alone.
-    /// [`crate::transport::tls::TlsSource`] follows the files.
-    ///
-    /// # Errors
-    ///
-    /// As [`crate::transport::tls::client_config`], with the origin of this configuration in front.
-    pub fn tls_config(&self) -> Result<Option<Arc<rustls::ClientConfig>>, ConfigError> {
-        Ok(TlsSource::new(self, HttpVersion::Http1)?.map(|source| source.current()))
-    }
-
-    /// True if the server knows us by a certificate: then a connection is what it knows, not a request.
+    /// True if a client certificate is configured for an https server. Certificates from an exec plugin do not count.
     pub fn has_certificate(&self) -> bool {
         self.server.is_tls() && (self.tls.client_cert.is_some() || self.tls.files.client_cert.is_some())
     }
@@ -370,137 +432,9 @@ impl Config {
 /// The namespace of a context or service account that names none.
 const DEFAULT_NAMESPACE: &str = "default";
 
-/// What of the process and its machine decides about the default configuration; a test brings its own.
-struct Surroundings {
-    kubeconfig: Option<OsString>,
-    home: Option<PathBuf>,
-    service_host: Option<String>,
-    service_port: Option<String>,
-    /// Where the kubelet mounts the service account.
-    service_account: PathBuf,
-}
-
-impl Surroundings {
-    fn of_this_process() -> Self {
-        let filled = |name| std::env::var_os(name).filter(|value| !value.is_empty());
-        Surroundings {
-            kubeconfig: filled("KUBECONFIG"),
-            home: filled("HOME").or_else(|| filled("USERPROFILE")).map(PathBuf::from),
-            service_host: filled("KUBERNETES_SERVICE_HOST").and_then(|host| host.into_string().ok()),
-            service_port: filled("KUBERNETES_SERVICE_PORT").and_then(|port| port.into_string().ok()),
-            service_account: in_cluster::SERVICE_ACCOUNT.into(),
-        }
-    }
-
-    fn is_pod(&self) -> bool {
-        self.service_host.is_some() && self.service_port.is_some()
-    }
-}
-
-fn load(around: &Surroundings) -> Result<Config, ConfigError> {
-    let candidates: Vec<PathBuf> = match &around.kubeconfig {
-        Some(list) => std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty()).collect(),
-        None => around.home.iter().map(|home| home.join(".kube").join("config")).collect(),
-    };
-    // What exists and cannot be read is an error, not a file to skip.
-    let exists = |path: &&Path| !matches!(path.try_exists(), Ok(false));
-    let files: Vec<&Path> = candidates.iter().map(PathBuf::as_path).filter(exists).collect();
-    let merged = kubeconfig::Merged::read(files.iter().copied())?;
-    if !merged.is_blank() {
-        return merged.config(None);
-    }
-    if around.is_pod() {
-        return in_cluster::config(around);
-    }
-    if !files.is_empty() {
-        return merged.config(None);
-    }
-    let names = candidates.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ");
-    let places = match (&around.kubeconfig, candidates.as_slice()) {
-        (Some(_), _) => format!("no file of KUBECONFIG exists ({names})"),
-        (None, []) => "KUBECONFIG and HOME are not set".to_owned(),
-        (None, _) => format!("KUBECONFIG is not set, there is no {names}"),
-    };
-    let message = format!(
-        "no cluster is configured: {places}, and this is no pod (KUBERNETES_SERVICE_HOST is not set); \
-         set KUBECONFIG to a kubeconfig, or give the address of a server"
-    );
-    Err(ConfigError::new(ConfigErrorKind::NotFound, message))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::scratch::Scratch;
     use super::*;
-
-    fn nowhere() -> Surroundings {
-        Surroundings {
-            kubeconfig: None,
-            home: None,
-            service_host: None,
-            service_port: None,
-            service_account: "/nonexistent".into(),
-        }
-    }
-
-    fn kubeconfig(name: &str) -> String {
-        format!(
-            "current-context: {name}\n\
-             contexts: [{{name: {name}, context: {{cluster: {name}}}}}]\n\
-             clusters: [{{name: {name}, cluster: {{server: 'http://{name}:8080'}}}}]\n"
-        )
-    }
-
-    #[test]
-    fn the_environment_wins_over_the_home_folder_and_that_over_the_pod() {
-        let dir = Scratch::new();
-        dir.write(".kube/config", kubeconfig("home"));
-        dir.write("sa/ca.crt", "pem");
-        let listed = dir.write("listed", kubeconfig("listed"));
-        let missing = dir.path().join("missing");
-        let mut around = Surroundings {
-            kubeconfig: Some(std::env::join_paths([&missing, &listed]).unwrap()),
-            home: Some(dir.path().into()),
-            service_host: Some("10.0.0.1".into()),
-            service_port: Some("443".into()),
-            service_account: dir.path().join("sa"),
-        };
-        assert_eq!(load(&around).unwrap().server.host(), "listed");
-        around.kubeconfig = None;
-        assert_eq!(load(&around).unwrap().server.host(), "home");
-        around.home = Some(missing.clone());
-        assert_eq!(load(&around).unwrap().server.host(), "10.0.0.1");
-        around.kubeconfig = Some(missing.into());
-        assert_eq!(load(&around).unwrap().server.host(), "10.0.0.1");
-    }
-
-    #[test]
-    fn a_blank_kubeconfig_does_not_hide_the_pod() {
-        let dir = Scratch::new();
-        dir.write(".kube/config", "apiVersion: v1\nkind: Config\nclusters: []\ncurrent-context: ''\n");
-        dir.write("sa/ca.crt", "pem");
-        let mut around = Surroundings { home: Some(dir.path().into()), ..nowhere() };
-        assert!(load(&around).unwrap_err().to_string().contains("has no current-context"));
-        around.service_host = Some("10.0.0.1".into());
-        around.service_port = Some("443".into());
-        around.service_account = dir.path().join("sa");
-        assert_eq!(load(&around).unwrap().server.host(), "10.0.0.1");
-    }
-
-    #[test]
-    fn a_process_without_any_configuration_is_told_where_we_looked() {
-        let error = load(&nowhere()).unwrap_err();
-        assert_eq!(error.kind(), ConfigErrorKind::NotFound);
-        assert_eq!(
-            error.to_string(),
-            "no cluster is configured: KUBECONFIG and HOME are not set, and this is no pod (KUBERNETES_SERVICE_HOST is \
-             not set); set KUBECONFIG to a kubeconfig, or give the address of a server"
-        );
-        let error = load(&Surroundings { home: Some("/nonexistent".into()), ..nowhere() }).unwrap_err().to_string();
-        assert!(error.contains("KUBECONFIG is not set, there is no /nonexistent/.kube/config, and"), "{error}");
-        let error = load(&Surroundings { kubeconfig: Some("/no/a".into()), ..nowhere() }).unwrap_err().to_string();
-        assert!(error.contains("no file of KUBECONFIG exists (/no/a)"), "{error}");
-    }
 
     #[test]
     fn a_token_goes_before_a_password() {
@@ -519,7 +453,7 @@ mod tests {
             assert_eq!(config.check().unwrap_err().to_string(), error.to_string(), "it is known before any request");
             assert_eq!(
                 error.to_string(),
-                "server https://a: the token cannot be sent: byte 6 is no visible ASCII; put the bare token there"
+                "server https://a: the token cannot be sent: byte 6 is not visible ASCII; use the token alone"
             );
         }
         let error = config.clone().with_token("").authorization(false).unwrap_err().to_string();

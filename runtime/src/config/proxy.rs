@@ -1,36 +1,100 @@
-//! Proxies that the environment asks for: this version goes to the server directly, and says so.
-//!
-//! The variables and their rules are those that client-go obeys, which are Go's: `HTTPS_PROXY` for an https server and
-//! `HTTP_PROXY` for an http one, in capitals or not; `NO_PROXY` names those that are reached directly, as does everything
-//! on this machine. The address of a proxy may hold a password, and is never repeated.
+//! Proxy URLs, and the choice of a proxy from the environment by Go's rules.
 
-use super::Endpoint;
+use super::{BasicAuth, Endpoint};
+use crate::error::{ConfigError, ConfigErrorKind};
+use percent_encoding::percent_decode_str;
+use std::fmt;
 use std::net::IpAddr;
 
-/// What is to be told of a server, if a program that obeys these variables would ask a proxy for it.
-pub(super) fn ignored(server: &Endpoint, variable: impl Fn(&str) -> Option<String>) -> Option<String> {
-    let (upper, lower) = if server.is_tls() { ("HTTPS_PROXY", "https_proxy") } else { ("HTTP_PROXY", "http_proxy") };
-    let set = |name: &&str| variable(name).is_some_and(|value| !value.trim().is_empty());
-    let name = [upper, lower].into_iter().find(set)?;
-    let direct = ["NO_PROXY", "no_proxy"].into_iter().filter_map(variable).find(|value| !value.is_empty());
-    if is_here(server) || direct.is_some_and(|list| list.split(',').any(|entry| covers(entry.trim(), server))) {
-        return None;
+const SOCKS_PORT: u16 = 1080;
+
+#[derive(Clone, Debug)]
+pub(crate) enum ProxySetting {
+    FromEnvironment,
+    Direct,
+    Fixed(Proxy),
+}
+
+/// A proxy. `Display` and `Debug` omit the user and password.
+#[derive(Clone)]
+pub(crate) struct Proxy {
+    /// Its scheme is https if the connection to the proxy uses TLS.
+    pub(crate) endpoint: Endpoint,
+    /// SOCKS5 instead of HTTP.
+    pub(crate) socks: bool,
+    pub(crate) login: Option<BasicAuth>,
+}
+
+impl Proxy {
+    /// Parses `[scheme://][user[:password]@]host[:port]`. Errors never quote the URL, which may hold a password.
+    pub(crate) fn parse(url: &str) -> Result<Self, ConfigError> {
+        let fail = |message| ConfigError::new(ConfigErrorKind::Url, message);
+        let invalid =
+            || fail("invalid proxy URL; write scheme://user:password@host:port, and percent-encode the password");
+        let (scheme, rest) = url.trim().split_once("://").unwrap_or(("http", url.trim()));
+        let (scheme, socks) = match scheme.to_ascii_lowercase().as_str() {
+            "http" => ("http", false),
+            "https" => ("https", false),
+            "socks5" | "socks5h" => ("http", true),
+            _ => return Err(fail("the proxy scheme must be http, https, socks5 or socks5h")),
+        };
+        let (login, address) = rest.rsplit_once('@').map_or((None, rest), |(login, address)| (Some(login), address));
+        let decode = |text| percent_decode_str(text).decode_utf8().map(String::from).map_err(|_| invalid());
+        let login = match login.map(|login| login.split_once(':').unwrap_or((login, ""))) {
+            Some((user, password)) => Some(BasicAuth { username: decode(user)?, password: decode(password)?.into() }),
+            None => None,
+        };
+        let uri: http::Uri = format!("{scheme}://{address}").parse().map_err(|_| invalid())?;
+        let authority = uri.authority().ok_or_else(invalid)?;
+        let port = if socks && authority.port().is_none() { format!(":{SOCKS_PORT}") } else { String::new() };
+        let endpoint = Endpoint::parse(&format!("{scheme}://{authority}{port}")).map_err(|_| invalid())?;
+        Ok(Proxy { endpoint, socks, login })
     }
-    Some(format!(
-        "{name} is set, and proxies are not supported yet: requests go to {server} directly. If it cannot be reached so, give \
-         the address of a tunnel or of `kubectl proxy`; if it can, name it in NO_PROXY"
-    ))
+}
+
+impl fmt::Display for Proxy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scheme = if self.socks { "socks5" } else { self.endpoint.scheme().as_str() };
+        write!(f, "{scheme}://{}", self.endpoint.host_and_port())
+    }
+}
+
+informer_core::debug_is_display!(Proxy);
+
+impl ProxySetting {
+    /// The proxy for `server`. `variable` reads the environment. Fails if the variable that applies is not a proxy URL.
+    pub(super) fn select(
+        &self,
+        server: &Endpoint,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Option<Proxy>, ConfigError> {
+        match self {
+            ProxySetting::Direct => return Ok(None),
+            ProxySetting::Fixed(proxy) => return Ok(server.unix_socket().is_none().then(|| proxy.clone())),
+            ProxySetting::FromEnvironment => {}
+        }
+        let set = |name: &str| variable(name).filter(|value| !value.trim().is_empty());
+        let either_case = |name: &str| set(name).or_else(|| set(&name.to_lowercase()));
+        let excluded = |list: String| list.split(',').any(|entry| covers(entry.trim(), server));
+        let name = if server.is_tls() { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+        // In a CGI program, the `Proxy` header of the incoming request sets HTTP_PROXY.
+        let untrusted = !server.is_tls() && set("REQUEST_METHOD").is_some();
+        if untrusted || is_here(server) || either_case("NO_PROXY").is_some_and(excluded) {
+            return Ok(None);
+        }
+        either_case(name).map(|url| Proxy::parse(&url).map_err(|error| error.at(name))).transpose()
+    }
 }
 
 fn is_here(server: &Endpoint) -> bool {
-    let loopback = server.host().parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    let loopback = server.host().parse().is_ok_and(|address: IpAddr| address.to_canonical().is_loopback());
     loopback || server.host() == "localhost" || server.unix_socket().is_some()
 }
 
 /// True if an entry of `NO_PROXY` means this server: `*`, a name and all below it, `.name` for those below it, an
 /// address, a network; each but the first and the last with a port, if it means one.
 fn covers(entry: &str, server: &Endpoint) -> bool {
-    let (host, address) = (server.host(), server.host().parse::<IpAddr>().ok());
+    let (host, address) = (server.host(), server.host().parse::<IpAddr>().ok().map(|ip| ip.to_canonical()));
     if entry == "*" {
         return true;
     }
@@ -48,7 +112,10 @@ fn covers(entry: &str, server: &Endpoint) -> bool {
     if let Ok(listed) = name.trim_matches(['[', ']']).parse::<IpAddr>() {
         return address == Some(listed);
     }
-    let name = name.trim_start_matches("*").to_ascii_lowercase();
+    if address.is_some() {
+        return false;
+    }
+    let name = name.strip_prefix('*').filter(|rest| rest.starts_with('.')).unwrap_or(name).to_ascii_lowercase();
     let below = |suffix: &str| host.strip_suffix(suffix).is_some_and(|rest| rest.ends_with('.'));
     match name.strip_prefix('.') {
         Some(suffix) => !suffix.is_empty() && below(suffix),
@@ -69,36 +136,64 @@ fn is_in(address: IpAddr, network: IpAddr, bits: u32) -> bool {
 mod tests {
     use super::*;
 
-    fn told(server: &str, variables: &[(&str, &str)]) -> Option<String> {
+    fn selected(server: &str, variables: &[(&str, &str)]) -> Option<String> {
         let value = |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.to_string());
-        ignored(&Endpoint::parse(server).unwrap(), value)
+        ProxySetting::FromEnvironment
+            .select(&Endpoint::parse(server).unwrap(), value)
+            .unwrap()
+            .map(|proxy| format!("{proxy:?}"))
     }
 
     const PROXY: (&str, &str) = ("HTTPS_PROXY", "http://user:MARKED@proxy:3128");
 
     #[test]
-    fn a_proxy_that_is_passed_over_is_named_without_its_password() {
-        let line = told("https://api.example.com:6443", &[PROXY]).unwrap();
-        assert!(line.starts_with("HTTPS_PROXY is set, and proxies are not supported yet: "), "{line}");
-        assert!(line.contains("https://api.example.com:6443 directly") && !line.contains("MARKED"), "{line}");
-        assert!(told("https://api", &[("https_proxy", "http://p")]).unwrap().starts_with("https_proxy is set"));
-        assert!(told("http://api", &[("HTTP_PROXY", "http://p")]).is_some());
+    fn proxy_urls_have_default_ports_and_errors_hide_the_password() {
+        for (url, want) in [
+            ("p:3128", "http://p:3128"),
+            ("HTTPS://u:a@b@p/", "https://p:443"),
+            ("socks5h://[::1]", "socks5://[::1]:1080"),
+        ] {
+            assert_eq!(Proxy::parse(url).unwrap().to_string(), want);
+        }
+        for url in ["ftp://u:MARKED@p", "http://u:MARKED", "socks5://u:MARKED", "http://u:MARKED@", "http://p:0"] {
+            assert!(!Proxy::parse(url).unwrap_err().to_string().contains("MARKED"));
+        }
+    }
+
+    #[test]
+    fn explicit_setting_overrides_the_environment() {
+        let select = |setting: ProxySetting, server, value: &str| {
+            setting.select(&Endpoint::parse(server).unwrap(), |_| Some(value.into()))
+        };
+        assert!(select(ProxySetting::Fixed(Proxy::parse("p").unwrap()), "https://localhost", "*").unwrap().is_some());
+        assert!(select(ProxySetting::Direct, "https://api", "http://p").unwrap().is_none());
+        let error = select(ProxySetting::FromEnvironment, "https://api", "ftp://p").unwrap_err();
+        assert!(error.to_string().starts_with("HTTPS_PROXY: the proxy scheme"), "{error}");
+    }
+
+    #[test]
+    fn variable_follows_the_server_scheme_and_skips_loopback() {
+        let lower = ("https_proxy", "p:1");
+        assert_eq!(selected("https://api", &[lower, PROXY]).unwrap(), "http://proxy:3128");
+        assert_eq!(selected("https://api", &[lower, ("HTTPS_PROXY", "")]).unwrap(), "http://p:1");
+        assert!(selected("http://api", &[("HTTP_PROXY", "http://p")]).is_some());
         for (server, variables) in [
             ("https://api", &[("HTTP_PROXY", "http://p")][..]),
             ("http://api", &[PROXY]),
             ("https://api", &[("HTTPS_PROXY", " ")]),
             ("https://api", &[]),
+            ("http://api", &[("HTTP_PROXY", "p"), ("REQUEST_METHOD", "GET")]),
             ("https://localhost:6443", &[PROXY]),
             ("https://127.0.0.1:6443", &[PROXY]),
             ("https://[::1]:6443", &[PROXY]),
         ] {
-            assert_eq!(told(server, variables), None, "{server} {variables:?}");
+            assert_eq!(selected(server, variables), None, "{server} {variables:?}");
         }
     }
 
     #[test]
     fn what_no_proxy_names_is_reached_directly() {
-        let is_told = |server: &str, list: &str| told(server, &[PROXY, ("no_proxy", list)]).is_some();
+        let is_proxied = |server: &str, list: &str| selected(server, &[PROXY, ("no_proxy", list)]).is_some();
         for (server, list) in [
             ("https://api.example.com", "*"),
             ("https://api.example.com", "other, example.com"),
@@ -113,7 +208,7 @@ mod tests {
             ("https://[fd00::1]", "fd00::1"),
             ("https://[fd00::1]:6443", "[fd00::1]:6443"),
         ] {
-            assert!(!is_told(server, list), "{server} {list}");
+            assert!(!is_proxied(server, list), "{server} {list}");
         }
         for (server, list) in [
             ("https://api.example.com", "ple.com"),
@@ -123,9 +218,11 @@ mod tests {
             ("https://10.1.2.3", "10.1.2.3/99"),
             ("https://10.1.2.3", "fd00::/8"),
             ("https://10.1.2.3", ""),
+            ("https://10.1.2.3", ".2.3"),
+            ("https://example.com", "*example.com"),
             ("https://10.1.2.3", ",,"),
         ] {
-            assert!(is_told(server, list), "{server} {list}");
+            assert!(is_proxied(server, list), "{server} {list}");
         }
     }
 }

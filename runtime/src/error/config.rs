@@ -1,24 +1,24 @@
-//! What can be wrong with a configuration.
+//! Configuration errors.
 
 use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
-/// What a [`ConfigError`] is about, for code that wants to tell the cases apart.
+/// The category of a [`ConfigError`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum ConfigErrorKind {
-    /// No configuration was found at any of the places that were looked at.
+    /// No kubeconfig or service account was found.
     NotFound,
     /// A file could not be read.
     File,
-    /// A kubeconfig is no YAML or JSON of the expected shape.
+    /// A kubeconfig is not YAML or JSON of the expected shape.
     Syntax,
-    /// A field has a value that cannot be used, or a name that points nowhere.
+    /// A field is invalid, or refers to an entry that does not exist.
     Field,
-    /// The configuration asks for something that this version does not do.
+    /// The configuration needs a feature that is unsupported or forbidden.
     Unsupported,
-    /// The address of the server cannot be used.
+    /// The URL of the server or proxy is invalid.
     Url,
     /// A certificate or key cannot be used.
     Tls,
@@ -26,7 +26,7 @@ pub enum ConfigErrorKind {
     Credential,
 }
 
-/// A configuration that cannot be used: one line that names the thing, the place and the way out, never a secret.
+/// An unusable configuration. The message is one line with the location, the problem and a fix, and shows no secret.
 #[derive(Clone)]
 pub struct ConfigError {
     kind: ConfigErrorKind,
@@ -52,7 +52,7 @@ impl ConfigError {
         self
     }
 
-    /// What it is about.
+    /// The category of this error.
     pub fn kind(&self) -> ConfigErrorKind {
         self.kind
     }

@@ -1,4 +1,4 @@
-//! [`Aside`]: calls of the system that cannot be interrupted, one at a time, on a thread that is left behind if need be.
+//! [`Aside`]: runs uninterruptible system calls, such as DNS lookups, one at a time on a thread that a timeout abandons.
 //!
 //! ```text
 //! turn (waits for the one before) ──► call: thread ──► its answer, or left behind when the time is over

@@ -1,5 +1,4 @@
-//! The addresses of a host: how they share the time for a connection ([`shares`]), and what is said if none gives one
-//! ([`Refusals`]).
+//! Opening TCP connections: the timeout for each address, socket options, and the error if all addresses fail.
 //!
 //! ```
 //! use informer_runtime::transport::connect::shares;
@@ -11,9 +10,11 @@
 //! assert_eq!(shares.map(|(_, patience)| patience.as_secs()).collect::<Vec<_>>(), [5, 10]);
 //! ```
 
+use super::error::Fault;
+use socket2::{SockRef, TcpKeepalive};
 use std::fmt;
-use std::net::SocketAddr;
-use std::time::Duration;
+use std::net::{SocketAddr, TcpStream};
+use std::time::{Duration, Instant};
 
 /// The most addresses of one host that are tried.
 pub const MAX_ADDRESSES: usize = 8;
@@ -57,5 +58,61 @@ impl Refusals {
     /// All of them, on one line: the first may be the one that matters.
     pub fn of(self, host: &str) -> String {
         if self.0.is_empty() { format!("the name {host:?} has no address") } else { self.0.join("; ") }
+    }
+}
+
+/// The idle time before the first TCP keepalive probe, as in client-go, and the time between probes.
+const KEEPALIVE: Duration = Duration::from_secs(30);
+
+/// Sets the options of every TCP socket. A socket that rejects one still works, so errors are ignored.
+pub fn configure_tcp<'a>(socket: impl Into<SockRef<'a>>) {
+    let socket = socket.into();
+    // Requests are written whole, so waiting for more data only delays them.
+    let _ = socket.set_tcp_nodelay(true);
+    // Keeps NAT gateways and load balancers from dropping a quiet watch, and detects a dead peer.
+    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE);
+    #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd", windows))]
+    let keepalive = keepalive.with_interval(KEEPALIVE);
+    let _ = socket.set_tcp_keepalive(&keepalive);
+}
+
+/// Connects to the first address of `host` that accepts, and configures the socket.
+///
+/// # Errors
+///
+/// No address accepted before the deadline. The message lists each failure.
+pub fn dial_blocking(
+    host: &str,
+    addresses: impl IntoIterator<Item = SocketAddr>,
+    deadline: Instant,
+) -> Result<TcpStream, Fault> {
+    let left = || deadline.saturating_duration_since(Instant::now());
+    let (mut refusals, mut last) = (Refusals::default(), None);
+    for (address, share) in shares(addresses, left()) {
+        let timeout = share.min(left());
+        if timeout.is_zero() {
+            refusals.add(address, "timed out");
+            break;
+        }
+        match TcpStream::connect_timeout(&address, timeout) {
+            Ok(tcp) => {
+                configure_tcp(&tcp);
+                return Ok(tcp);
+            }
+            Err(error) => refusals.add(address, last.insert(error)),
+        }
+    }
+    Err(last.into_iter().fold(Fault::refused(refusals.of(host)), Fault::because))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dialed_socket_has_keepalive_and_nodelay() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let tcp = dial_blocking("test", listener.local_addr(), Instant::now() + Duration::from_secs(60)).unwrap();
+        assert!(SockRef::from(&tcp).keepalive().unwrap() && tcp.nodelay().unwrap());
     }
 }

@@ -1,4 +1,4 @@
-//! [`Fault`]: why an exchange with the server came to nothing, as every adapter says it.
+//! [`Fault`]: why a request got no complete response.
 //!
 //! ```
 //! use informer_core::reflector::End;
@@ -8,7 +8,9 @@
 //! assert_eq!(refused.into_end(), End::Refused("cannot connect to 10.0.0.1:6443: connection refused".into()));
 //! ```
 
-use crate::{Error, tls};
+use super::tls;
+use crate::Error;
+use crate::error::ConfigError;
 use informer_core::reflector::End;
 use std::fmt;
 use std::io;
@@ -23,22 +25,29 @@ pub struct Fault {
     pub text: String,
     /// The error that the text is about.
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
+    /// The failure reason, if the network is not the cause.
+    pub(super) reason: Option<&'static str>,
 }
 
 impl Fault {
     /// No connection came about.
     pub fn refused(text: impl fmt::Display) -> Self {
-        Fault { refused: true, text: text.to_string(), source: None }
+        Fault { refused: true, text: text.to_string(), source: None, reason: None }
     }
 
     /// The connection or its stream broke, or was never any good.
     pub fn broken(text: impl fmt::Display) -> Self {
-        Fault { refused: false, text: text.to_string(), source: None }
+        Fault { refused: false, text: text.to_string(), source: None, reason: None }
     }
 
     /// Whoever carried the exchange out panicked with this text.
     pub fn panicked(text: &str) -> Self {
-        Fault::broken(format_args!("what carries out the request panicked: {text}"))
+        Fault::broken(format_args!("the request panicked: {text}"))
+    }
+
+    /// The credentials for a request could not be obtained.
+    pub(super) fn credentials(error: ConfigError) -> Self {
+        Fault { reason: Some("CredentialError"), ..Fault::broken(&error).because(Error::from(error)) }
     }
 
     /// With the error that the text is about.
@@ -50,7 +59,11 @@ impl Fault {
 
     /// As the core takes it.
     pub fn into_end(self) -> End {
-        if self.refused { End::Refused(self.text) } else { End::Broken(self.text) }
+        match self.reason {
+            Some(reason) => End::Broken(format!("{reason}: {}", self.text)),
+            None if self.refused => End::Refused(self.text),
+            None => End::Broken(self.text),
+        }
     }
 
     /// As a caller takes it, who asked `request` (`GET /api/v1/pods`).
@@ -69,7 +82,9 @@ impl fmt::Display for Fault {
 impl From<Error> for Fault {
     fn from(error: Error) -> Self {
         if let Error::Transport { reason, source, .. } = error {
-            Fault { refused: false, text: reason, source }
+            Fault { refused: false, text: reason, source, reason: None }
+        } else if let Error::Config(error) = error {
+            Fault::credentials(error)
         } else {
             Fault::broken(&error).because(error)
         }
@@ -79,7 +94,8 @@ impl From<Error> for Fault {
 /// In the words of [`tls::explain`].
 impl From<io::Error> for Fault {
     fn from(error: io::Error) -> Self {
-        Fault::broken(tls::explain(&error)).because(error)
+        let reason = tls::is_certificate_error(&error).then_some("CertificateError");
+        Fault { reason, ..Fault::broken(tls::explain(&error)).because(error) }
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`Link`]: what the thread that reads a connection and the driver that it reads for share.
+//! [`Link`]: flow control and cancellation between the driver and the thread that reads a connection.
 //!
 //! ```text
 //!  reader: dial ─► attach ─► came, wait_for_room, came … ─► give_back ─► end

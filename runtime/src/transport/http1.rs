@@ -1,5 +1,8 @@
 //! [`Exchange`]: HTTP/1.1 on one connection, without IO: the adapters move its bytes.
 //!
+//! This is our own state machine over `httparse`. hyper's client and `ureq-proto` keep the request, and hyper several KiB of
+//! buffers, for the minutes that a watch lasts. `ureq-proto` also rejects chunk lines over 20 bytes and a 100 response with headers.
+//!
 //! ```text
 //!         begin             head, but for 1xx          part … part: Done
 //!  idle ─────────► asked ───────────────────────► body ──────────────────► idle, or over
@@ -406,7 +409,7 @@ impl fmt::Debug for Exchange {
 
 /// The same fault for each who asks; its source is the first one's.
 fn told(why: &mut Fault) -> Fault {
-    Fault { refused: why.refused, text: why.text.clone(), source: why.source.take() }
+    Fault { refused: why.refused, reason: why.reason, text: why.text.clone(), source: why.source.take() }
 }
 
 fn no_http(why: impl fmt::Display) -> Fault {

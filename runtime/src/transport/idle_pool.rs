@@ -1,4 +1,4 @@
-//! [`Idle`]: connections that wait for another request.
+//! [`Idle`]: the pool of idle HTTP/1.1 connections.
 //!
 //! ```
 //! use informer_runtime::transport::idle_pool::Idle;

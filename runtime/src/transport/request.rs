@@ -1,4 +1,4 @@
-//! [`Outgoing`]: a request as every runtime writes it, and [`head`]: an answer's head as the core reads it.
+//! Builds the HTTP request that an adapter sends ([`Outgoing`]), and converts a response head for the core ([`head`]).
 //!
 //! ```
 //! use informer_runtime::Config;
@@ -16,7 +16,8 @@
 
 use super::error::Fault;
 use super::send_gate::SendGate;
-use crate::config::Warnings;
+use crate::config::auth::Credential;
+use crate::config::{Secret, Warnings};
 use crate::{Config, Error};
 use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, HeaderValue, USER_AGENT};
 use informer_core::wire::{Head, Request, Verb};
@@ -56,6 +57,10 @@ pub struct Outgoing {
     pub fresh: bool,
     pub(crate) gate: Option<Arc<SendGate>>,
     pub(crate) warnings: Warnings,
+    /// The plugin credential that authorized this request.
+    pub(super) credential: Option<Arc<Credential>>,
+    /// The whole URL, if an HTTP proxy forwards this request.
+    pub(super) absolute_target: Option<String>,
 }
 
 impl Outgoing {
@@ -105,20 +110,37 @@ impl Outgoing {
             .header(USER_AGENT, user_agent)
             .header(ACCEPT, accept)
             .header(ACCEPT_ENCODING, accept_encoding);
-        if let Some(value) = config.authorization(refresh)? {
-            let mut value = HeaderValue::from_str(value.expose()).map_err(|error| unsendable(error.into()))?;
-            value.set_sensitive(true);
-            head = head.header(AUTHORIZATION, value);
+        let authorization = if config.authorized_by_route {
+            config.static_authorization(refresh)
+        } else {
+            config.authorization(refresh)
+        };
+        if let Some(value) = authorization? {
+            head = head.header(AUTHORIZATION, sensitive(&value));
+        }
+        if let Some(impersonation) = &config.impersonation {
+            head = impersonation.headers()?.into_iter().fold(head, |head, (name, value)| head.header(name, value));
         }
         Ok(Outgoing {
-            head: head.body(()).map_err(unsendable)?,
-            body: Vec::new(),
             watch: verb == Verb::Watch,
-            repeatable: false,
-            gate: None,
             warnings: config.warnings.clone(),
             fresh: refresh && config.has_certificate(),
+            ..Outgoing::plain(head.body(()).map_err(unsendable)?, Vec::new())
         })
+    }
+
+    pub(super) fn plain(head: http::Request<()>, body: Vec<u8>) -> Self {
+        Outgoing {
+            head,
+            body,
+            watch: false,
+            repeatable: false,
+            fresh: false,
+            gate: None,
+            warnings: Warnings::default(),
+            credential: None,
+            absolute_target: None,
+        }
     }
 
     /// Whether a request that was sent `sends` times, and last on a connection that gave no head, is sent on another one. It
@@ -143,13 +165,21 @@ impl Outgoing {
 
     /// What stands in an HTTP/1.1 connection's first line: path and query.
     pub fn target(&self) -> &str {
-        self.head.uri().path_and_query().map_or("/", |target| target.as_str())
+        let path = self.head.uri().path_and_query().map_or("/", |target| target.as_str());
+        self.absolute_target.as_deref().unwrap_or(path)
     }
 
     /// The value of the `Host` header.
     pub fn host(&self) -> &str {
         self.head.uri().authority().map_or("", |authority| authority.as_str())
     }
+}
+
+/// A `Bearer` or `Basic` header value that `Debug` hides.
+pub(super) fn sensitive(value: &Secret) -> HeaderValue {
+    let mut value = HeaderValue::from_str(value.expose()).expect("tokens are validated, and passwords are base64");
+    value.set_sensitive(true);
+    value
 }
 
 /// What the core reads of an answer's head: its headers are names and values. Values that are no text are passed over.

@@ -1,4 +1,4 @@
-//! [`Streams`]: how many requests a connection carries that several share, and why it takes no more.
+//! [`Streams`]: counts the streams of an HTTP/2 connection, and records why it was closed.
 //!
 //! ```
 //! use informer_runtime::transport::stream_limit::Streams;

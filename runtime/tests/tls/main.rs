@@ -1,6 +1,11 @@
 //! TLS against a real rustls server on loopback: what works, and what each failure says.
 
+mod certificates;
 mod files;
+#[path = "../adapters/mock_server.rs"]
+mod mock_server;
+mod oidc;
+mod provider;
 
 use informer_runtime::config::{Config, Secret};
 use informer_runtime::transport::tls::{explain, server_name};
@@ -204,7 +209,7 @@ fn a_server_of_another_ca_is_named_so() {
     let config = server.config().with_ca(ca.pem.clone());
     assert_eq!(
         server.refuses(&config),
-        "the server's certificate was issued by an unknown CA; give the cluster's CA as certificate-authority"
+        "the server's certificate was issued by an unknown CA; set the cluster's CA as certificate-authority"
     );
 }
 
@@ -248,7 +253,7 @@ fn a_certificate_for_another_name_is_named_with_both_names() {
     assert_eq!(
         server.refuses(&config),
         "the server's certificate is not for \"api.example\" but for kubernetes, 127.0.0.1; \
-         give one of its names as tls-server-name"
+         set one of its names as tls-server-name"
     );
 }
 
@@ -273,7 +278,7 @@ fn a_server_that_demands_a_certificate_says_so() {
     let config = server.config().with_ca(ca.pem.clone());
     assert_eq!(
         server.refuses(&config),
-        "the server demands a client certificate; give client-certificate and client-key"
+        "the server demands a client certificate; set client-certificate and client-key"
     );
 }
 
@@ -308,7 +313,7 @@ fn a_server_that_speaks_no_tls_is_named_so() {
     let config = Config::from_url("https://127.0.0.1").unwrap().insecure(true);
     assert_eq!(
         greet(&config, port).unwrap_err(),
-        "what answered does not speak TLS; is it an http:// address, or a proxy?"
+        "the server does not speak TLS; is it an http:// address, or a proxy?"
     );
     thread.join().unwrap();
 }
@@ -378,10 +383,10 @@ fn a_client_identity_that_cannot_be_used_says_why() {
     }
     let mut half = config.clone();
     half.tls.client_key = Some(Secret::new("MARKED"));
-    assert_eq!(config_error(&half), "client-key without client-certificate; give both");
+    assert_eq!(config_error(&half), "client-key without client-certificate; set both");
     let mut half = config;
     half.tls.client_cert = Some(b"MARKED".to_vec());
-    assert_eq!(config_error(&half), "client-certificate without client-key; give both");
+    assert_eq!(config_error(&half), "client-certificate without client-key; set both");
 }
 
 #[test]
@@ -390,10 +395,7 @@ fn a_server_name_that_no_certificate_can_have_is_an_error() {
     assert_eq!(server_name(&config).unwrap().to_str(), "a");
     assert_eq!(server_name(&config.clone().with_server_name("b.example.")).unwrap().to_str(), "b.example");
     let error = server_name(&config.with_server_name("not a name")).unwrap_err().to_string();
-    assert_eq!(
-        error,
-        "server https://a: \"not a name\" is no name that a certificate can have; give one as tls-server-name"
-    );
+    assert_eq!(error, "server https://a: \"not a name\" is not a valid certificate name; set tls-server-name");
     let config = Config::from_url("https://[::1]:6443").unwrap();
     assert!(matches!(server_name(&config).unwrap(), rustls_pki_types::ServerName::IpAddress(_)));
 }

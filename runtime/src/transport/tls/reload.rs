@@ -1,4 +1,4 @@
-//! [`TlsSource`]: the rustls configuration of the next connection, as certificate files change.
+//! [`TlsSource`]: rebuilds the rustls configuration when certificate files change.
 //!
 //! ```text
 //! connection ──► current: stat ── unchanged ──► the configuration at hand
@@ -24,8 +24,9 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use super::{TlsFiles, TlsSettings, client_config, explain, fail};
-use crate::config::{Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, Secret, read_file};
+use super::client::{client_config, fail};
+use super::diagnose::explain;
+use crate::config::{Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, Secret, TlsFiles, TlsSettings, read_file};
 use crate::observe::tracing;
 use crate::sync::{Arc, Mutex};
 use std::error::Error;
@@ -89,11 +90,16 @@ impl TlsSource {
     /// The configuration for a connection that begins now.
     pub fn current(&self) -> Arc<rustls::ClientConfig> {
         if !self.reads_files() {
-            return Arc::clone(&self.state.lock().config);
+            return self.loaded();
         }
         // Taken before the files are read: what changes meanwhile is seen the next time.
         let stamps = stamps(&self.settings.files);
         self.current_by(stamps, || read(&self.settings).and_then(|read| client_config(&read, self.version)))
+    }
+
+    /// The configuration as last loaded. Reads no file.
+    pub(crate) fn loaded(&self) -> Arc<rustls::ClientConfig> {
+        Arc::clone(&self.state.lock().config)
     }
 
     fn current_by(
@@ -147,6 +153,18 @@ impl TlsSource {
     }
 }
 
+impl Config {
+    /// The rustls configuration for this server, or `None` for http. It offers only `http/1.1`, reads certificate files once,
+    /// and does not include a client certificate from an exec plugin.
+    ///
+    /// # Errors
+    ///
+    /// A certificate or key cannot be read or used. The message names the kubeconfig field.
+    pub fn tls_config(&self) -> Result<Option<Arc<rustls::ClientConfig>>, ConfigError> {
+        Ok(TlsSource::new(self, HttpVersion::Http1)?.map(|source| source.current()))
+    }
+}
+
 impl fmt::Debug for TlsSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TlsSource").field("settings", &self.settings).finish_non_exhaustive()
@@ -166,7 +184,7 @@ fn read(settings: &TlsSettings) -> Result<TlsSettings, ConfigError> {
     if let Some(path) = &settings.files.client_key {
         // Not as a source: a UTF-8 error carries the bytes.
         let text = String::from_utf8(bytes("client-key", path)?)
-            .map_err(|_| fail("client-key: is no PEM text (DER?); convert it with `openssl pkey -inform der`"))?;
+            .map_err(|_| fail("client-key: is not PEM (DER?); convert it with `openssl pkey -inform der`"))?;
         read.client_key = Some(Secret::new(text));
     }
     Ok(read)

@@ -1,35 +1,34 @@
 //! Where the bearer token of a request comes from.
 //!
-//! A token is read at the start of each request: a stream that is open is not torn when the token changes, and the
-//! next request carries the new one. A file is read again at most every [`TOKEN_FILE_PERIOD`] (service-account tokens
-//! are replaced by the kubelet long before they expire), and at once when the server has refused the old token.
+//! The token is read at the start of each request, so a change does not interrupt open streams. A file is read at most
+//! every [`TOKEN_FILE_PERIOD`], because the kubelet replaces tokens long before they expire, and again after a 401.
 
 #[cfg(all(test, shuttle))]
 mod schedules;
 
-use super::file;
 use super::secret::Secret;
+use crate::config::file;
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::sync::{Arc, Mutex};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// How long the content of a token file is used before it is read again; client-go takes the same minute, less ten seconds.
+/// How long the content of a token file is cached. client-go uses 50 s.
 pub const TOKEN_FILE_PERIOD: Duration = Duration::from_secs(60);
 
 /// Where the bearer token comes from.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub enum TokenSource {
-    /// There is none: anonymous, a client certificate, or a password.
+    /// No token. Requests are anonymous, or use a client certificate, a password or a plugin.
     #[default]
     None,
-    /// One that does not change.
+    /// A token that never changes.
     Fixed(Secret),
-    /// One that somebody else replaces while we run.
+    /// A token that your code replaces at run time.
     Shared(TokenCell),
-    /// One in a file that somebody else writes.
+    /// A token in a file that another process updates.
     File(TokenFile),
 }
 
@@ -39,11 +38,11 @@ impl TokenSource {
         TokenSource::File(TokenFile::new(path))
     }
 
-    /// The token to send now, or none. `force` after the server refused the last one: a file is read again at once.
+    /// The token to send now, if any. Pass `force` after a 401, to read a file again immediately.
     ///
     /// # Errors
     ///
-    /// A token file that cannot be read or is empty, if no earlier content is at hand or if `force` asks for a new one.
+    /// The token file is unreadable or empty, and either `force` is set or no earlier token is cached.
     pub fn current(&self, force: bool) -> Result<Option<Secret>, ConfigError> {
         match self {
             TokenSource::None => Ok(None),
@@ -80,7 +79,7 @@ impl TokenCell {
         drop(old);
     }
 
-    /// The token as it is now.
+    /// The current token.
     pub fn get(&self) -> Option<Secret> {
         self.0.lock().clone()
     }
@@ -92,7 +91,7 @@ impl From<TokenCell> for TokenSource {
     }
 }
 
-/// A file that holds a token; clones share what was read last.
+/// A token file. Clones share the cached token.
 #[derive(Clone)]
 pub struct TokenFile {
     path: PathBuf,
@@ -106,7 +105,7 @@ struct Read {
 }
 
 impl TokenFile {
-    /// The file at `path`; it is read when the first token is asked for. White space around the token is cut.
+    /// The file at `path`. It is read on first use, and surrounding whitespace is removed.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         TokenFile { path: path.into(), last: Arc::default() }
     }
@@ -161,7 +160,7 @@ impl TokenFile {
         let place = || format!("token file {:?}", self.path);
         let fail = |message| ConfigError::new(ConfigErrorKind::Credential, message).at(place());
         let bytes = file::read(&self.path, file::MAX_CREDENTIAL_FILE).map_err(|error| error.at("token file"))?;
-        let text = String::from_utf8(bytes).map_err(|_| fail("is no text; put the bare token in it"))?;
+        let text = String::from_utf8(bytes).map_err(|_| fail("is not text; put the bare token in it"))?;
         match text.trim() {
             "" => Err(fail("is empty; put the bare token in it")),
             token => Ok(Secret::new(token)),
@@ -177,8 +176,8 @@ impl fmt::Debug for TokenFile {
 
 #[cfg(test)]
 mod tests {
-    use super::super::scratch::Scratch;
     use super::*;
+    use crate::config::scratch::Scratch;
 
     #[test]
     fn a_token_file_is_read_again_after_a_minute_and_not_before() {

@@ -1,7 +1,7 @@
 //! [`TokenFile`]: a token that the server has refused does not come back.
 
-use super::super::scratch::Scratch;
 use super::{ConfigError, Read, Secret, TokenFile};
+use crate::config::scratch::Scratch;
 use crate::schedules::{finds, seldom};
 use crate::sync::Arc;
 use shuttle::thread::{spawn, yield_now};

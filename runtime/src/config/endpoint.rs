@@ -1,4 +1,4 @@
-//! The address of an API server: scheme, host, port, base path. No more of a URL than that is needed.
+//! The address of an API server: scheme, host, port and base path.
 //!
 //! A server on a Unix socket, as sidecars and tests have it, is `unix:/run/api.sock`, or with a base path
 //! `http+unix://%2Frun%2Fapi.sock/base`.
@@ -16,9 +16,13 @@
 //! ```
 
 use crate::error::{ConfigError, ConfigErrorKind};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
+
+/// Every character that a URL component must percent-encode.
+pub(crate) const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// What a socket's path may have on every Unix: `sun_path` has 104 bytes on macOS, 108 on Linux, and ends with a zero.
 const MAX_SOCKET_PATH: usize = 103;
@@ -50,7 +54,7 @@ impl Scheme {
     }
 }
 
-/// Where an API server is.
+/// The address of an API server.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Endpoint {
     scheme: Scheme,
@@ -68,9 +72,9 @@ impl Endpoint {
     ///
     /// # Errors
     ///
-    /// Names what is wrong: no scheme or another one, no host, a bad port, a user or password, a query or fragment; a
-    /// socket whose path is not absolute or too long, or TLS on it; a socket where the system has none. A text with an
-    /// `@` or a query is not repeated in the error: it may hold a password.
+    /// The scheme, host or port is missing or invalid, or the URL has credentials, a query or a fragment. For a Unix
+    /// socket: the path is relative or too long, TLS is requested, or the system has no such sockets. The error does not
+    /// quote a URL with `@` or a query, which may hold a password.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         Self::parse_with(text, None)
     }
@@ -115,7 +119,7 @@ impl Endpoint {
                 if host.contains('%') {
                     return Err(fail("IPv6 zones are not supported; use an address without one"));
                 }
-                let host: Ipv6Addr = host.parse().map_err(|_| fail("what stands in brackets is no IPv6 address"))?;
+                let host: Ipv6Addr = host.parse().map_err(|_| fail("the text in brackets is not an IPv6 address"))?;
                 let port = match after.strip_prefix(':') {
                     Some(port) => Some(port),
                     None if after.is_empty() => None,
@@ -129,7 +133,7 @@ impl Endpoint {
                     None => (authority, None),
                 };
                 if port.is_some_and(|port| port.contains(':')) {
-                    return Err(fail("an IPv6 address stands in brackets, as in https://[::1]:6443"));
+                    return Err(fail("an IPv6 address needs brackets, as in https://[::1]:6443"));
                 }
                 (host_name(host).map_err(fail)?, port)
             }
@@ -144,7 +148,7 @@ impl Endpoint {
         Ok(Endpoint { scheme, host, port, base_path: path.trim_end_matches('/').to_owned(), socket: None })
     }
 
-    /// Encrypted or not.
+    /// The scheme.
     pub fn scheme(&self) -> Scheme {
         self.scheme
     }
@@ -154,12 +158,12 @@ impl Endpoint {
         self.scheme == Scheme::Https
     }
 
-    /// The host as a resolver wants it: a name in lower case or an IP address, without brackets.
+    /// The host: a lower-case name, or an IP address without brackets.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The Unix socket to connect to, whatever host and port say.
+    /// The Unix socket to connect to instead of the host and port.
     pub fn unix_socket(&self) -> Option<&Path> {
         self.socket.as_deref()
     }
@@ -169,7 +173,7 @@ impl Endpoint {
         self.port
     }
 
-    /// What stands before every request path: empty, or `/k8s/clusters/x` without a slash at the end.
+    /// The prefix of every request path, such as `/k8s/clusters/x`. It may be empty, and has no trailing slash.
     pub fn base_path(&self) -> &str {
         &self.base_path
     }
@@ -178,6 +182,12 @@ impl Endpoint {
     pub fn authority(&self) -> String {
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
         if self.port == self.scheme.default_port() { host } else { format!("{host}:{}", self.port) }
+    }
+
+    /// `host:port`, with the port even if it is the scheme's default.
+    pub(crate) fn host_and_port(&self) -> String {
+        let authority = self.authority();
+        if self.port == self.scheme.default_port() { format!("{authority}:{}", self.port) } else { authority }
     }
 
     /// The request target for `path` (which starts with `/`): the base path in front of it.
@@ -192,15 +202,7 @@ impl fmt::Display for Endpoint {
             None => write!(f, "{}://{}{}", self.scheme.as_str(), self.authority(), self.base_path),
             Some(path) if self.base_path.is_empty() => write!(f, "unix:{}", path.display()),
             Some(path) => {
-                f.write_str("http+unix://")?;
-                for byte in path.as_os_str().as_encoded_bytes() {
-                    match byte {
-                        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                            write!(f, "{}", char::from(*byte))?;
-                        }
-                        other => write!(f, "%{other:02X}")?,
-                    }
-                }
+                write!(f, "http+unix://{}", percent_encode(path.as_os_str().as_encoded_bytes(), RESERVED))?;
                 f.write_str(&self.base_path)
             }
         }
@@ -249,19 +251,12 @@ fn on_socket(path: &str, base_path: &str) -> Result<Endpoint, String> {
 }
 
 fn percent_decoded(text: &str) -> Result<String, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        let decoded = match byte {
-            b'%' => {
-                let mut digit = || rest.next().and_then(|digit| char::from(digit).to_digit(16));
-                digit().zip(digit()).and_then(|(high, low)| u8::try_from(high * 16 + low).ok())
-            }
-            other => Some(other),
-        };
-        bytes.push(decoded.ok_or("after '%' two hexadecimal digits must follow, as in %2F")?);
+    // The library passes an incomplete escape through unchanged.
+    if text.split('%').skip(1).any(|rest| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() < 2) {
+        return Err("after '%' two hexadecimal digits must follow, as in %2F".into());
     }
-    String::from_utf8(bytes).map_err(|_| "the socket's path is no UTF-8; use another one".to_owned())
+    let bytes = percent_decode_str(text).collect();
+    String::from_utf8(bytes).map_err(|_| "the socket's path is not UTF-8; use another one".to_owned())
 }
 
 /// A host name or IPv4 address in lower case; the dot of the root is cut, which certificates never have.
@@ -278,7 +273,7 @@ fn host_name(host: &str) -> Result<String, &'static str> {
     }
     let numeric = host.rsplit('.').next().is_some_and(|label| label.bytes().all(|b| b.is_ascii_digit()));
     if numeric && host.parse::<Ipv4Addr>().is_err() {
-        return Err("the host looks like an IPv4 address and is none");
+        return Err("the host looks like an IPv4 address but is not valid");
     }
     Ok(host.to_ascii_lowercase())
 }
@@ -354,7 +349,7 @@ mod tests {
             ("http+unix:///run/api.sock", "needs its whole path"),
             ("http+unix://%2Frun%2", "two hexadecimal digits must follow"),
             ("http+unix://%2Frun%zz", "two hexadecimal digits must follow"),
-            ("http+unix://%2Frun%ff", "is no UTF-8"),
+            ("http+unix://%2Frun%ff", "is not UTF-8"),
             ("http+unix://%2Frun%00", "has at most 103 bytes and no zero"),
             ("http+unix://%2Frun/?token=MARKED", "has a query or a fragment"),
             ("https+unix://%2Frun", "there is no TLS on a Unix socket"),
@@ -380,12 +375,12 @@ mod tests {
             ("https://a:0", "the port must be a number from 1 to 65535"),
             ("https://a:65536", "the port must be a number from 1 to 65535"),
             ("https://a:+80", "the port must be a number from 1 to 65535"),
-            ("https://::1", "an IPv6 address stands in brackets"),
+            ("https://::1", "an IPv6 address needs brackets"),
             ("https://[::1", "is not closed"),
             ("https://[::1]6443", "only a port can follow"),
             ("https://[fe80::1%25eth0]", "IPv6 zones are not supported"),
-            ("https://[10.0.0.1]", "is no IPv6 address"),
-            ("https://10.0.0.256", "looks like an IPv4 address and is none"),
+            ("https://[10.0.0.1]", "is not an IPv6 address"),
+            ("https://10.0.0.256", "looks like an IPv4 address but is not valid"),
             ("https://a..b", "has an empty part"),
             ("https://a%2eb", "letters, digits"),
             ("https://a b", "which no address can have; remove it"),

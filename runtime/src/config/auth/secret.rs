@@ -1,11 +1,11 @@
-//! Text that must not be seen.
+//! A string that is hidden from logs.
 
 use crate::sync::Arc;
 use std::fmt;
 
 /// A token, password or private key: `Debug` and `Display` show `***`, and only [`expose`](Secret::expose) shows more.
 ///
-/// Clones share one copy. The memory is not wiped when the last one goes.
+/// Clones share one allocation, which is not zeroed on drop.
 ///
 /// ```
 /// use informer_runtime::config::Secret;

@@ -1,0 +1,196 @@
+//! The exec credential plugin protocol, `client.authentication.k8s.io/v1` and `v1beta1`.
+
+use super::process::{self, Captured};
+use super::{Secret, credential_error};
+use crate::error::ConfigError;
+use crate::sync::Mutex;
+use informer_core::time::Time;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::io::{self, IsTerminal};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// At a terminal, a person may have to log in first.
+const TERMINAL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// How many characters from the end of stderr an error shows.
+const MAX_SHOWN: usize = 2000;
+
+/// An exec plugin. Not `Debug`, because arguments and variables may be secrets.
+pub(crate) struct Exec {
+    pub(crate) api_version: String,
+    pub(crate) command: PathBuf,
+    pub(crate) args: Vec<String>,
+    pub(crate) env: Vec<(String, String)>,
+    pub(crate) install_hint: Option<String>,
+    pub(crate) interactive: InteractiveMode,
+    /// `spec.cluster`, if the kubeconfig sets `provideClusterInfo`.
+    pub(crate) cluster: Option<Value>,
+    /// The output of the run in progress.
+    pub(crate) captured: Mutex<std::sync::Weak<Captured>>,
+}
+
+/// Whether the plugin gets our standard input.
+#[derive(Clone, Copy)]
+pub(crate) enum InteractiveMode {
+    Never,
+    IfAvailable,
+    Always,
+}
+
+pub(crate) struct Output {
+    pub(crate) token: Option<Secret>,
+    /// Certificate chain and key, as PEM.
+    pub(crate) certificate: Option<(String, Secret)>,
+    pub(crate) expires: Option<Time>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ExecCredential {
+    api_version: Option<String>,
+    kind: Option<String>,
+    status: Option<Status>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    token: Option<Secret>,
+    client_certificate_data: Option<String>,
+    client_key_data: Option<Secret>,
+    expiration_timestamp: Option<String>,
+}
+
+impl Exec {
+    /// Runs the plugin once, and kills it on timeout or when `cancelled`.
+    pub(crate) fn run(&self, timeout: Option<Duration>, cancelled: impl Fn() -> bool) -> Result<Output, ConfigError> {
+        let interactive = self.interactive.resolve(io::stdin().is_terminal())?;
+        let mut info =
+            json!({"apiVersion": self.api_version, "kind": "ExecCredential", "spec": {"interactive": interactive}});
+        if let Some(cluster) = &self.cluster {
+            info["spec"]["cluster"] = cluster.clone();
+        }
+        let child = Command::new(&self.command)
+            .args(&self.args)
+            .envs(self.env.iter().cloned())
+            .env("KUBERNETES_EXEC_INFO", info.to_string())
+            .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .map_err(|error| self.not_started(&error))?;
+
+        let captured = Arc::default();
+        *self.captured.lock() = Arc::downgrade(&captured);
+        // Prompts and device codes go to stderr, even from a plugin that reads no input.
+        let attended = interactive || io::stderr().is_terminal();
+        let timeout = timeout.unwrap_or(if attended { TERMINAL_TIMEOUT } else { TIMEOUT });
+        let output = match process::wait(child, &captured, attended, timeout, cancelled) {
+            Ok(status) if status.success() => self.read(&captured.stdout.lock()),
+            Ok(status) => Err(format!("failed ({status})")),
+            Err(error) => Err(error.to_string()),
+        };
+        output.map_err(|why| credential_error(why + &self.stderr_note()))
+    }
+
+    fn not_started(&self, error: &io::Error) -> ConfigError {
+        if error.kind() != io::ErrorKind::NotFound {
+            return credential_error(format!("cannot be started: {error}"));
+        }
+        let hint = self.install_hint.as_deref().unwrap_or("install it, or add its folder to PATH");
+        credential_error(format!("was not found; {}", one_line(hint)))
+    }
+
+    /// Errors never quote stdout, which holds the credential.
+    fn read(&self, stdout: &[u8]) -> Result<Output, String> {
+        let credential = decode(stdout).ok_or("did not print an ExecCredential; other messages must go to stderr")?;
+        if credential.kind.is_some_and(|kind| kind != "ExecCredential")
+            || credential.api_version.is_some_and(|version| version != self.api_version)
+        {
+            return Err(format!(
+                "did not print an ExecCredential of {}; check apiVersion in the kubeconfig",
+                self.api_version
+            ));
+        }
+        let status = credential.status.unwrap_or_default();
+        let token = status.token.map(|token| Secret::new(token.expose().trim())).filter(|token| !token.is_empty());
+        let chain = status.client_certificate_data.filter(|chain| !chain.is_empty());
+        let certificate = match (chain, status.client_key_data.filter(|key| !key.is_empty())) {
+            (Some(chain), Some(key)) => Some((chain, key)),
+            (None, None) if token.is_some() => None,
+            (None, None) => return Err("returned neither a token nor a client certificate".into()),
+            _ => return Err("returned only one of clientCertificateData and clientKeyData".into()),
+        };
+        let expires = status.expiration_timestamp.map(|text| text.parse::<jiff::Timestamp>());
+        let expires = expires.transpose().map_err(|_| "returned an expirationTimestamp that is not RFC 3339")?;
+        // Go's zero time, in the year 1, means no expiry.
+        let expires = expires.and_then(|at| Duration::try_from(at.as_duration()).ok()).map(|since| Time::ZERO + since);
+        Ok(Output { token, certificate, expires })
+    }
+
+    /// The end of the running plugin's stderr, to append to an error. Secrets that we know of are masked.
+    pub(super) fn stderr_note(&self) -> String {
+        let Some(captured) = self.captured.lock().upgrade() else { return String::new() };
+        let mut text = String::from_utf8_lossy(&captured.stderr.lock()).into_owned();
+        let printed = decode(&captured.stdout.lock()).and_then(|credential| credential.status).unwrap_or_default();
+        let printed = printed.token.iter().chain(&printed.client_key_data).flat_map(|secret| secret.expose().lines());
+        // Masking a value such as "1" would only garble the message.
+        for secret in printed.chain(self.secret_settings()).filter(|secret| secret.len() >= 6) {
+            text = text.replace(secret, "***");
+        }
+        let start = text.char_indices().rev().nth(MAX_SHOWN - 1).map_or(0, |(at, _)| at);
+        match one_line(&text[start..]) {
+            line if line.is_empty() => line,
+            line => format!("; stderr: {line}"),
+        }
+    }
+
+    /// The values of variables and flags whose names suggest a secret.
+    fn secret_settings(&self) -> impl Iterator<Item = &str> {
+        let variables = self.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let flags = self.args.iter().enumerate().filter(|(_, arg)| arg.starts_with('-'));
+        let flags = flags.filter_map(|(at, arg)| arg.split_once('=').or_else(|| Some((arg, self.args.get(at + 1)?))));
+        let is_secret =
+            |name: &str| ["secret", "token", "pass", "key"].iter().any(|word| name.to_lowercase().contains(word));
+        variables.chain(flags).filter(move |(name, _)| is_secret(name)).map(|(_, value)| value)
+    }
+}
+
+impl InteractiveMode {
+    fn resolve(self, stdin_is_terminal: bool) -> Result<bool, ConfigError> {
+        match self {
+            InteractiveMode::Never => Ok(false),
+            InteractiveMode::Always if !stdin_is_terminal => {
+                Err(credential_error("has interactiveMode Always, but standard input is not a terminal"))
+            }
+            InteractiveMode::IfAvailable | InteractiveMode::Always => Ok(stdin_is_terminal),
+        }
+    }
+}
+
+/// Like kubectl, accepts YAML as well as JSON.
+fn decode(stdout: &[u8]) -> Option<ExecCredential> {
+    serde_json::from_slice(stdout).ok().or_else(|| serde_saphyr::from_slice(stdout).ok())
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ").replace(char::is_control, "\u{fffd}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::InteractiveMode::*;
+
+    #[test]
+    fn interactive_mode_depends_on_the_terminal() {
+        let resolve = |terminal| [Never, IfAvailable, Always].map(|mode| mode.resolve(terminal).ok());
+        assert_eq!(resolve(true), [Some(false), Some(true), Some(true)]);
+        assert_eq!(resolve(false), [Some(false), Some(false), None]);
+    }
+}

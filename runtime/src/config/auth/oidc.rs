@@ -1,0 +1,46 @@
+//! The settings and tokens of the `oidc` auth provider.
+
+use super::{Secret, credential_error};
+use crate::error::ConfigError;
+use crate::sync::Mutex;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use informer_core::time::{Duration, Time};
+use std::path::PathBuf;
+
+pub(crate) struct Oidc {
+    pub(crate) issuer: String,
+    pub(crate) client_id: String,
+    pub(crate) client_secret: Option<Secret>,
+    /// The issuer's CA; the system roots if `None`.
+    pub(crate) ca: Option<Vec<u8>>,
+    /// The kubeconfig and the user in it that hold the tokens.
+    pub(crate) file: PathBuf,
+    pub(crate) user: String,
+    pub(crate) state: Mutex<OidcState>,
+}
+
+pub(crate) struct OidcState {
+    pub(crate) current: OidcTokens,
+    /// What the file held when we last looked. Older than `current` if the file is read-only.
+    pub(crate) saved: OidcTokens,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct OidcTokens {
+    pub(crate) id: Option<Secret>,
+    pub(crate) refresh: Option<Secret>,
+}
+
+impl OidcTokens {
+    /// The `exp` claim of the ID token, or zero without a token. The API server verifies the signature.
+    pub(crate) fn expires(&self) -> Result<Time, ConfigError> {
+        let Some(token) = &self.id else { return Ok(Time::ZERO) };
+        let claim = || {
+            let payload =
+                BASE64_URL_SAFE_NO_PAD.decode(token.expose().split('.').nth(1)?.trim_end_matches('=')).ok()?;
+            let claims: serde_json::Value = serde_json::from_slice(&payload).ok()?;
+            Some(Time::ZERO + Duration::try_from_secs_f64(claims["exp"].as_f64()?).ok()?)
+        };
+        claim().ok_or_else(|| credential_error("the id-token is not a JWT with an expiry; log in again"))
+    }
+}

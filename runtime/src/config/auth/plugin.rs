@@ -1,0 +1,190 @@
+//! Caches the credential of an exec plugin or auth provider, and fetches it when [`Refresh`] says so.
+//!
+//! A fetch has its own thread. It therefore blocks no executor, and outlives the request that started it: a login in a browser
+//! takes longer than a request waits.
+
+use super::{Exec, Oidc, Secret, credential_error};
+use crate::error::ConfigError;
+use crate::guard;
+use crate::sync::{Mutex, Signal, thread};
+use informer_core::credentials::{Decision, Refresh};
+use informer_core::time::Time;
+use rustls::sign::CertifiedKey;
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Instant, SystemTime};
+
+type Fetched = Result<Arc<Credential>, ConfigError>;
+
+/// A source of credentials and its cache. All clones of a `Config` share it.
+pub(crate) struct Plugin {
+    pub(crate) source: Source,
+    state: Mutex<State>,
+    finished: Signal,
+}
+
+pub(crate) enum Source {
+    Exec(Exec),
+    Oidc(Oidc),
+}
+
+#[derive(Default)]
+struct State {
+    refresh: Refresh,
+    credential: Option<Arc<Credential>>,
+    /// The result of the latest fetch, and the number of finished fetches.
+    latest: Option<Fetched>,
+    fetches: u64,
+}
+
+/// A token, a client certificate, or both.
+pub(crate) struct Credential {
+    pub(crate) token: Option<Secret>,
+    pub(crate) certificate: Option<Arc<CertifiedKey>>,
+    expires: Option<Time>,
+    pub(crate) generation: u64,
+}
+
+/// A request's claim on a credential.
+pub(crate) struct Pending<'a> {
+    plugin: &'a Plugin,
+    ready: Option<Fetched>,
+    fetches: u64,
+}
+
+impl Plugin {
+    pub(crate) fn new(source: Source) -> Arc<Self> {
+        Arc::new(Plugin { source, state: Mutex::default(), finished: Signal::new() })
+    }
+
+    /// Asks for the credential without blocking. If a fetch is due, `prepare` returns the function that performs it.
+    pub(crate) fn request<F>(self: &Arc<Self>, prepare: impl FnOnce() -> F) -> Pending<'_>
+    where
+        F: FnOnce(&Arc<Self>) -> Result<Credential, ConfigError> + Send + 'static,
+    {
+        let mut state = self.state.lock();
+        let decision = state.refresh.request(now());
+        let ready = match decision {
+            Decision::Use | Decision::UseAndFetch => state.credential.clone().map(Ok),
+            Decision::Fail => state.latest.clone(),
+            Decision::FetchAndWait | Decision::Wait => None,
+        };
+        let pending = Pending { plugin: self, ready, fetches: state.fetches };
+        drop(state);
+        if matches!(decision, Decision::UseAndFetch | Decision::FetchAndWait) {
+            let (plugin, fetch) = (Arc::clone(self), prepare());
+            let work = move || {
+                let panicked = |panic| Err(credential_error(format!("panicked: {panic}")));
+                plugin.finish(guard::call(|| fetch(&plugin)).unwrap_or_else(panicked));
+            };
+            if let Err(error) = thread::Builder::new().name("informer-auth".into()).spawn(work) {
+                self.finish(Err(credential_error(format!("cannot start a thread: {error}"))));
+            }
+        }
+        pending
+    }
+
+    /// Records that the server rejected `credential`, or the current one if `None`.
+    pub(crate) fn rejected(&self, credential: Option<&Credential>) {
+        let state = &mut *self.state.lock();
+        if let Some(credential) = credential.or(state.credential.as_deref()) {
+            state.refresh.rejected(credential.generation);
+        }
+    }
+
+    fn finish(&self, result: Result<Credential, ConfigError>) {
+        let mut state = self.state.lock();
+        state.latest = Some(match result {
+            Ok(mut credential) => {
+                credential.generation = state.refresh.fetched(now(), credential.expires);
+                Ok(Arc::clone(state.credential.insert(Arc::new(credential))))
+            }
+            Err(error) => {
+                state.refresh.failed(now());
+                Err(error.at(self))
+            }
+        });
+        state.fetches += 1;
+        drop(state);
+        self.finished.notify();
+    }
+}
+
+impl Pending<'_> {
+    pub(crate) fn wait(self, deadline: Option<Instant>) -> Fetched {
+        loop {
+            let seen = self.plugin.finished.generation();
+            if let Some(result) = self.result() {
+                return result;
+            }
+            if !self.plugin.finished.wait_past(seen, deadline) {
+                return Err(self.unfinished());
+            }
+        }
+    }
+
+    #[cfg(feature = "async")]
+    pub(crate) async fn wait_async(self, timeout: impl Future) -> Fetched {
+        use std::pin::pin;
+        use std::task::Poll;
+
+        let mut timeout = pin!(timeout);
+        let mut result = pin!(async {
+            loop {
+                let seen = self.plugin.finished.generation();
+                match self.result() {
+                    Some(result) => return result,
+                    None => self.plugin.finished.past(seen).await,
+                }
+            }
+        });
+        std::future::poll_fn(|cx| match result.as_mut().poll(cx) {
+            Poll::Ready(result) => Poll::Ready(result),
+            Poll::Pending => timeout.as_mut().poll(cx).map(|_| Err(self.unfinished())),
+        })
+        .await
+    }
+
+    fn result(&self) -> Option<Fetched> {
+        self.ready.clone().or_else(|| {
+            let state = self.plugin.state.lock();
+            state.latest.clone().filter(|_| state.fetches > self.fetches)
+        })
+    }
+
+    fn unfinished(&self) -> ConfigError {
+        let stderr = match &self.plugin.source {
+            Source::Exec(exec) => exec.stderr_note(),
+            Source::Oidc(_) => String::new(),
+        };
+        credential_error(format!("has not finished yet{stderr}")).at(self.plugin)
+    }
+}
+
+impl Credential {
+    pub(crate) fn new(token: Option<Secret>, certificate: Option<Arc<CertifiedKey>>, expires: Option<Time>) -> Self {
+        Credential { token, certificate, expires, generation: 0 }
+    }
+}
+
+/// The wall clock, counted from the Unix epoch like the expiry of a credential.
+pub(crate) fn now() -> Time {
+    Time::ZERO + SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
+}
+
+impl fmt::Display for Plugin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.source {
+            Source::Exec(exec) => write!(f, "exec plugin {:?}", exec.command),
+            Source::Oidc(_) => f.write_str("auth provider \"oidc\""),
+        }
+    }
+}
+
+informer_core::debug_is_display!(Plugin);
+
+impl fmt::Debug for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credential").field("generation", &self.generation).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,92 @@
+//! Waits for a child process with a timeout, and captures a bounded amount of its output.
+
+use crate::config::MAX_CREDENTIAL_FILE;
+use crate::sync::Mutex;
+use std::io::{self, Read, Write};
+use std::process::{Child, ExitStatus};
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// The standard library cannot wait for a process with a timeout.
+const POLL: Duration = Duration::from_millis(10);
+
+/// How long to read on after the process has exited. A browser or daemon that it started may keep the pipes open for ever.
+const DRAIN: Duration = Duration::from_secs(2);
+
+/// What a process has written so far.
+#[derive(Default)]
+pub(crate) struct Captured {
+    pub(super) stdout: Mutex<Vec<u8>>,
+    pub(super) stderr: Mutex<Vec<u8>>,
+}
+
+/// Waits for `child`, whose stdout and stderr are pipes, and kills it on an error. `echo` copies its stderr to ours.
+pub(super) fn wait(
+    mut child: Child,
+    captured: &Arc<Captured>,
+    echo: bool,
+    timeout: Duration,
+    cancelled: impl Fn() -> bool,
+) -> io::Result<ExitStatus> {
+    let mut supervise = || {
+        let readers = [
+            capture(child.stdout.take(), captured, |captured| &captured.stdout, false)?,
+            capture(child.stderr.take(), captured, |captured| &captured.stderr, echo)?,
+        ];
+        let (started, mut exited) = (Instant::now(), None);
+        loop {
+            let drained = readers.iter().all(JoinHandle::is_finished);
+            if is_full(&captured.stdout.lock()) {
+                return Err(io::Error::other(format!("wrote more than {MAX_CREDENTIAL_FILE} bytes")));
+            }
+            match child.try_wait()? {
+                Some(status) if drained || exited.get_or_insert_with(Instant::now).elapsed() > DRAIN => {
+                    return Ok(status);
+                }
+                None if cancelled() => return Err(io::Error::other("was cancelled")),
+                None if started.elapsed() > timeout => {
+                    return Err(io::Error::other(format!("timed out after {timeout:?}")));
+                }
+                _ => std::thread::sleep(POLL),
+            }
+        }
+    };
+    let result = supervise();
+    if result.is_err() && child.kill().is_ok() {
+        let _ = child.wait();
+    }
+    result
+}
+
+/// Reads a pipe to its end on a new thread. Output over the limit is discarded, so that the process does not block.
+fn capture(
+    pipe: Option<impl Read + Send + 'static>,
+    captured: &Arc<Captured>,
+    buffer: fn(&Captured) -> &Mutex<Vec<u8>>,
+    echo: bool,
+) -> io::Result<JoinHandle<()>> {
+    let (mut pipe, captured) = (pipe.ok_or(io::ErrorKind::BrokenPipe)?, Arc::downgrade(captured));
+    std::thread::Builder::new().name("informer-auth-io".into()).spawn(move || {
+        let mut chunk = [0; 4096];
+        loop {
+            match (pipe.read(&mut chunk), captured.upgrade()) {
+                (Ok(len @ 1..), Some(captured)) => {
+                    if echo {
+                        let _ = io::stderr().write_all(&chunk[..len]);
+                    }
+                    let mut buffer = buffer(&captured).lock();
+                    if !is_full(&buffer) {
+                        buffer.extend_from_slice(&chunk[..len]);
+                    }
+                }
+                (Err(error), _) if error.kind() == io::ErrorKind::Interrupted => {}
+                _ => return,
+            }
+        }
+    })
+}
+
+fn is_full(buffer: &[u8]) -> bool {
+    buffer.len() as u64 > MAX_CREDENTIAL_FILE
+}

@@ -1,0 +1,185 @@
+//! Merges kubeconfig files and selects a context.
+
+#[cfg(all(test, unix))]
+mod exec_tests;
+pub(crate) mod oidc_tokens;
+mod parse;
+mod resolve;
+mod schema;
+#[cfg(test)]
+mod tests;
+
+use super::{Config, file};
+use crate::error::{ConfigError, ConfigErrorKind};
+use schema::{Cluster, Context, User, given};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+/// How many names an error lists at most.
+const MAX_LISTED: usize = 10;
+
+/// Several files as one; the first one that has a thing decides about it alone, as kubectl has it.
+pub(crate) struct Merged {
+    files: Vec<PathBuf>,
+    /// A likely editing mistake in a file that parsed. It may explain a missing field.
+    mistake: Option<String>,
+    current: Option<String>,
+    clusters: Table<Cluster>,
+    users: Table<User>,
+    contexts: Table<Context>,
+}
+
+/// By name: the file that an entry comes from (its place in `files`), and the entry.
+type Table<T> = BTreeMap<String, (usize, T)>;
+
+impl Merged {
+    /// Reads and merges the files; all of them must exist.
+    pub(crate) fn read<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Result<Self, ConfigError> {
+        let mut merged = Merged {
+            files: Vec::new(),
+            mistake: None,
+            current: None,
+            clusters: Table::new(),
+            users: Table::new(),
+            contexts: Table::new(),
+        };
+        for path in paths {
+            let number = merged.files.len();
+            merged.files.push(path.to_owned());
+            let bytes = file::read(path, file::MAX_KUBECONFIG).map_err(|error| error.at("kubeconfig"))?;
+            let place = merged.place(number);
+            let add = |error: ConfigError| error.at(&place);
+            let text = parse::decode(bytes).map_err(add)?;
+            let document = parse::parse(&text).map_err(add)?;
+            merged.mistake = merged.mistake.or_else(|| Some(format!("in {path:?}, {}", parse::likely_mistake(&text)?)));
+            merged.current = merged.current.or(given(document.current_context));
+            let clusters = document.clusters.into_iter().flatten().flatten().map(|entry| (entry.name, entry.cluster));
+            add_all(&mut merged.clusters, number, "cluster", clusters).map_err(add)?;
+            let users = document.users.into_iter().flatten().flatten().map(|entry| (entry.name, entry.user));
+            add_all(&mut merged.users, number, "user", users).map_err(add)?;
+            let contexts = document.contexts.into_iter().flatten().flatten().map(|entry| (entry.name, entry.context));
+            add_all(&mut merged.contexts, number, "context", contexts).map_err(add)?;
+        }
+        Ok(merged)
+    }
+
+    /// True if the files say nothing at all.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.mistake.is_none()
+            && self.current.is_none()
+            && self.clusters.is_empty()
+            && self.users.is_empty()
+            && self.contexts.is_empty()
+    }
+
+    /// The configuration of the context called `wanted`, or of the current one.
+    pub(crate) fn config(mut self, wanted: Option<&str>) -> Result<Config, ConfigError> {
+        self.resolve(wanted).map_err(|error| match &self.mistake {
+            Some(mistake) => ConfigError::new(error.kind(), format!("{error} ({mistake})")),
+            None => error,
+        })
+    }
+
+    fn resolve(&mut self, wanted: Option<&str>) -> Result<Config, ConfigError> {
+        let fail = |message: String| ConfigError::new(ConfigErrorKind::Field, message);
+        let everywhere = match self.files.as_slice() {
+            [one] => format!("kubeconfig {one:?}"),
+            files => format!("kubeconfigs {files:?}"),
+        };
+        let Some(name) = wanted.map(str::to_owned).or_else(|| self.current.clone()) else {
+            let message = format!(
+                "has no current-context; choose one with `kubectl config use-context` or by name, there {}",
+                listed(&self.contexts)
+            );
+            return Err(fail(message).at(everywhere));
+        };
+        let Some((number, context)) = self.contexts.remove(&name) else {
+            let (field, way_out) = match wanted {
+                Some(_) => ("", "name another one"),
+                None => ("current-context: ", "choose one with `kubectl config use-context`"),
+            };
+            let message = format!("{field}there is no context {name:?}; {way_out}, there {}", listed(&self.contexts));
+            return Err(fail(message).at(everywhere));
+        };
+        let place = format!("{}: context {name:?}", self.place(number));
+        let Some(cluster_name) = given(context.cluster) else {
+            return Err(fail("field cluster: is not set; name one of the clusters".to_owned()).at(place));
+        };
+        let Some((cluster_file, cluster)) = self.clusters.remove(&cluster_name) else {
+            let message =
+                format!("field cluster: there is no cluster {cluster_name:?}; there {}", listed(&self.clusters));
+            return Err(fail(message).at(place));
+        };
+        let user = match given(context.user) {
+            None => None,
+            Some(user) => match self.users.remove(&user) {
+                Some((file, entry)) => Some((user, file, entry)),
+                None => {
+                    let message = format!("field user: there is no user {user:?}; there {}", listed(&self.users));
+                    return Err(fail(message).at(place));
+                }
+            },
+        };
+        let origin = match &user {
+            Some((user, ..)) => format!("{place} (cluster {cluster_name:?}, user {user:?})"),
+            None => format!("{place} (cluster {cluster_name:?}, no user)"),
+        };
+        let mut config = cluster
+            .resolve(&self.files[cluster_file], origin)
+            .map_err(|error| error.at(format!("{}: cluster {cluster_name:?}", self.place(cluster_file))))?;
+        config.namespace = given(context.namespace).unwrap_or(config.namespace);
+        if let Some((user, number, entry)) = user {
+            // The mistake may have detached the user's fields. Do not continue anonymously.
+            if self.mistake.is_some() && entry == User::default() {
+                return Err(fail(format!("user {user:?} is empty")).at(self.place(number)));
+            }
+            entry
+                .resolve(&user, &self.files[number], &cluster, &mut config)
+                .map_err(|error| error.at(format!("{}: user {user:?}", self.place(number))))?;
+        }
+        Ok(config)
+    }
+
+    fn place(&self, number: usize) -> String {
+        format!("kubeconfig {:?}", self.files[number])
+    }
+}
+
+/// Puts the named entries of one file into a table, unless an earlier file had them.
+fn add_all<T: Default>(
+    table: &mut Table<T>,
+    file: usize,
+    what: &str,
+    entries: impl Iterator<Item = (Option<String>, Option<T>)>,
+) -> Result<(), ConfigError> {
+    let fail = |message: String| Err(ConfigError::new(ConfigErrorKind::Field, message));
+    for (name, entry) in entries {
+        // No context can refer to an entry without a name.
+        let Some(name) = given(name) else { continue };
+        match table.entry(name) {
+            Entry::Vacant(slot) => {
+                slot.insert((file, entry.unwrap_or_default()));
+            }
+            Entry::Occupied(slot) if slot.get().0 == file => {
+                return fail(format!("{what} {:?} is defined twice; remove one", slot.key()));
+            }
+            Entry::Occupied(_) => {}
+        }
+    }
+    Ok(())
+}
+
+/// `are "a", "b" and 3 more`.
+fn listed<T>(table: &Table<T>) -> String {
+    if table.is_empty() {
+        return "are none".to_owned();
+    }
+    let shown: Vec<String> = table.keys().take(MAX_LISTED).map(|name| format!("{name:?}")).collect();
+    let mut text = format!("{} {}", if table.len() == 1 { "is" } else { "are" }, shown.join(", "));
+    if table.len() > MAX_LISTED {
+        let _ = write!(text, " and {} more", table.len() - MAX_LISTED);
+    }
+    text
+}

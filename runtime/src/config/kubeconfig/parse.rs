@@ -1,0 +1,147 @@
+//! Parses one kubeconfig file, as leniently as kubectl.
+//!
+//! The parser's own messages are never shown, because they quote the file and the file holds secrets. An error gives the line,
+//! the column and, if the line starts with a known field, its name.
+
+use super::schema::Document;
+use crate::error::{ConfigError, ConfigErrorKind};
+use serde_saphyr::DuplicateKeyPolicy;
+
+/// The keys that an error may name; anything else at the start of a line could be a piece of a secret.
+const FIELDS: &[&str] = &[
+    "apiVersion",
+    "kind",
+    "current-context",
+    "clusters",
+    "users",
+    "contexts",
+    "name",
+    "cluster",
+    "user",
+    "context",
+    "server",
+    "certificate-authority",
+    "certificate-authority-data",
+    "insecure-skip-tls-verify",
+    "tls-server-name",
+    "proxy-url",
+    "client-certificate",
+    "client-certificate-data",
+    "client-key",
+    "client-key-data",
+    "token",
+    "tokenFile",
+    "username",
+    "password",
+    "exec",
+    "auth-provider",
+    "as",
+    "namespace",
+    "preferences",
+];
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes.
+pub(super) fn decode(bytes: Vec<u8>) -> Result<String, ConfigError> {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks() {
+        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok(),
+        _ => None,
+    };
+    let text = match bytes.as_slice() {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => String::from_utf8(bytes).ok(),
+    };
+    text.ok_or_else(|| syntax("is neither UTF-8 nor UTF-16 text; save it as UTF-8".into()))
+}
+
+/// Parses the first document. Of a repeated key, the last value counts.
+pub(super) fn parse(text: &str) -> Result<Document, ConfigError> {
+    let text = first_document(text.trim_start_matches('\u{feff}'));
+    // JSON is not quite YAML: tabs and surrogate escapes differ. `Value` drops repeated keys.
+    let document: Document = match serde_json::from_str(text).and_then(serde_json::from_value) {
+        Ok(document) if is_json(text) => document,
+        _ if text.trim().is_empty() => Document::default(),
+        _ => {
+            let options = serde_saphyr::options! { with_snippet: false, duplicate_keys: DuplicateKeyPolicy::LastWins };
+            let parsed: Result<Option<Document>, _> = serde_saphyr::from_str_with_options(text, options);
+            let failed = |location| match likely_mistake(text) {
+                Some(mistake) => format!("{}; {mistake}", describe(text, location)),
+                None => describe(text, location),
+            };
+            parsed.map_err(|error| syntax(failed(error.location())))?.unwrap_or_default()
+        }
+    };
+    if !matches!(document.kind.as_deref(), None | Some("" | "Config")) {
+        return Err(syntax("field kind: is not Config, so this file is not a kubeconfig".into()));
+    }
+    Ok(document)
+}
+
+/// In YAML, `---` or `...` at the start of a line always ends a document, even inside a string.
+fn first_document(text: &str) -> &str {
+    let (mut end, mut has_content) = (0, false);
+    for line in text.split_inclusive('\n') {
+        let marker = line.strip_prefix("---").or_else(|| line.strip_prefix("..."));
+        let marker = marker.filter(|rest| rest.chars().next().is_none_or(char::is_whitespace));
+        if marker.is_some() && has_content {
+            break;
+        }
+        has_content |= marker.unwrap_or(line).trim_start().starts_with(|c| c != '#' && c != '%');
+        end += line.len();
+    }
+    &text[..end]
+}
+
+/// Finds a typical accident of copying or editing. Some of these still parse, as keys that nobody reads.
+pub(super) fn likely_mistake(text: &str) -> Option<String> {
+    let text = first_document(text.trim_start_matches('\u{feff}'));
+    let json = is_json(text);
+    text.lines().zip(1..).find_map(|(line, number)| {
+        let content = line.trim_start_matches([' ', '\t']);
+        let outside_strings = || content.split('"').step_by(2);
+        let what = if content.starts_with("```") {
+            "is a Markdown code fence; remove it"
+        } else if json && outside_strings().any(|part| part.contains("//") || part.contains("/*") || part.contains('#'))
+        {
+            "has a comment, which JSON does not allow; remove it"
+        } else if content.is_empty() || content.starts_with('#') {
+            return None;
+        } else if line.contains('\0') {
+            "has a zero byte, as in UTF-16 without a byte order mark; save the file as UTF-8"
+        } else if line.contains(['\u{a0}', '\u{202f}']) {
+            "has a no-break space; replace it with a normal space"
+        } else if !json && line.trim_start_matches([' ', '-']).starts_with('\t') {
+            "is indented with a tab, which YAML does not allow; use spaces"
+        } else {
+            return None;
+        };
+        Some(format!("line {number} {what}"))
+    })
+}
+
+fn is_json(text: &str) -> bool {
+    ["{", "//", "/*"].iter().any(|start| text.trim_start().starts_with(start))
+}
+
+fn syntax(message: String) -> ConfigError {
+    ConfigError::new(ConfigErrorKind::Syntax, message)
+}
+
+/// What to say about a place that the parser did not like, without a word of the file but a known field.
+fn describe(text: &str, location: Option<serde_saphyr::Location>) -> String {
+    let Some(location) = location.filter(|location| location.line() > 0) else {
+        return "is not a valid kubeconfig; check it with `kubectl config view`".to_owned();
+    };
+    let line = usize::try_from(location.line()).ok().and_then(|line| text.lines().nth(line - 1)).unwrap_or("");
+    let key =
+        line.trim_start().trim_start_matches("- ").split(':').next().unwrap_or("").trim().trim_matches(['"', '\'']);
+    let field = match FIELDS.iter().find(|field| **field == key) {
+        Some(field) => format!("field {field} "),
+        None => String::new(),
+    };
+    format!(
+        "{field}(line {}, column {}): does not have the form of a kubeconfig; check the indentation and the quotes",
+        location.line(),
+        location.column()
+    )
+}

@@ -1,0 +1,158 @@
+//! Finds the default configuration: `KUBECONFIG`, `~/.kube/config`, or the Pod's service account.
+
+use super::{Config, ConfigError, ConfigErrorKind, in_cluster, kubeconfig};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+/// What of the process and its machine decides about the default configuration; a test brings its own.
+pub(super) struct Surroundings {
+    pub(super) kubeconfig: Option<OsString>,
+    pub(super) home: Option<PathBuf>,
+    pub(super) service_host: Option<String>,
+    pub(super) service_port: Option<String>,
+    /// Where the kubelet mounts the service account.
+    pub(super) service_account: PathBuf,
+}
+
+impl Surroundings {
+    pub(super) fn of_this_process() -> Self {
+        let filled = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+        Surroundings {
+            kubeconfig: filled("KUBECONFIG"),
+            home: filled("HOME").or_else(|| filled("USERPROFILE")).map(PathBuf::from),
+            service_host: filled("KUBERNETES_SERVICE_HOST").and_then(|host| host.into_string().ok()),
+            service_port: filled("KUBERNETES_SERVICE_PORT").and_then(|port| port.into_string().ok()),
+            service_account: in_cluster::SERVICE_ACCOUNT.into(),
+        }
+    }
+
+    fn is_pod(&self) -> bool {
+        self.service_host.is_some() && self.service_port.is_some()
+    }
+}
+
+pub(super) fn load(around: &Surroundings, context: Option<&str>) -> Result<Config, ConfigError> {
+    let candidates: Vec<PathBuf> = match &around.kubeconfig {
+        Some(list) => std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty()).collect(),
+        None => around.home.iter().map(|home| home.join(".kube").join("config")).collect(),
+    };
+    // What exists and cannot be read is an error, not a file to skip.
+    let exists = |path: &&Path| !matches!(path.try_exists(), Ok(false));
+    let files: Vec<&Path> = candidates.iter().map(PathBuf::as_path).filter(exists).collect();
+    let merged = kubeconfig::Merged::read(files.iter().copied())?;
+    if !merged.is_blank() {
+        return merged.config(context);
+    }
+    if around.is_pod() && context.is_none() {
+        return in_cluster::config(around);
+    }
+    if !files.is_empty() {
+        return merged.config(context);
+    }
+    let names = candidates.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ");
+    let places = match (&around.kubeconfig, candidates.as_slice()) {
+        (Some(_), _) => format!("no file of KUBECONFIG exists ({names})"),
+        (None, []) => "KUBECONFIG and HOME are not set".to_owned(),
+        (None, _) => format!("KUBECONFIG is not set, there is no {names}"),
+    };
+    if let Some(context) = context {
+        return Err(ConfigError::new(
+            ConfigErrorKind::NotFound,
+            format!("context {context:?} needs a kubeconfig: {places}"),
+        ));
+    }
+    let message = format!(
+        "no cluster is configured: {places}, and this is not a Pod (KUBERNETES_SERVICE_HOST is not set); \
+         set KUBECONFIG to a kubeconfig, or give the address of a server"
+    );
+    Err(ConfigError::new(ConfigErrorKind::NotFound, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::scratch::Scratch;
+
+    fn nowhere() -> Surroundings {
+        Surroundings {
+            kubeconfig: None,
+            home: None,
+            service_host: None,
+            service_port: None,
+            service_account: "/nonexistent".into(),
+        }
+    }
+
+    fn kubeconfig(name: &str) -> String {
+        format!(
+            "current-context: {name}\n\
+             contexts: [{{name: {name}, context: {{cluster: {name}}}}}]\n\
+             clusters: [{{name: {name}, cluster: {{server: 'http://{name}:8080'}}}}]\n"
+        )
+    }
+
+    #[test]
+    fn the_environment_wins_over_the_home_folder_and_that_over_the_pod() {
+        let dir = Scratch::new();
+        dir.write(".kube/config", kubeconfig("home"));
+        dir.write("sa/ca.crt", "pem");
+        let listed = dir.write("listed", kubeconfig("listed"));
+        let missing = dir.path().join("missing");
+        let mut around = Surroundings {
+            kubeconfig: Some(std::env::join_paths([&missing, &listed]).unwrap()),
+            home: Some(dir.path().into()),
+            service_host: Some("10.0.0.1".into()),
+            service_port: Some("443".into()),
+            service_account: dir.path().join("sa"),
+        };
+        assert_eq!(load(&around, None).unwrap().server.host(), "listed");
+        around.kubeconfig = None;
+        assert_eq!(load(&around, None).unwrap().server.host(), "home");
+        around.home = Some(missing.clone());
+        assert_eq!(load(&around, None).unwrap().server.host(), "10.0.0.1");
+        around.kubeconfig = Some(missing.into());
+        assert_eq!(load(&around, None).unwrap().server.host(), "10.0.0.1");
+    }
+
+    #[test]
+    fn a_blank_kubeconfig_does_not_hide_the_pod() {
+        let dir = Scratch::new();
+        dir.write(".kube/config", "apiVersion: v1\nkind: Config\nclusters: []\ncurrent-context: ''\n");
+        dir.write("sa/ca.crt", "pem");
+        let mut around = Surroundings { home: Some(dir.path().into()), ..nowhere() };
+        assert!(load(&around, None).unwrap_err().to_string().contains("has no current-context"));
+        around.service_host = Some("10.0.0.1".into());
+        around.service_port = Some("443".into());
+        around.service_account = dir.path().join("sa");
+        assert_eq!(load(&around, None).unwrap().server.host(), "10.0.0.1");
+    }
+
+    #[test]
+    fn a_process_without_any_configuration_is_told_where_we_looked() {
+        let error = load(&nowhere(), None).unwrap_err();
+        assert_eq!(error.kind(), ConfigErrorKind::NotFound);
+        assert_eq!(
+            error.to_string(),
+            "no cluster is configured: KUBECONFIG and HOME are not set, and this is not a Pod (KUBERNETES_SERVICE_HOST is \
+             not set); set KUBECONFIG to a kubeconfig, or give the address of a server"
+        );
+        let error =
+            load(&Surroundings { home: Some("/nonexistent".into()), ..nowhere() }, None).unwrap_err().to_string();
+        assert!(error.contains("KUBECONFIG is not set, there is no /nonexistent/.kube/config, and"), "{error}");
+        let error =
+            load(&Surroundings { kubeconfig: Some("/no/a".into()), ..nowhere() }, None).unwrap_err().to_string();
+        assert!(error.contains("no file of KUBECONFIG exists (/no/a)"), "{error}");
+    }
+
+    #[test]
+    fn named_context_is_found_in_the_default_files_and_never_falls_back_to_the_pod() {
+        let dir = Scratch::new();
+        dir.write("ca.crt", "pem");
+        let files = std::env::join_paths(["a", "b"].map(|name| dir.write(name, kubeconfig(name))));
+        let mut around = Surroundings { kubeconfig: files.ok(), service_account: dir.path().into(), ..nowhere() };
+        (around.service_host, around.service_port) = (Some("10.0.0.1".into()), Some("443".into()));
+        assert_eq!(load(&around, Some("b")).unwrap().server.host(), "b");
+        around.kubeconfig = None;
+        assert_eq!(load(&around, Some("b")).unwrap_err().kind(), ConfigErrorKind::NotFound);
+    }
+}

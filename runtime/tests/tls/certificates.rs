@@ -1,0 +1,91 @@
+//! Certificates and keys that Go accepts and rustls alone does not.
+
+use super::provider::{built_in, connect, server};
+use super::*;
+
+pub(crate) fn fixture(name: &str) -> String {
+    std::fs::read_to_string(format!("{}/tests/tls/fixtures/{name}.pem", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+pub(crate) fn trusting(ca: &str) -> Config {
+    Config::from_url("https://127.0.0.1").unwrap().with_ca(ca)
+}
+
+#[test]
+fn server_certificate_in_the_trust_file_is_accepted_if_name_dates_and_usage_fit() {
+    type Change = fn(&mut CertificateParams);
+    let cases: [(&str, Change, &str); 5] = [
+        ("127.0.0.1", |_| (), "hello"),
+        ("elsewhere", |_| (), "is not for \"127.0.0.1\""),
+        ("127.0.0.1", expired, "expired at 2004"),
+        ("127.0.0.1", |params| params.not_before = date_time_ymd(2399, 1, 1), "not valid before 2399"),
+        (
+            "127.0.0.1",
+            |params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth],
+            "InvalidPurpose",
+        ),
+    ];
+    let ca = Authority::new("cluster");
+    for is_ca in [IsCa::ExplicitNoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
+        for (name, change, want) in cases {
+            let leaf = ca.issue(&[name], |params| {
+                params.is_ca = is_ca;
+                change(params);
+            });
+            let (Ok(said) | Err(said)) = Server::start(&leaf, None).try_with(&trusting(&leaf.cert));
+            assert!(said.contains(want), "{said}");
+        }
+    }
+}
+
+#[test]
+fn server_certificate_in_the_trust_file_vouches_for_no_sibling_and_needs_its_key() {
+    let ca = Authority::new("cluster");
+    let [listed, sibling] = [(); 2].map(|()| ca.issue(&["127.0.0.1"], |_| ()));
+    let config = trusting(&listed.cert);
+    assert!(Server::start(&sibling, None).refuses(&config).contains("unknown CA"));
+    let without_key = Identity { cert: listed.cert, key: sibling.key };
+    assert!(Server::start(&without_key, None).refuses(&config).contains("lacks its certificate's key"));
+}
+
+#[test]
+fn version_1_client_certificate_is_loaded_and_matched_with_its_key() {
+    let load = |key| trusting(&fixture("rsa-ca")).with_client_certificate(fixture("rsa-v1"), fixture(key)).tls_config();
+    assert!(load("rsa").unwrap().unwrap().client_auth_cert_resolver.has_certs());
+    assert!(load("p256").unwrap_err().to_string().contains("is not the key of"));
+}
+
+#[test]
+fn key_is_read_whatever_its_pem_label() {
+    for (name, label) in [("rsa", "RSA PRIVATE"), ("p256", "EC PRIVATE")] {
+        let (pem, ca) = (fixture(name), fixture(&format!("{name}-ca")));
+        for wrong in ["PRIVATE", "RSA PRIVATE", "EC PRIVATE", "ECDSA PRIVATE"] {
+            for provider in [built_in(), ring::default_provider()] {
+                let config = trusting(&ca).with_client_certificate(&*pem, pem.replace(label, wrong));
+                connect(&config.with_crypto_provider(provider), server(ring::default_provider(), &pem, &ca)).unwrap();
+            }
+        }
+    }
+}
+
+#[cfg(feature = "extra-ecdsa")]
+#[test]
+fn p521_and_ecdsa_with_sha512_work_and_still_reject_a_wrong_ca() {
+    for name in ["p256-sha512", "p384-sha512", "p521-sha256", "p521-sha512"] {
+        let (pem, ca) = (fixture(name), fixture(&format!("{name}-ca")));
+        let mut provider = built_in();
+        provider.kx_groups.retain(|group| group.name() == rustls::NamedGroup::secp521r1);
+        connect(&trusting(&ca).with_client_certificate(&*pem, &*pem), server(provider, &pem, &ca)).unwrap();
+    }
+    let ca = fixture("p521-sha256-ca");
+    let error = connect(&trusting(&ca), server(built_in(), &fixture("p521-sha512"), &ca)).unwrap_err();
+    assert_eq!(error, rustls::CertificateError::BadSignature.into());
+}
+
+#[test]
+fn provider_without_sha512_names_the_feature() {
+    let (pem, ca) = (fixture("p384-sha512"), fixture("p384-sha512-ca"));
+    let config = trusting(&ca).with_crypto_provider(ring::default_provider());
+    let error = explain(&connect(&config, server(built_in(), &pem, &ca)).unwrap_err());
+    assert!(error.contains("extra-ecdsa"), "{error}");
+}

@@ -18,11 +18,12 @@ pub use crate::informer::manual::{FedSpec, Feeder, Refused};
 pub use crate::informer::source::{SourceError, SourceEvent};
 pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec};
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
+pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
 pub use crate::{Behind, Config, Error, Lagging};
 pub use informer_core::controller::{
     Counts, Finished, Itself, Keys, Mapped, Mapper, Outcome, Overdue, OwnerOf, OwnerScopeError, Predicate,
-    ReconcileError, Verdict, Vote, When, any, controller_of, generation_changed, itself, mapped, owners_of,
-    resource_version_changed, when,
+    ReconcileError, Verdict, Vote, When, annotations_changed, any, controller_of, finalizers_changed,
+    generation_changed, itself, labels_changed, labels_match, mapped, owners_of, resource_version_changed, when,
 };
 pub use informer_core::factory::Conflict;
 pub use informer_core::fed::Change;

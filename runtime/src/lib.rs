@@ -30,6 +30,7 @@ pub mod sync;
 #[doc(hidden)]
 pub mod transport;
 mod wrappers;
+pub mod workqueue;
 
 pub use compat::*;
 pub use config::Config;

@@ -1,4 +1,4 @@
-//! [`Controller`]: which key runs when, on how many workers, and what follows from how it ended.
+//! [`Controller`]: hands keys to workers and schedules retries.
 //!
 //! ```text
 //!            open                    stop, drain
@@ -39,8 +39,9 @@
 use super::outcome::Verdict;
 use super::overdue::{CUT_PATIENCE, Overdue, Underway, WAY_OUT};
 use crate::object::Key;
-use crate::queue::{KeyState, Limiter, QueueConfig, Ticket, WorkQueue};
+use crate::queue::{KeyState, Limiter, Priority, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Clock, Deadline, Duration, Time};
+use alloc::sync::Arc;
 use core::fmt;
 
 /// How a [`Controller`] is set up.
@@ -112,9 +113,25 @@ pub struct Run {
     ticket: Ticket,
     number: u64,
     deadline: Option<Time>,
+    source: u16,
+    queued_at: Time,
+    started: Time,
+    min_retry_delay: Duration,
 }
 
 impl Run {
+    /// The number given to [`Controller::enqueue_from`] by the add that queued the key; 0 for a retry or requeue.
+    #[doc(hidden)]
+    pub fn source(&self) -> u16 {
+        self.source
+    }
+
+    /// If this run fails, retries it no sooner than after `delay`.
+    #[doc(hidden)]
+    pub fn delay_retry(&mut self, delay: Duration) {
+        self.min_retry_delay = self.min_retry_delay.max(delay);
+    }
+
     /// What to reconcile.
     pub fn key(&self) -> &Key {
         &self.key
@@ -131,11 +148,11 @@ impl Run {
     }
 }
 
-/// How a run ended and what follows. `Display` is the line for a log.
+/// The result of one reconcile, and when its key runs next. `Display` gives a log line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Finished {
-    /// What ran.
+    /// The key that was reconciled.
     pub key: Key,
     /// Which attempt it was.
     pub attempt: u32,
@@ -145,6 +162,12 @@ pub struct Finished {
     pub at: Time,
     /// When the key becomes ready again by itself, if it does; a change makes it ready sooner.
     pub due: Option<Time>,
+    /// The name of the controller. Runtimes set it; it is empty in the bare core and for acknowledged streams.
+    pub controller: Arc<str>,
+    /// How long the key waited for a worker.
+    pub queued_for: Duration,
+    /// How long the reconcile took.
+    pub duration: Duration,
 }
 
 impl fmt::Display for Finished {
@@ -157,7 +180,7 @@ impl fmt::Display for Finished {
                 f.write_str("done")?;
                 "again"
             }
-            Verdict::Retry(message) => {
+            Verdict::Retry(message) | Verdict::RetryAfter(message, _) => {
                 write!(f, "failed: {message}")?;
                 "retrying"
             }
@@ -181,15 +204,16 @@ impl fmt::Display for Finished {
     }
 }
 
-/// How often what has happened. Every run that was started ends up in exactly one of the other counts but `overdue`.
+/// Reconcile counters. Each finished reconcile counts in `reconciles` and in exactly one other field, apart from
+/// `overdue`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counts {
     /// Runs that were started.
     pub reconciles: u64,
-    /// Runs that worked and asked for nothing.
+    /// Runs that succeeded.
     pub done: u64,
-    /// Runs that worked and asked for a repeat.
+    /// Runs that succeeded and asked to be requeued.
     pub requeued: u64,
     /// Runs that failed and are retried.
     pub failures: u64,
@@ -197,11 +221,11 @@ pub struct Counts {
     pub given_up: u64,
     /// Runs that panicked.
     pub panics: u64,
-    /// Runs that were dropped without an answer.
+    /// Items that were dropped without being acknowledged.
     pub unanswered: u64,
-    /// Runs that were cut short at their deadline.
+    /// Runs that were cancelled at their deadline.
     pub cut_short: u64,
-    /// Runs that were told as overdue while they went on; when they end they count once more, as what they end with.
+    /// Runs that were reported as still running past their deadline.
     pub overdue: u64,
 }
 
@@ -254,7 +278,13 @@ impl Controller {
     ///
     /// False if the controller is ending; then nothing has changed.
     pub fn enqueue(&mut self, now: Time, key: Key) -> bool {
-        let added = self.queue.add(self.clock.advance(now), key);
+        self.enqueue_from(now, key, Priority::Normal, 0)
+    }
+
+    /// Like [`enqueue`](Self::enqueue), with a priority and a number that [`Run::source`] returns.
+    #[doc(hidden)]
+    pub fn enqueue_from(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
+        let added = self.queue.add_from(self.clock.advance(now), key, priority, source);
         self.check_step();
         added
     }
@@ -264,16 +294,40 @@ impl Controller {
     /// `None` if no worker is free, no key is ready, the caches are not synced, or the controller is stopping.
     #[allow(clippy::should_implement_trait)] // an Iterator has no clock
     pub fn next(&mut self, now: Time) -> Option<Run> {
+        self.next_if(now, |_, _| true)
+    }
+
+    /// Like [`next`](Self::next), but removes the keys for which `may_run(key, source)` is false from the queue, without
+    /// counting a reconcile or resetting their backoff. The caller must enqueue them again later.
+    #[doc(hidden)]
+    pub fn next_if(&mut self, now: Time, mut may_run: impl FnMut(&Key, u16) -> bool) -> Option<Run> {
         let now = self.clock.advance(now);
         if !self.may_start() {
             return None;
         }
-        let (key, ticket) = self.queue.get(now)?;
+        let (key, ticket, source, queued_at) = loop {
+            let (key, ticket) = self.queue.get(now)?;
+            let (source, queued_at) = self.queue.origin(&ticket);
+            if may_run(&key, source) {
+                break (key, ticket, source, queued_at);
+            }
+            self.queue.done(now, ticket);
+        };
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
         let (number, deadline) = self.underway.start(now, &key, attempt);
         self.check_step();
-        Some(Run { key, attempt, ticket, number, deadline })
+        Some(Run {
+            key,
+            attempt,
+            ticket,
+            number,
+            deadline,
+            source,
+            queued_at,
+            started: now,
+            min_retry_delay: Duration::ZERO,
+        })
     }
 
     /// True if a ready key would run now.
@@ -292,7 +346,7 @@ impl Controller {
     /// If another controller started the run.
     pub fn finished(&mut self, now: Time, run: Run, verdict: Verdict) -> Finished {
         let now = self.clock.advance(now);
-        let Run { key, attempt, ticket, number, deadline: _ } = run;
+        let Run { key, attempt, ticket, number, queued_at, started, min_retry_delay, .. } = run;
         let promised = match &verdict {
             Verdict::Done => {
                 self.counts.done += 1;
@@ -306,19 +360,23 @@ impl Controller {
             }
             Verdict::Retry(_) => {
                 self.counts.failures += 1;
-                self.queue.add_rate_limited(now, key.clone())
+                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
+            }
+            Verdict::RetryAfter(_, delay) => {
+                self.counts.failures += 1;
+                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay.max(*delay))
             }
             Verdict::Panicked(_) => {
                 self.counts.panics += 1;
-                self.queue.add_rate_limited(now, key.clone())
+                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
             }
             Verdict::Unanswered => {
                 self.counts.unanswered += 1;
-                self.queue.add_rate_limited(now, key.clone())
+                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
             }
             Verdict::CutShort(_) => {
                 self.counts.cut_short += 1;
-                self.queue.add_rate_limited(now, key.clone())
+                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
             }
             Verdict::GiveUp(_) => {
                 self.counts.given_up += 1;
@@ -331,7 +389,8 @@ impl Controller {
         self.queue.done(now, ticket);
         self.underway.end(number);
         self.check_step();
-        Finished { key, attempt, verdict, at: now, due }
+        let (queued_for, duration) = (started.since(queued_at), now.since(started));
+        Finished { key, attempt, verdict, at: now, due, controller: Arc::default(), queued_for, duration }
     }
 
     /// A run is at its [deadline](Run::deadline), and what ran for it was dropped: nothing of it goes on. That is a

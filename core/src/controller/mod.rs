@@ -92,7 +92,8 @@ pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;
 pub use predicate::{
-    And, Any, GenerationChanged, Not, Or, Predicate, ResourceVersionChanged, Vote, When, any, generation_changed,
+    And, Any, GenerationChanged, LabelsMatch, MetadataChanged, Not, Or, Predicate, ResourceVersionChanged, Vote, When,
+    annotations_changed, any, finalizers_changed, generation_changed, labels_changed, labels_match,
     resource_version_changed, when,
 };
 pub use source::{Itself, Keys, Mapped, Mapper, OwnerOf, OwnerScopeError, controller_of, itself, mapped, owners_of};

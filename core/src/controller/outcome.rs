@@ -1,8 +1,4 @@
-//! What a reconcile says when it returns: [`Outcome`] or [`ReconcileError`].
-//!
-//! A reconcile returns `Result<Outcome, ReconcileError>`. Success can ask for a later repeat; an error cannot carry a
-//! delay, and a success no failure, so the combinations that other libraries resolve silently cannot be written
-//! (B145).
+//! The result of a reconcile: an [`Outcome`] or a [`ReconcileError`].
 //!
 //! ```
 //! use informer_core::controller::{Outcome, ReconcileError, Verdict};
@@ -29,13 +25,14 @@ use alloc::string::{String, ToString};
 use core::error::Error;
 use core::fmt;
 
-/// What a reconcile that worked asks for.
+/// What should happen after a successful reconcile.
+#[doc(alias = "Action")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// Nothing: the key runs again when something changes.
+    /// Reconcile the key again only when something changes.
     Done,
-    /// A run after this span even if nothing changes. Failures are forgotten all the same (B144).
+    /// Reconcile the key again after this delay, even if nothing changes. The backoff is reset.
     RequeueAfter(Duration),
 }
 
@@ -45,35 +42,42 @@ impl Outcome {
         Outcome::Done
     }
 
-    /// Run again after `span`, or before that if something changes; at once, behind the others, if it is zero.
+    /// Reconciles again after `span`, or earlier if something changes. Zero puts the key at the back of the queue.
     pub const fn requeue_after(span: Duration) -> Self {
         Outcome::RequeueAfter(span)
     }
 }
 
-/// Why a reconcile did not work, and whether to try again.
+/// Why a reconcile failed, and whether to retry it.
 ///
-/// Whatever converts into `Box<dyn Error + Send + Sync>` converts into one that is retried, so `?` just works: on errors,
-/// on that box and on those of other libraries, as `anyhow::Error`, and on a `&str` or `String`. An error that borrows, or
-/// that stays on its thread, as that of a poisoned lock, goes through [`retry`](Self::retry). For that, this type itself
-/// cannot implement [`Error`]: Rust would not allow both. The message holds the error's sources, too, `: ` between
-/// them, each unless it says so already: many errors repeat their source in their own text.
+/// `?` converts anything that converts into `Box<dyn Error + Send + Sync>` to an error that is retried: error types,
+/// `anyhow::Error`, `&str` and `String`. For an error that borrows or is not `Send`, use [`retry`](Self::retry). This
+/// conversion is why the type cannot implement [`Error`] itself.
+///
+/// The message includes the error's sources, separated by `: `, except those that it already contains.
 #[derive(Clone, PartialEq, Eq)]
 #[must_use]
 pub struct ReconcileError {
     message: String,
     gives_up: bool,
+    min_delay: Option<Duration>,
 }
 
 impl ReconcileError {
-    /// Try again with growing waits; what `?` makes of an error.
+    /// Retries with backoff. This is what `?` does.
     pub fn retry(message: impl fmt::Display) -> Self {
-        ReconcileError { message: message.to_string(), gives_up: false }
+        ReconcileError { message: message.to_string(), gives_up: false, min_delay: None }
     }
 
-    /// Do not try again until something changes: the object itself is wrong, for example.
+    /// Retries after `delay`, or after the key's backoff if that is longer. A change to the object still triggers a reconcile.
+    pub fn retry_after(message: impl fmt::Display, delay: Duration) -> Self {
+        ReconcileError { min_delay: Some(delay), ..ReconcileError::retry(message) }
+    }
+
+    /// Does not retry until something changes. Use it when the object itself is invalid.
+    #[doc(alias = "TerminalError")]
     pub fn give_up(message: impl fmt::Display) -> Self {
-        ReconcileError { message: message.to_string(), gives_up: true }
+        ReconcileError { message: message.to_string(), gives_up: true, min_delay: None }
     }
 
     /// What went wrong.
@@ -81,7 +85,7 @@ impl ReconcileError {
         &self.message
     }
 
-    /// True if there is to be no retry.
+    /// True if the key is not retried.
     pub fn gives_up(&self) -> bool {
         self.gives_up
     }
@@ -104,7 +108,7 @@ impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for ReconcileError {
             }
             source = cause.source();
         }
-        ReconcileError { message, gives_up: false }
+        ReconcileError { message, gives_up: false, min_delay: None }
     }
 }
 
@@ -121,24 +125,26 @@ impl fmt::Debug for ReconcileError {
     }
 }
 
-/// How one run ended, as the adapter that ran it reports it.
+/// How a reconcile ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {
-    /// It worked. Failures are forgotten.
+    /// It succeeded. The backoff is reset.
     Done,
-    /// It worked, and is to run again after this span. Failures are forgotten.
+    /// It succeeded and runs again after this delay. The backoff is reset.
     RequeueAfter(Duration),
-    /// It failed, and is retried with a growing wait.
+    /// It failed, and is retried with backoff.
     Retry(String),
-    /// It failed, and is not retried. Failures are forgotten.
+    /// It failed, and is not retried. The backoff is reset.
     GiveUp(String),
-    /// It panicked. Retried with a growing wait.
+    /// It panicked, and is retried with backoff.
     Panicked(String),
-    /// Whoever had it in hand let go of it without a word. Retried with a growing wait.
+    /// The item was dropped without being acknowledged, and is retried with backoff.
     Unanswered,
-    /// It was still running after this span, its deadline, and was dropped. Retried with a growing wait.
+    /// It was cancelled when this timeout expired, and is retried with backoff.
     CutShort(Duration),
+    /// It failed, and is retried with backoff, but no sooner than after this delay.
+    RetryAfter(String, Duration),
 }
 
 impl From<Outcome> for Verdict {
@@ -155,6 +161,7 @@ impl From<Result<Outcome, ReconcileError>> for Verdict {
         match result {
             Ok(outcome) => outcome.into(),
             Err(error) if error.gives_up => Verdict::GiveUp(error.message),
+            Err(ReconcileError { message, min_delay: Some(delay), .. }) => Verdict::RetryAfter(message, delay),
             Err(error) => Verdict::Retry(error.message),
         }
     }

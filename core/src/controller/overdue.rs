@@ -25,13 +25,13 @@ use core::fmt;
 /// driver that is busy cuts late, and that is no news.
 pub(super) const CUT_PATIENCE: Duration = Duration::from_secs(1);
 
-/// A run that is over its deadline and goes on. `Display` is the line for a log.
+/// A reconcile that is still running past its deadline. `Display` gives a log line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Overdue {
-    /// What runs.
+    /// The key being reconciled.
     pub key: Key,
-    /// Which attempt it is.
+    /// The time of this report.
     pub attempt: u32,
     /// When it was started.
     pub started: Time,
@@ -42,7 +42,7 @@ pub struct Overdue {
 }
 
 impl Overdue {
-    /// How long it has been running when this was said.
+    /// How long it had been running at the time of this report.
     pub fn running(&self) -> Duration {
         self.at.since(self.started)
     }

@@ -1,9 +1,8 @@
-//! [`Predicate`]: which notifications a controller hears of.
+//! [`Predicate`]: filters the notifications that trigger a reconcile.
 //!
-//! A predicate about *changes* has nothing to say about an object that comes or goes. If its silence counted as a yes,
-//! its negation would swallow every deletion, and the controller would never clean up. So a predicate casts a
-//! [`Vote`], and can abstain; combinations follow the three-valued logic of Kleene, in which an abstention stays one
-//! under negation; and a notification that nobody votes against passes.
+//! A predicate about changes has no opinion on additions and deletions. If that counted as a yes, its negation would
+//! drop every deletion. So a predicate casts a [`Vote`] and may abstain. Combinations use three-valued logic, in which
+//! a negated abstention is still an abstention, and a notification passes unless the result is `Drop`.
 //!
 //! ```
 //! use informer_core::controller::{Predicate, generation_changed, when};
@@ -40,15 +39,16 @@
 
 use crate::listener::{Cause, Notification};
 use crate::object::{Meta, Object};
+use crate::selector::LabelSelector;
 
-/// What a predicate thinks of one notification.
+/// A predicate's decision on one notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Vote {
-    /// It matters.
+    /// The notification triggers a reconcile.
     Pass,
-    /// It does not matter.
+    /// The notification is ignored.
     Drop,
-    /// The predicate has nothing to say about notifications of this kind.
+    /// The predicate does not apply to this notification, which passes.
     Abstain,
 }
 
@@ -58,15 +58,14 @@ impl Vote {
     }
 }
 
-/// Says which notifications matter. A pure function of the notification: it keeps no state, so nothing in it can
-/// outlive an object.
+/// Decides which notifications trigger a reconcile. It should be a pure function of the notification.
 ///
-/// A closure is a predicate; [`when`] makes one that can be combined.
+/// A closure is a predicate; wrap it in [`when`] to combine it with others.
 pub trait Predicate<T>: Send + Sync + 'static {
-    /// False if the notification is to be dropped.
+    /// False if the notification should be ignored.
     fn passes(&self, event: &Notification<T>) -> bool;
 
-    /// The same with the possibility to abstain, for combinations.
+    /// Like [`passes`](Self::passes), but may abstain. Combinators call this.
     fn vote(&self, event: &Notification<T>) -> Vote {
         Vote::of(self.passes(event))
     }
@@ -113,8 +112,8 @@ impl<T, P: Predicate<T>> Predicate<T> for When<P> {
     }
 }
 
-/// A predicate of your own that can be combined. Negating it negates its answer for every notification, deletions
-/// included: look at what the notification is.
+/// Wraps a predicate so that it can be combined. Negating a closure negates its result for every notification,
+/// including deletions.
 pub fn when<P>(predicate: P) -> When<P> {
     When(predicate)
 }
@@ -124,28 +123,67 @@ pub fn any() -> When<Any> {
     When(Any)
 }
 
-/// Updates pass if `metadata.generation` has changed, which the server raises when the spec changes; so a controller
-/// does not wake itself by writing a status.
+/// Passes updates that change `metadata.generation`, which the server raises when the spec changes. It keeps a
+/// controller from triggering itself with status writes. Resyncs are dropped.
 ///
-/// It also passes:
+/// These events always pass:
 ///
-/// - an update that asks for the deletion of an object: `deletionTimestamp` does not raise the generation of every
-///   kind, and a controller that misses it never removes its finalizer (B163);
-/// - an update to another incarnation (another uid): the two generations have nothing to do with one another;
-/// - updates of objects without a generation, such as ConfigMaps: it would drop all of them, and the controller would
-///   be deaf;
-/// - what is added or deleted.
-///
-/// A resync changes nothing, and is dropped.
+/// - additions, deletions and recreations (a new uid);
+/// - a deletion request, which does not raise the generation of every kind;
+/// - updates of kinds that have no generation, such as ConfigMaps;
+/// - new content under the same resource version, for example after a default was added to the CRD.
+#[doc(alias = "GenerationChangedPredicate")]
 pub fn generation_changed() -> When<GenerationChanged> {
     When(GenerationChanged)
 }
 
-/// Updates pass if the `resourceVersion` has changed, or the uid; so a resync is dropped. What is added or deleted
-/// passes.
+/// Drops resyncs, and passes additions, deletions and real updates.
+#[doc(alias = "ResourceVersionChangedPredicate")]
 pub fn resource_version_changed() -> When<ResourceVersionChanged> {
     When(ResourceVersionChanged)
 }
+
+/// Passes updates that change the labels. Additions, deletions, recreations and deletion requests always pass.
+#[doc(alias = "LabelChangedPredicate")]
+pub fn labels_changed() -> When<MetadataChanged> {
+    When(MetadataChanged(Field::Labels))
+}
+
+/// Passes updates that change the annotations. Additions, deletions, recreations and deletion requests always pass.
+#[doc(alias = "AnnotationChangedPredicate")]
+pub fn annotations_changed() -> When<MetadataChanged> {
+    When(MetadataChanged(Field::Annotations))
+}
+
+/// Passes updates that change the finalizers. Additions, deletions, recreations and deletion requests always pass.
+pub fn finalizers_changed() -> When<MetadataChanged> {
+    When(MetadataChanged(Field::Finalizers))
+}
+
+/// Passes events whose old or new object matches `selector`, so an object is also reconciled when it enters or leaves the
+/// selection.
+///
+/// A label change does not raise the generation. To combine the two, write
+/// `labels_match(selector).and(generation_changed().or(labels_changed()))`.
+#[doc(alias = "LabelSelectorPredicate")]
+pub fn labels_match(selector: LabelSelector) -> When<LabelsMatch> {
+    When(LabelsMatch(selector))
+}
+
+/// See [`labels_changed`], [`annotations_changed`] and [`finalizers_changed`].
+#[derive(Clone, Copy, Debug)]
+pub struct MetadataChanged(Field);
+
+#[derive(Clone, Copy, Debug)]
+enum Field {
+    Labels,
+    Annotations,
+    Finalizers,
+}
+
+/// See [`labels_match`].
+#[derive(Clone, Debug)]
+pub struct LabelsMatch(LabelSelector);
 
 /// See [`any`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,18 +221,53 @@ impl<T: Object> Predicate<T> for GenerationChanged {
     }
 
     fn vote(&self, event: &Notification<T>) -> Vote {
-        let Notification::Updated { old, new, cause } = event else { return Vote::Abstain };
-        if *cause == Cause::Resync {
-            return Vote::Drop;
-        }
-        let (before, after) = (old.metadata(), new.metadata());
-        if old.uid() != new.uid() || (after.is_terminating() && !before.is_terminating()) {
+        if changed_without_write(event) {
             return Vote::Abstain;
         }
-        match (before.generation(), after.generation()) {
+        compare(event, |before, after| match (before.generation(), after.generation()) {
             (Some(before), Some(after)) => Vote::of(before != after),
             (None, _) | (_, None) => Vote::Abstain,
-        }
+        })
+    }
+}
+
+/// True if a relist found new content under the same resource version, for example after a default was added to a CRD.
+fn changed_without_write<T>(event: &Notification<T>) -> bool {
+    matches!(event, Notification::Updated { old, new, cause: Cause::Relist } if old.version() == new.version())
+}
+
+/// Votes on the metadata of an ordinary update. Abstains from events that no controller may miss.
+fn compare<T: Object>(event: &Notification<T>, vote: impl FnOnce(&T::Meta, &T::Meta) -> Vote) -> Vote {
+    let Notification::Updated { old, new, cause } = event else { return Vote::Abstain };
+    if *cause == Cause::Resync {
+        return Vote::Drop;
+    }
+    let (before, after) = (old.metadata(), new.metadata());
+    if old.uid() != new.uid() || (after.is_terminating() && !before.is_terminating()) {
+        return Vote::Abstain;
+    }
+    vote(before, after)
+}
+
+impl<T: Object> Predicate<T> for MetadataChanged {
+    fn passes(&self, event: &Notification<T>) -> bool {
+        self.vote(event) != Vote::Drop
+    }
+
+    fn vote(&self, event: &Notification<T>) -> Vote {
+        compare(event, |before, after| {
+            Vote::of(match self.0 {
+                Field::Labels => before.labels().ne(after.labels()),
+                Field::Annotations => before.annotations().ne(after.annotations()),
+                Field::Finalizers => before.finalizers().ne(after.finalizers()),
+            })
+        })
+    }
+}
+
+impl<T: Object> Predicate<T> for LabelsMatch {
+    fn passes(&self, event: &Notification<T>) -> bool {
+        event.old().into_iter().chain([event.object()]).any(|object| self.0.matches(object.metadata()))
     }
 }
 
@@ -205,7 +278,7 @@ impl<T: Send + Sync + 'static> Predicate<T> for ResourceVersionChanged {
 
     fn vote(&self, event: &Notification<T>) -> Vote {
         match event {
-            Notification::Updated { old, new, .. } if old.uid() == new.uid() => {
+            Notification::Updated { old, new, .. } if old.uid() == new.uid() && !changed_without_write(event) => {
                 Vote::of(old.version() != new.version())
             }
             Notification::Updated { .. } | Notification::Added { .. } | Notification::Deleted { .. } => Vote::Abstain,
@@ -379,5 +452,34 @@ mod tests {
             assert_eq!(p().and(q()).passes(&event), a != Vote::Drop && b != Vote::Drop);
             assert!(p().or(q()).passes(&event) || a == Vote::Drop && b == Vote::Drop);
         }
+    }
+
+    #[test]
+    fn metadata_predicates_pass_only_their_own_field() {
+        let fields = [r#""labels": {"a": "1"}"#, r#""annotations": {"a": "1"}"#, r#""finalizers": ["1"]"#];
+        for (own, predicate) in [labels_changed(), annotations_changed(), finalizers_changed()].iter().enumerate() {
+            for (index, field) in fields.iter().enumerate() {
+                for event in [update("", field), update(field, ""), update(field, &field.replace('1', "2"))] {
+                    assert_eq!(predicate.passes(&event), index == own, "{predicate:?} on {field}");
+                }
+                assert!(!predicate.passes(&update(field, field)) && !predicate.passes(&resync(field)));
+            }
+            let terminating = update("", r#""deletionTimestamp": "2026-01-01T00:00:00Z""#);
+            assert!([added(), deleted(), recreated(), terminating].iter().all(|event| predicate.passes(event)));
+        }
+    }
+
+    #[test]
+    fn labels_match_passes_entering_and_leaving() {
+        let (predicate, mine) = (labels_match("a=1".parse().unwrap()), r#""labels": {"a": "1"}"#);
+        let events = [update("", mine), update(mine, mine), update(mine, ""), update("", ""), added(), deleted()];
+        assert_eq!(events.map(|event| predicate.passes(&event)), [true, true, true, false, false, false]);
+    }
+
+    #[test]
+    fn content_change_under_the_same_version_passes() {
+        let [old, new] = [(); 2].map(|()| object("u", "1", r#""generation": 1"#));
+        let event = Notification::Updated { old, new, cause: Cause::Relist };
+        assert!(generation_changed().passes(&event) && resource_version_changed().passes(&event));
     }
 }

@@ -1,4 +1,4 @@
-//! [`Mapper`]: which keys a notification is about.
+//! [`Mapper`]: turns a notification into the keys to reconcile.
 //!
 //! ```
 //! use informer_core::controller::{Keys, Mapper, controller_of, mapped};
@@ -27,19 +27,26 @@
 //! ```
 
 use crate::listener::Notification;
-use crate::object::{Key, Meta, Obj, Object, Resource};
+use crate::object::{Key, KeyRef, Meta, Obj, Object, Resource};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 use smallvec::SmallVec;
 
-/// Says which keys a notification is about.
+/// Turns a notification into the keys to reconcile.
+#[doc(alias = "EventHandler")]
 pub trait Mapper<T>: Send + Sync + 'static {
     /// Puts the keys of `event` into `keys`.
     fn map(&self, event: &Notification<T>, keys: &mut Keys);
+
+    /// Set if this mapper follows owner references, which can be read even from an object that does not decode.
+    #[doc(hidden)]
+    fn as_owner_of(&self) -> Option<&OwnerOf> {
+        None
+    }
 }
 
-/// What a [`Mapper`] found: keys, and owners that cannot be.
+/// The output of a [`Mapper`]: keys, and invalid owner references.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
     keys: SmallVec<[Key; 2]>,
@@ -63,7 +70,7 @@ impl Keys {
         &self.keys
     }
 
-    /// The owners that were passed over, to be reported.
+    /// The owner references that were skipped because they are invalid.
     pub fn faults(&self) -> &[OwnerScopeError] {
         &self.faults
     }
@@ -144,40 +151,49 @@ impl OwnerOf {
         );
         OwnerOf { owner: owner.clone(), controller_only }
     }
-}
 
-impl<T: Object> Mapper<T> for OwnerOf {
-    fn map(&self, event: &Notification<T>, keys: &mut Keys) {
-        for object in states(event) {
-            for owner in object.metadata().owners() {
-                let fits = owner.kind == self.owner.kind
-                    && owner.group() == self.owner.group
-                    && (owner.controller || !self.controller_only);
-                if !fits {
-                    continue;
-                }
-                let namespace = object.key().namespace();
-                if !self.owner.namespaced {
-                    keys.push(Key::new("", owner.name));
-                } else if !namespace.is_empty() {
-                    keys.push(Key::new(namespace, owner.name));
-                } else {
-                    let fault = OwnerScopeError {
-                        object: object.key().to_key(),
-                        owner: owner.name.to_string(),
-                        kind: self.owner.kind.to_string(),
-                    };
-                    if !keys.faults.contains(&fault) {
-                        keys.faults.push(fault);
-                    }
+    /// Adds the owners of the object with this key and metadata.
+    #[doc(hidden)]
+    pub fn map_metadata(&self, key: KeyRef<'_>, metadata: &impl Meta, keys: &mut Keys) {
+        for owner in metadata.owners() {
+            let fits = owner.kind == self.owner.kind
+                && owner.group() == self.owner.group
+                && (owner.controller || !self.controller_only);
+            if !fits {
+                continue;
+            }
+            let namespace = key.namespace();
+            if !self.owner.namespaced {
+                keys.push(Key::new("", owner.name));
+            } else if !namespace.is_empty() {
+                keys.push(Key::new(namespace, owner.name));
+            } else {
+                let fault = OwnerScopeError {
+                    object: key.to_key(),
+                    owner: owner.name.to_string(),
+                    kind: self.owner.kind.to_string(),
+                };
+                if !keys.faults.contains(&fault) {
+                    keys.faults.push(fault);
                 }
             }
         }
     }
 }
 
-/// The keys that `map` returns for the old and for the new state. It is called outside every lock, and can look into
-/// other caches.
+impl<T: Object> Mapper<T> for OwnerOf {
+    fn map(&self, event: &Notification<T>, keys: &mut Keys) {
+        states(event).for_each(|object| self.map_metadata(object.key(), object.metadata(), keys));
+    }
+
+    fn as_owner_of(&self) -> Option<&OwnerOf> {
+        Some(self)
+    }
+}
+
+/// Enqueues the keys that `map` returns for the old and for the new object. It runs under no lock and may read other
+/// caches.
+#[doc(alias = "EnqueueRequestsFromMapFunc")]
 pub fn mapped<F>(map: F) -> Mapped<F> {
     Mapped(map)
 }
@@ -198,8 +214,7 @@ where
     }
 }
 
-/// A cluster-scoped object names an owner of a kind that lives in namespaces. No namespace is the right one, so nobody
-/// is told; the server's garbage collector deletes such an object.
+/// A cluster-scoped object names a namespaced owner. The owner's namespace is unknown, so no key is enqueued.
 #[derive(Clone, PartialEq, Eq)]
 pub struct OwnerScopeError {
     object: Key,

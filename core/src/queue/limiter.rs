@@ -1,17 +1,16 @@
-//! How long a failed key waits: [`Limiter`], and [`Bucket`] for the rate of all of them together.
+//! Retry delays: exponential backoff per key ([`Limiter`]) and a token bucket for all keys ([`Bucket`]).
 
 use crate::time::{Duration, Time};
 
-/// The wait before a retry: it doubles with each failure of a key, and a bucket may hold back all keys together.
+/// The delay before a retry: exponential backoff per key, and optionally a token bucket shared by all keys.
 ///
-/// The wait is the longer one of both, as in client-go's `MaxOfRateLimiter`. It is for retries only: what a change of
-/// an object adds is not held back (B149).
+/// The longer of the two delays applies. Only retries are limited; a change to an object enqueues its key at once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Limiter {
-    /// The wait after the first failure of a key. Zero turns the wait off.
+    /// The delay after a key's first failure. Zero disables the backoff.
     pub base: Duration,
-    /// The longest wait of a key; it wins over `base`.
+    /// The longest backoff, even if `base` is longer.
     pub cap: Duration,
     /// The rate at which all keys together are retried, if it is limited.
     pub bucket: Option<Bucket>,
@@ -23,7 +22,7 @@ impl Limiter {
     /// 1,000 s, as client-go: reached with the 19th failure in a row.
     pub const CAP: Duration = Duration::from_secs(1_000);
 
-    /// A limiter without a bucket that waits `base`, then twice as long with each failure, `cap` at most.
+    /// Backoff that starts at `base` and doubles with each failure, up to `cap`.
     pub const fn exponential(base: Duration, cap: Duration) -> Self {
         Limiter { base, cap, bucket: None }
     }
@@ -35,8 +34,7 @@ impl Limiter {
         self
     }
 
-    /// The wait of a key that has failed `failures` times before this failure, without the bucket:
-    /// `base` × 2^`failures`, `cap` at most. Never overflows (B142).
+    /// The backoff after `failures` earlier failures: `base` × 2^`failures`, at most `cap`. It does not overflow.
     ///
     /// ```
     /// use core::time::Duration;
@@ -68,7 +66,7 @@ impl Default for Limiter {
     }
 }
 
-/// A token bucket: retries of all keys together, so many at once and then one at a time.
+/// A token bucket that limits the rate of retries over all keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bucket {
     every: Duration,
@@ -76,17 +74,17 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// `burst` tokens at the start and at most (0 counts as 1), one more each `every`. With a zero `every` nobody
-    /// waits.
+    /// Holds up to `burst` tokens (at least 1), starts full, and gains one token per `every`. A zero `every` means no
+    /// limit.
     pub const fn new(every: Duration, burst: u32) -> Self {
         Bucket { every, burst: if burst == 0 { 1 } else { burst } }
     }
 
-    /// `burst` tokens at the start and at most, `qps` more each second, to the nanosecond of the span between two.
+    /// Holds up to `burst` tokens, starts full, and gains `qps` tokens per second.
     ///
     /// # Panics
     ///
-    /// If `qps` is not greater than zero: no retry would ever come.
+    /// If `qps` is not greater than zero.
     pub fn per_second(qps: f64, burst: u32) -> Self {
         assert!(
             qps > 0.0,
@@ -95,7 +93,7 @@ impl Bucket {
         Bucket::new(Duration::try_from_secs_f64(1.0 / qps).unwrap_or(Duration::MAX), burst)
     }
 
-    /// The span between two tokens.
+    /// The interval between two tokens.
     pub const fn every(&self) -> Duration {
         self.every
     }

@@ -1,7 +1,6 @@
-//! [`WorkQueue`]: which key is worked on next, and which not yet.
+//! [`WorkQueue`]: a deduplicating queue with priorities, delays and rate-limited retries.
 //!
-//! A key goes through these states; adds that meet a key on its way are merged into one (I36), and no key is ever in
-//! two hands (I33):
+//! A key is queued at most once, and is never processed by two workers at the same time.
 //!
 //! ```text
 //!            add                 get                  done
@@ -12,22 +11,18 @@
 //!   delayed           └─────────────── processing, again
 //! ```
 //!
-//! - Ready keys are handed out in the order in which they became ready. A key that is added while it is processed is
-//!   ready again when that is done (I34).
-//! - A delay stands beside these states. Of several delays of one key the earliest one counts (I37); when it is over,
-//!   the key is added. An add does not wait for a delay and does not end it: level-triggered work is done now, what
-//!   was promised for later is done later, too, and failures stay counted (B147).
-//! - [`add_rate_limited`](WorkQueue::add_rate_limited) counts a failure and delays; [`forget`](WorkQueue::forget)
-//!   resets the count and leaves a delay alone.
-//! - After [`shut_down`](WorkQueue::shut_down) nothing is added any more and delays are dropped (B154). What is ready
-//!   is still handed out; a key that was added while it was processed, before the end, still comes back.
+//! - Keys of one [`Priority`] are handed out in the order in which they became ready. A key that is added while it is
+//!   processed becomes ready again after `done`.
+//! - A delay is independent of these states. Of several delays for one key the earliest counts. A plain add neither
+//!   waits for a delay nor cancels it.
+//! - [`add_rate_limited`](WorkQueue::add_rate_limited) counts a failure and sets a delay. [`forget`](WorkQueue::forget)
+//!   resets the count and keeps the delay.
+//! - After [`shut_down`](WorkQueue::shut_down), adds are ignored and delays are dropped. Keys that were added before
+//!   are still handed out.
 //!
-//! The queue is a machine: it waits for nobody, and time goes in with the calls. Each call that takes a time first
-//! makes due keys ready. A driver calls again at [`next_deadline`](WorkQueue::next_deadline).
-//!
-//! Memory: one entry for each key that is ready, delayed, processed or has failures (B143), so the number of live
-//! keys is the bound of everything in here. Each operation looks a key up once; `done` never, as its ticket says where
-//! the entry is.
+//! The queue never blocks. Each call that takes the time first makes due keys ready; the driver calls again at
+//! [`next_deadline`](WorkQueue::next_deadline). It stores one entry for each key that is ready, delayed, being
+//! processed or has failures.
 //!
 //! ```
 //! use informer_core::queue::{QueueConfig, WorkQueue};
@@ -61,19 +56,21 @@
 mod limiter;
 #[cfg(test)]
 mod model;
+mod ready;
 #[cfg(test)]
 mod tests;
 mod timers;
 
 pub use limiter::{Bucket, Limiter};
+pub use ready::Priority;
 
 use crate::time::{Clock, Deadline, Duration, Time};
-use alloc::collections::VecDeque;
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use limiter::Tokens;
+use ready::Ready;
 use slab::Slab;
 use timers::{NO_TIMER, NO_TOKEN, Timers};
 
@@ -153,7 +150,9 @@ pub struct WorkQueue<K> {
     table: HashTable<u32>,
     hasher: FixedState,
     /// The slots that are ready, in their order. Nothing but `get` takes one out, so none of them is stale.
-    ready: VecDeque<u32>,
+    ready: Ready,
+    /// How often a key was queued, not counting adds that were merged.
+    adds: u64,
     timers: Timers,
     limiter: Limiter,
     tokens: Tokens,
@@ -179,9 +178,14 @@ struct Entry<K> {
     failures: u32,
     /// Position in `timers`, or [`NO_TIMER`].
     timer: u32,
-    /// The number of the ticket, while processing.
+    /// The ticket number while the key is processed; its position while it is ready with low priority.
     ticket: u32,
     place: Place,
+    /// Meaningful while the key is ready.
+    priority: Priority,
+    /// The source of the add that queued the key, and its time.
+    source: u16,
+    queued_at: Time,
 }
 
 impl<K> Entry<K> {
@@ -294,30 +298,50 @@ impl<K> WorkQueue<K> {
             let entries = &mut self.entries;
             let Some(due) = self.timers.pop_due(now, |slot, at| entries[slot as usize].timer = at) else { break };
             self.entries[due.slot as usize].timer = NO_TIMER;
-            self.make_ready(due.slot);
+            self.make_ready(due.slot, Priority::Normal, 0, due.at);
         }
     }
 
     /// The add itself, by which a key in processing comes back and one that is ready is left where it is.
-    fn make_ready(&mut self, slot: u32) {
+    fn make_ready(&mut self, slot: u32, priority: Priority, source: u16, at: Time) {
         let entry = &mut self.entries[slot as usize];
         match entry.place {
             Place::Idle => {
-                entry.place = Place::Ready;
-                self.ready.push_back(slot);
+                (entry.place, entry.priority) = (Place::Ready, priority);
+                match priority {
+                    Priority::Normal => self.ready.push(slot),
+                    Priority::Low => entry.ticket = self.ready.push_low(slot),
+                }
             }
             Place::Processing => {
-                entry.place = Place::ProcessingAgain;
+                (entry.place, entry.priority) = (Place::ProcessingAgain, Priority::Normal);
                 self.again += 1;
             }
-            Place::Ready | Place::ProcessingAgain => {}
+            Place::Ready if (entry.priority, priority) == (Priority::Low, Priority::Normal) => {
+                (entry.priority, entry.source) = (priority, source);
+                return self.ready.promote(entry.ticket);
+            }
+            Place::Ready | Place::ProcessingAgain => return,
         }
+        (entry.source, entry.queued_at) = (source, at);
+        self.adds += 1;
+    }
+
+    /// The source and time of the add that queued the key of a new ticket.
+    pub(crate) fn origin(&self, ticket: &Ticket) -> (u16, Time) {
+        let entry = &self.entries[ticket.slot as usize];
+        (entry.source, entry.queued_at)
+    }
+
+    /// How often a key was queued, not counting adds of a key that was already waiting.
+    pub fn adds(&self) -> u64 {
+        self.adds
     }
 
     /// Adds when `at` comes, or now if that is not later. `token` goes with the wait, if it is a token's.
     fn add_at(&mut self, slot: u32, at: Time, token: Time) {
         if at <= self.clock.now() {
-            return self.make_ready(slot);
+            return self.make_ready(slot, Priority::Normal, 0, self.clock.now());
         }
         let entries = &mut self.entries;
         let position = entries[slot as usize].timer;
@@ -380,7 +404,7 @@ impl<K> WorkQueue<K> {
     fn check_entries(&self) {
         self.timers.check(|slot| self.entries[slot as usize].timer);
         let mut ready = alloc::vec![false; self.entries.iter().last().map_or(0, |(slot, _)| slot + 1)];
-        for slot in &self.ready {
+        for slot in self.ready.iter() {
             assert!(!core::mem::replace(&mut ready[*slot as usize], true), "slot {slot} is ready twice");
         }
         let (mut processing, mut again, mut delayed) = (0, 0, 0);
@@ -405,7 +429,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             entries: Slab::new(),
             table: HashTable::new(),
             hasher: FixedState::with_seed(config.seed),
-            ready: VecDeque::new(),
+            ready: Ready::default(),
+            adds: 0,
             timers: Timers::default(),
             limiter: config.limiter,
             tokens: Tokens::default(),
@@ -421,12 +446,21 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// False if the queue is shutting down; then nothing has changed.
     pub fn add(&mut self, now: Time, key: K) -> bool {
+        self.add_with_priority(now, key, Priority::Normal)
+    }
+
+    /// Like [`add`](Self::add), with a priority. Adding a waiting key again can raise its priority, but never lowers it.
+    pub fn add_with_priority(&mut self, now: Time, key: K, priority: Priority) -> bool {
+        self.add_from(now, key, priority, 0)
+    }
+
+    pub(crate) fn add_from(&mut self, now: Time, key: K, priority: Priority, source: u16) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
             return false;
         }
         let slot = self.slot(key);
-        self.make_ready(slot);
+        self.make_ready(slot, priority, source, self.clock.now());
         self.check_step();
         true
     }
@@ -452,6 +486,11 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// False if the queue is shutting down; then nothing has changed.
     pub fn add_rate_limited(&mut self, now: Time, key: K) -> bool {
+        self.add_rate_limited_after(now, key, Duration::ZERO)
+    }
+
+    /// Like [`add_rate_limited`](Self::add_rate_limited), with a delay of at least `min_delay`.
+    pub fn add_rate_limited_after(&mut self, now: Time, key: K, min_delay: Duration) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
             return false;
@@ -459,7 +498,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         let now = self.clock.now();
         let slot = self.slot(key);
         let entry = &mut self.entries[slot as usize];
-        let at = now + self.limiter.backoff(entry.failures);
+        let at = now + self.limiter.backoff(entry.failures).max(min_delay);
         entry.failures = entry.failures.saturating_add(1);
         let token = self.limiter.bucket.map(|bucket| self.token(bucket, slot));
         self.add_at(slot, token.map_or(at, |token| at.max(token)), token.unwrap_or(NO_TOKEN));
@@ -490,7 +529,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// `None` if none is ready; no more will come if the queue [is exhausted](Self::is_exhausted).
     pub fn get(&mut self, now: Time) -> Option<(K, Ticket)> {
         self.advance(now);
-        let slot = self.ready.pop_front()?;
+        let slot = self.ready.pop()?;
         self.tickets = self.tickets.wrapping_add(1);
         let entry = &mut self.entries[slot as usize];
         entry.place = Place::Processing;
@@ -519,7 +558,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             }
             Place::ProcessingAgain => {
                 self.entries[ticket.slot as usize].place = Place::Ready;
-                self.ready.push_back(ticket.slot);
+                self.ready.push(ticket.slot);
                 self.again -= 1;
             }
             Place::Idle | Place::Ready => {
@@ -544,7 +583,17 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             hashbrown::hash_table::Entry::Occupied(found) => *found.get(),
             hashbrown::hash_table::Entry::Vacant(free) => {
                 assert!(entries.len() < Self::MAX_KEYS, "WorkQueue: more than {} keys at a time", Self::MAX_KEYS);
-                let entry = Entry { key, hash, failures: 0, timer: NO_TIMER, ticket: 0, place: Place::Idle };
+                let entry = Entry {
+                    key,
+                    hash,
+                    failures: 0,
+                    timer: NO_TIMER,
+                    ticket: 0,
+                    place: Place::Idle,
+                    priority: Priority::Normal,
+                    source: 0,
+                    queued_at: Time::ZERO,
+                };
                 let slot = entries.insert(entry) as u32;
                 free.insert(slot);
                 slot

@@ -1,0 +1,254 @@
+//! [`WorkQueue`]: a deduplicating, delaying and rate-limiting queue that threads and tasks can share.
+
+mod rate_limiter;
+#[cfg(all(test, shuttle))]
+mod schedules;
+#[cfg(feature = "async")]
+mod task;
+#[cfg(all(test, not(shuttle)))]
+mod tests;
+
+pub use informer_core::queue::Priority;
+pub use rate_limiter::RateLimiter;
+
+use crate::clock::{Clock, random_seed};
+use crate::sync::{Arc, Mutex, Signal, deadline};
+use informer_core::queue::{self, QueueConfig, Ticket};
+use informer_core::time::Time;
+use std::fmt;
+use std::hash::Hash;
+use std::ops::Deref;
+use std::time::{Duration, Instant};
+
+/// A work queue for any key type, like client-go's `workqueue`. Clones share one queue. It needs no factory or runtime.
+///
+/// A key waits in the queue at most once, and only one worker has it at a time. A key that is added while a worker has it is
+/// handed out again after [`done`](WorkItem::done). Delays follow the system clock.
+///
+/// ```
+/// use informer_runtime::workqueue::WorkQueue;
+///
+/// let queue = WorkQueue::new();
+/// queue.add("a");
+/// queue.add("a");
+/// let item = queue.get().unwrap();
+/// queue.add_rate_limited(*item); // it failed
+/// item.done();
+///
+/// let retry = queue.get().unwrap(); // after 5 ms
+/// assert_eq!(queue.num_requeues(&retry), 1);
+/// queue.forget(&retry); // it succeeded
+/// retry.done();
+/// queue.shut_down();
+/// assert!(queue.get().is_none());
+/// ```
+#[derive(Clone)]
+#[doc(alias = "RateLimitingInterface", alias = "DelayingQueue")]
+pub struct WorkQueue<K>(Arc<Shared<K>>);
+
+struct Shared<K> {
+    state: Mutex<State<K>>,
+    changed: Arc<Signal>,
+    clock: Clock,
+    limiter: RateLimiter<K>,
+}
+
+struct State<K> {
+    queue: queue::WorkQueue<K>,
+    /// A caller may be waiting on the signal.
+    parked: bool,
+    #[cfg(feature = "async")]
+    timer: Option<task::Timer>,
+}
+
+/// The signal generation to wait past, and when the next delayed key is due.
+type Wait = (u64, Option<Instant>);
+
+impl<K: Clone + Eq + Hash> WorkQueue<K> {
+    /// An empty queue with the default [`RateLimiter`].
+    pub fn new() -> Self {
+        Self::with_rate_limiter(RateLimiter::default())
+    }
+
+    /// An empty queue whose retries are spaced by `limiter`.
+    pub fn with_rate_limiter(limiter: RateLimiter<K>) -> Self {
+        let state = Mutex::new(State {
+            queue: queue::WorkQueue::new(QueueConfig::new(random_seed()).limiter(limiter.bucket_only())),
+            parked: false,
+            #[cfg(feature = "async")]
+            timer: None,
+        });
+        WorkQueue(Arc::new(Shared { state, changed: Arc::default(), clock: Clock::start(), limiter }))
+    }
+
+    /// Queues a key, unless it is already waiting. All adds are ignored after [`shut_down`](Self::shut_down).
+    pub fn add(&self, key: K) {
+        self.add_with_priority(key, Priority::Normal);
+    }
+
+    /// Queues a key with a priority. Adding a waiting key again can raise its priority, but never lowers it.
+    pub fn add_with_priority(&self, key: K, priority: Priority) {
+        self.update(|queue, now| queue.add_with_priority(now, key, priority));
+    }
+
+    /// Queues a key after `delay`. Of several delays for one key the earliest counts.
+    pub fn add_after(&self, key: K, delay: Duration) {
+        self.update(|queue, _| queue.add_after(self.0.clock.now(), key, delay));
+    }
+
+    /// Counts a failure of the key, and queues it after the rate limiter's delay.
+    pub fn add_rate_limited(&self, key: K) {
+        let backoff = self.0.limiter.backoff(&key, self.num_requeues(&key));
+        self.update(|queue, _| queue.add_rate_limited_after(self.0.clock.now(), key, backoff));
+    }
+
+    /// Resets the failure count of a key. Call it after a success and when giving up, or the queue keeps the key in memory.
+    pub fn forget(&self, key: &K) {
+        self.0.state.lock().queue.forget(key);
+    }
+
+    /// How often the key was [retried](Self::add_rate_limited) since it was last [forgotten](Self::forget).
+    pub fn num_requeues(&self, key: &K) -> u32 {
+        self.0.state.lock().queue.retries(key)
+    }
+
+    /// Blocks the thread until a key is ready; tasks use `get_async`. Returns `None` once the queue is shut down and empty.
+    pub fn get(&self) -> Option<WorkItem<K>> {
+        loop {
+            match self.poll_get() {
+                Ok(item) => return item,
+                Err((seen, due)) => _ = self.0.changed.wait_past(seen, due),
+            }
+        }
+    }
+
+    /// Takes a key if one is ready now.
+    pub fn try_get(&self) -> Option<WorkItem<K>> {
+        self.poll_get().ok().flatten()
+    }
+
+    /// The number of ready keys, not counting those that are delayed or being processed.
+    pub fn len(&self) -> usize {
+        self.update(|queue, now| {
+            queue.advance(now);
+            queue.len()
+        })
+    }
+
+    /// True if no key is ready.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Ignores further adds and drops delayed keys. Workers still get the ready keys, and then `None`.
+    pub fn shut_down(&self) {
+        self.update(|queue, now| {
+            queue.advance(now);
+            queue.shut_down();
+        });
+    }
+
+    /// True after [`shut_down`](Self::shut_down) or [`drain`](Self::drain).
+    pub fn is_shutting_down(&self) -> bool {
+        self.0.state.lock().queue.is_shutting_down()
+    }
+
+    /// Shuts down, and blocks until the workers are done with all ready keys. Returns false if `timeout` expires first.
+    #[doc(alias = "ShutDownWithDrain")]
+    #[must_use]
+    pub fn drain(&self, timeout: Duration) -> bool {
+        let deadline = deadline(Instant::now(), timeout);
+        self.shut_down();
+        while let Some(seen) = self.poll_drained() {
+            if !self.0.changed.wait_past(seen, Some(deadline)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn poll_get(&self) -> Result<Option<WorkItem<K>>, Wait> {
+        let mut state = self.0.state.lock();
+        let now = self.now(&state);
+        match state.queue.get(now) {
+            Some((key, ticket)) => Ok(Some(WorkItem { key, ticket: Some(ticket), queue: self.clone() })),
+            None if state.queue.is_exhausted() => Ok(None),
+            None => Err((self.park(&mut state), state.queue.next_deadline().and_then(|due| self.0.clock.instant(due)))),
+        }
+    }
+
+    /// The signal generation to wait past, or `None` if the queue is drained.
+    fn poll_drained(&self) -> Option<u64> {
+        let mut state = self.0.state.lock();
+        (!state.queue.is_drained()).then(|| self.park(&mut state))
+    }
+
+    fn park(&self, state: &mut State<K>) -> u64 {
+        state.parked = true;
+        self.0.changed.generation()
+    }
+
+    /// Reads the clock only if a key is delayed: it costs as much as the rest of an operation. The core ignores a past time.
+    fn now(&self, state: &State<K>) -> Time {
+        if state.queue.delayed() == 0 { Time::ZERO } else { self.0.clock.now() }
+    }
+
+    /// Changes the queue, and wakes the waiters if the change concerns them.
+    fn update<R>(&self, change: impl FnOnce(&mut queue::WorkQueue<K>, Time) -> R) -> R {
+        let mut state = self.0.state.lock();
+        let now = self.now(&state);
+        let State { queue, parked, .. } = &mut *state;
+        let due = |queue: &queue::WorkQueue<K>| queue.next_deadline().map(|due| due.at);
+        let was_due = due(queue);
+        let result = change(queue, now);
+        if *parked && (!queue.is_empty() || queue.is_shutting_down() || due(queue) != was_due) {
+            *parked = false;
+            drop(state);
+            self.0.changed.notify();
+        }
+        result
+    }
+}
+
+impl<K: Clone + Eq + Hash> Default for WorkQueue<K> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<K> fmt::Debug for WorkQueue<K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.state.lock().queue.fmt(f)
+    }
+}
+
+/// A key that a worker is processing. It dereferences to the key.
+///
+/// Dropping it is the same as [`done`](Self::done), so a panic or an early return cannot block the key.
+#[derive(Debug)]
+pub struct WorkItem<K: Clone + Eq + Hash> {
+    key: K,
+    ticket: Option<Ticket>,
+    queue: WorkQueue<K>,
+}
+
+impl<K: Clone + Eq + Hash> WorkItem<K> {
+    /// Finishes processing, so that the key can be handed out again.
+    pub fn done(self) {}
+}
+
+impl<K: Clone + Eq + Hash> Deref for WorkItem<K> {
+    type Target = K;
+
+    fn deref(&self) -> &K {
+        &self.key
+    }
+}
+
+impl<K: Clone + Eq + Hash> Drop for WorkItem<K> {
+    fn drop(&mut self) {
+        if let Some(ticket) = self.ticket.take() {
+            self.queue.update(|queue, now| queue.done(now, ticket));
+        }
+    }
+}

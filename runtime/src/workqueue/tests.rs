@@ -1,0 +1,93 @@
+use super::*;
+use std::thread;
+
+const HOUR: Duration = Duration::from_secs(3_600);
+const MS: Duration = Duration::from_millis(1);
+
+fn wait_until_parked<K>(queue: &WorkQueue<K>) {
+    while !queue.0.state.lock().parked {
+        thread::sleep(MS);
+    }
+}
+
+#[test]
+fn rate_limiters_give_client_go_delays() {
+    let delays = |limiter: RateLimiter<u32>| [0, 1, 2, 3, 4].map(|failures| limiter.backoff(&9, failures).as_millis());
+    let (exponential, fast_slow) = (RateLimiter::exponential(MS, 10 * MS), RateLimiter::fast_slow(3 * MS, 9 * MS, 3));
+    assert_eq!(delays(exponential.clone()), [1, 2, 4, 8, 10]);
+    assert_eq!(delays(fast_slow.clone()), [3, 3, 3, 9, 9]);
+    assert_eq!(delays(RateLimiter::max_of([exponential, fast_slow])), [3, 3, 4, 9, 10]);
+    assert_eq!(delays(RateLimiter::from_fn(|key, failures| (key + failures) * MS)), [9, 10, 11, 12, 13]);
+}
+
+#[test]
+fn token_bucket_and_custom_limiter_both_delay() {
+    let custom = RateLimiter::from_fn(|key, _| if *key == 0 { HOUR } else { Duration::ZERO });
+    let queue = WorkQueue::with_rate_limiter(RateLimiter::max_of([custom, RateLimiter::token_bucket(0.000_1, 3)]));
+    (0..5).for_each(|key| queue.add_rate_limited(key));
+    assert_eq!(std::iter::from_fn(|| queue.try_get().map(|item| *item)).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
+fn earlier_delay_wakes_a_blocked_thread() {
+    let queue = WorkQueue::new();
+    queue.add_after("late", HOUR);
+    thread::scope(|scope| {
+        let worker = scope.spawn(|| *queue.get().unwrap());
+        wait_until_parked(&queue);
+        queue.add_after("soon", MS);
+        assert_eq!(worker.join().unwrap(), "soon");
+    });
+}
+
+#[test]
+fn drain_waits_for_ready_and_running_keys_but_not_delayed_ones() {
+    let queue = WorkQueue::new();
+    queue.add_after("delayed", HOUR);
+    queue.add("a");
+    let running = queue.get().unwrap();
+    queue.add("a");
+    assert!(queue.try_get().is_none());
+    assert!(!queue.drain(Duration::ZERO));
+    queue.add("too late");
+    running.done();
+    thread::scope(|scope| {
+        let drained = scope.spawn(|| queue.drain(HOUR));
+        wait_until_parked(&queue);
+        assert_eq!(*queue.get().unwrap(), "a");
+        assert!(drained.join().unwrap());
+    });
+    assert!(queue.get().is_none());
+}
+
+#[cfg(feature = "async")]
+#[test]
+fn async_get_wakes_for_each_delayed_key_without_a_runtime() {
+    struct Unpark(thread::Thread);
+    impl std::task::Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+    fn block_on<F: Future>(future: F) -> F::Output {
+        let (mut future, waker) = (std::pin::pin!(future), Arc::new(Unpark(thread::current())).into());
+        loop {
+            match future.as_mut().poll(&mut std::task::Context::from_waker(&waker)) {
+                std::task::Poll::Ready(output) => return output,
+                std::task::Poll::Pending => thread::park(),
+            }
+        }
+    }
+
+    let queue = WorkQueue::new();
+    queue.add_after(0, HOUR);
+    thread::scope(|scope| {
+        let worker = scope.spawn(|| [(); 2].map(|()| *block_on(queue.get_async()).unwrap()));
+        wait_until_parked(&queue);
+        queue.add_after(1, MS);
+        queue.add_after(2, 20 * MS);
+        assert_eq!(worker.join().unwrap(), [1, 2]);
+    });
+    block_on(queue.drain_async());
+    assert!(block_on(queue.get_async()).is_none());
+}

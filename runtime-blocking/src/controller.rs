@@ -2,7 +2,7 @@
 
 use crate::informer::run_handler;
 use crate::shared::Inner;
-use informer_core::controller::{Outcome, ReconcileError, Verdict};
+use informer_core::controller::{Outcome, ReconcileError};
 use informer_core::{Key, Object};
 use informer_runtime::Error;
 use informer_runtime::controller::{Context, ControllerBuilder, ControllerCore, Work};
@@ -11,7 +11,11 @@ use informer_runtime::informer::InformerHandle;
 use informer_runtime::sync::Arc;
 use informer_runtime::sync::Lives;
 use std::fmt;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
+
+/// How often a thread that waits on a channel checks for a stop. A standard channel cannot be woken in another way.
+const STOP_POLL: Duration = Duration::from_millis(100);
 
 /// Builds a controller: which objects it reconciles, and which changes trigger a reconcile.
 ///
@@ -112,7 +116,23 @@ impl<T: Object> Controller<T> {
             let core = Arc::clone(&core);
             factory.spawn("informer-deadline", Some(lives.enter()), move || watch(&core));
         }
-        RunningController { workers: Workers { core, lives } }
+        RunningController { workers: Workers { core, lives, factory } }
+    }
+
+    /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.
+    ///
+    /// `policy` receives each error with the key and the attempt number, and chooses [`ReconcileError::retry`],
+    /// [`retry_after`](ReconcileError::retry_after) or [`give_up`](ReconcileError::give_up).
+    #[doc(alias = "error_policy")]
+    pub fn start_with_policy<F, E, P>(self, reconcile: F, policy: P) -> RunningController
+    where
+        F: Fn(Key, Context<T>) -> Result<Outcome, E> + Send + Sync + 'static,
+        P: Fn(E, &Key, u32) -> ReconcileError + Send + Sync + 'static,
+    {
+        self.start(move |key, cx| {
+            let attempt = cx.attempt();
+            reconcile(key.clone(), cx).map_err(|error| policy(error, &key, attempt))
+        })
     }
 
     /// Starts the workers and blocks until the factory stops. Start the factory first.
@@ -150,11 +170,7 @@ where
         match core.next() {
             Work::Stop => return,
             Work::Wait(seen, until) => _ = core.signal().wait_past(seen, until),
-            Work::Run(run) => {
-                let context = core.context(handle, &run);
-                let result = guard::call(|| reconcile(run.key().clone(), context));
-                core.finished(run, result.map_or_else(Verdict::Panicked, Verdict::from));
-            }
+            Work::Run(run) => core.reconcile(handle, run, reconcile),
         }
     }
 }
@@ -168,16 +184,34 @@ fn watch(core: &ControllerCore) {
 
 /// A handle to a started controller. Dropping it does not stop the controller; dropping the last
 /// [`Factory`](crate::Factory) does.
+#[derive(Clone)]
 pub struct RunningController {
     workers: Workers,
 }
 
+#[derive(Clone)]
 struct Workers {
     core: Arc<ControllerCore>,
     lives: Arc<Lives>,
+    factory: Arc<Inner>,
 }
 
 impl RunningController {
+    /// Enqueues every key that arrives on `keys`, until the channel disconnects or the controller stops.
+    #[doc(alias = "reconcile_on", alias = "WatchesRawSource")]
+    pub fn enqueue_from(&self, keys: Receiver<Key>) {
+        let core = Arc::clone(&self.workers.core);
+        self.workers.factory.spawn("informer-source", Some(self.workers.lives.enter()), move || {
+            while !core.is_stopping() {
+                match keys.recv_timeout(STOP_POLL) {
+                    Ok(key) => core.enqueue(key),
+                    Err(RecvTimeoutError::Timeout) => {}
+                    Err(RecvTimeoutError::Disconnected) => return,
+                }
+            }
+        });
+    }
+
     /// Stops the controller without waiting. Running reconciles complete, and no new ones start.
     pub fn stop(&self) {
         self.workers.core.stop();

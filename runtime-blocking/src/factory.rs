@@ -69,6 +69,7 @@ struct Owner(Arc<Inner>);
 
 impl Drop for Owner {
     fn drop(&mut self) {
+        self.0.core.report_drop();
         self.0.request_stop();
     }
 }

@@ -1,18 +1,22 @@
-//! [`ControllerBuilder`] and [`ControllerCore`]: a controller without its worker threads or tasks.
+//! Controllers: sources enqueue keys, and workers pass them to a reconciler with a [`Context`].
 //!
 //! ```text
-//! next ─► Run ─► the user's function ─► finished          a worker
-//!                   └── until, dropped ─► cut_short       a worker whose function is a future
-//! watch ─► wait ─► watch …                                one more, if there is a deadline: tells what is overdue
-//! before_start ─► wait ─► before_start …                  where workers wait for the factory's start: tells if it never comes
+//! notification ─► predicates ─► mapper ─► queue ─► holds ─► reconciler ─► done, requeue or retry
 //! ```
 
 mod builder;
+mod caches;
 mod context;
+mod failures;
+mod holds;
+mod reconcile;
 mod running;
 #[cfg(all(test, shuttle))]
 mod schedules;
+mod scope;
+mod source;
 mod startup;
+mod status;
 
 pub use crate::observe::Awaited;
 #[doc(hidden)]
@@ -21,3 +25,5 @@ pub use context::Context;
 #[doc(hidden)]
 pub use running::{ControllerCore, Work};
 pub use startup::GATE_PATIENCE;
+#[doc(hidden)]
+pub use status::{ControllerStatus, KeyProblem};

@@ -16,6 +16,7 @@ pub use crate::factory::{FactoryOptions, Leased};
 pub use crate::handler::{HandlerOptions, Registration};
 pub use crate::informer::manual::{FedSpec, Feeder, Refused};
 pub use crate::informer::source::{SourceError, SourceEvent};
+pub use crate::informer::{Health, InformerHealth};
 pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec};
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
 pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};

@@ -20,19 +20,24 @@ use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::source::Source;
-use crate::informer::{InformerHandle, InformerSpec, Shared, Status};
+use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, Signal, Weak, deadline};
+use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
 use informer_core::factory::Scope;
 use informer_core::wire::Request;
 use std::io;
 use std::time::{Duration, Instant};
 
 /// Something that stops when its factory does.
-pub(crate) trait Stoppable: Send + Sync {
+pub(crate) trait Stoppable: std::any::Any + Send + Sync {
     fn stop(&self);
+    fn abort(&self);
+    fn is_stopping(&self) -> bool;
 }
+
+/// See [`FactoryCore::set_run_condition`].
+pub(crate) type RunCondition = Arc<OnceLock<Arc<dyn Fn() -> bool + Send + Sync>>>;
 
 /// The informers of one client.
 pub struct FactoryCore {
@@ -42,6 +47,7 @@ pub struct FactoryCore {
     registry: Arc<InformerRegistry>,
     /// Those that run; their workers keep them.
     controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
+    run_condition: RunCondition,
     held: AtomicBool,
     lives: Arc<Lives>,
 }
@@ -70,6 +76,7 @@ impl FactoryCore {
             gate: options.gate,
             registry: Arc::new(InformerRegistry::new()),
             controllers: Mutex::default(),
+            run_condition: RunCondition::default(),
             held: AtomicBool::new(false),
             lives,
         };
@@ -257,8 +264,46 @@ impl FactoryCore {
         self.shared.decode_pool.close();
         self.shared.wake.notify();
         self.shared.changed.notify();
-        let controllers = std::mem::take(&mut *self.controllers.lock());
-        controllers.iter().filter_map(Weak::upgrade).for_each(|controller| controller.stop());
+        self.dependents().iter().for_each(|controller| controller.stop());
+    }
+
+    /// Stops everything, cancels the running reconciles and refuses their further writes.
+    pub fn abort(&self) {
+        self.dependents().iter().for_each(|controller| controller.abort());
+        self.request_stop();
+    }
+
+    /// The last handle to the factory is being dropped. Reports what that stops, unless a stop was requested.
+    pub fn report_drop(&self) {
+        let controllers = self.dependents().iter().filter(|controller| !controller.is_stopping()).count();
+        let informers = self.registry.statuses().iter().filter(|status| status.started.load(Ordering::Acquire)).count();
+        if !self.is_stopping() && controllers + informers > 0 {
+            self.observe(&Observed::FactoryDropped { informers, controllers });
+        }
+    }
+
+    /// While `may_run` returns false, no reconcile starts and running ones count as cancelled. Sources keep enqueuing. Notify
+    /// each controller's signal when it becomes true.
+    ///
+    /// # Panics
+    ///
+    /// If a condition is already set.
+    #[doc(hidden)]
+    pub fn set_run_condition(&self, may_run: Arc<dyn Fn() -> bool + Send + Sync>) {
+        assert!(self.run_condition.set(may_run).is_ok(), "this factory already has a run condition");
+    }
+
+    pub(crate) fn run_condition(&self) -> RunCondition {
+        Arc::clone(&self.run_condition)
+    }
+
+    pub(crate) fn dependents(&self) -> Vec<Arc<dyn Stoppable>> {
+        self.controllers.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// The health of every informer.
+    pub fn health(&self) -> Health {
+        Health { informers: self.registry.statuses().iter().map(|status| status.report(self.clock())).collect() }
     }
 
     /// Holds the drivers up, or lets them go on: for tests that make time pass while an informer does not run. Events

@@ -22,6 +22,7 @@ mod schedules;
 pub use channel::Channel;
 pub(crate) use channel::{Pushed, Report};
 pub use options::HandlerOptions;
+pub(crate) use options::OnQuarantine;
 #[doc(hidden)]
 pub use options::OnSynced;
 pub(crate) use receiver::Passed;

@@ -7,6 +7,7 @@ mod defaults;
 #[doc(hidden)]
 pub mod driver;
 mod handle;
+mod health;
 pub mod manual;
 mod reclaim;
 #[cfg(all(test, shuttle))]
@@ -23,6 +24,7 @@ pub use adapter::ForAdapters;
 pub(crate) use context::Shared;
 pub use defaults::InformerDefaults;
 pub use handle::InformerHandle;
+pub use health::{Health, InformerHealth};
 pub use spec::InformerSpec;
 pub(crate) use state::{Command, Inner, Owner};
 pub(crate) use status::Status;

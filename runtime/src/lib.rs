@@ -29,8 +29,8 @@ mod schedules;
 pub mod sync;
 #[doc(hidden)]
 pub mod transport;
-mod wrappers;
 pub mod workqueue;
+mod wrappers;
 
 pub use compat::*;
 pub use config::Config;

@@ -2,6 +2,8 @@
 //! tasks, on a clock that the test moves.
 
 use informer_core::controller::{Verdict, mapped};
+use informer_core::informer::manual::Change;
+use informer_core::listener::Notification;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 use informer_runtime::Config;
 use informer_runtime::clock::AsyncRuntime;
@@ -12,7 +14,9 @@ use informer_runtime::informer::manual::{FedSpec, Feeder};
 use informer_runtime::informer::{InformerHandle, InformerSpec};
 use informer_runtime::observe::Observed;
 use informer_runtime::sync::{Arc, Mutex};
+use proptest::prelude::*;
 use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 thread_local!(static NOW: Cell<Instant> = Cell::new(Instant::now()));
@@ -402,4 +406,67 @@ fn a_controller_that_was_stopped_before_it_began_is_idle() {
     assert!(!hand.core.is_idle());
     hand.core.stop();
     assert!(hand.core.is_idle(), "what waits will not run");
+}
+
+impl Hand {
+    /// Completes the next reconcile, and returns the name in its key.
+    fn reconcile_next(&self) -> Option<String> {
+        let Work::Run(run) = self.core.next() else { return None };
+        Some(self.core.finished(run, Verdict::Done).key.name().to_string())
+    }
+}
+
+fn versioned(template: &DynamicObject, name: usize, version: usize) -> Obj<DynamicObject> {
+    let (key, uid) = (Key::new("web", &name.to_string()), informer_core::Uid::new("u"));
+    Obj::new(key, uid, Version::new(&version.to_string()), template.clone())
+}
+
+#[test]
+fn live_edit_is_reconciled_ahead_of_an_initial_backlog() {
+    let (factory, template) = (Told::default().factory(), widget());
+    let (primary, feeder) = fed(&factory, widgets());
+    let (core, loops) = ControllerBuilder::new(primary).build(&factory);
+    let mut hand = Hand { core, loops };
+    feeder.list((0..50_000).map(|name| versioned(&template, name, 1)), Version::new("1")).unwrap();
+    feeder.apply(Change::Applied(versioned(&template, 40_000, 2))).unwrap();
+    hand.deliver();
+    assert_eq!(hand.reconcile_next().unwrap(), "40000");
+    assert_eq!(std::iter::from_fn(|| hand.reconcile_next()).count(), 49_999);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+
+    /// Each state of a child maps to a key of its own, and bursts exceed the size at which ordinary handlers coalesce.
+    #[test]
+    fn sources_match_an_uncoalesced_model(
+        bursts in prop::collection::vec(prop::collection::vec((0..20usize, any::<bool>()), 0..4_000), 1..3),
+    ) {
+        let (factory, template) = (Told::default().factory(), widget());
+        let ((primary, parents), (children, feeder)) = (fed(&factory, widgets()), fed(&factory, maps()));
+        let number = |object: &Obj<DynamicObject>| object.version().as_str().parse::<usize>().unwrap();
+        let passes = |old: Option<usize>, new: usize| (old.unwrap_or(0) + new).is_multiple_of(3);
+        let predicate = move |event: &Notification<_>| passes(event.old().map(number), number(event.object()));
+        let mapper = mapped(|child: &Obj<DynamicObject>| [Key::new("web", child.version().as_str())]);
+        let (core, loops) = ControllerBuilder::new(primary).watches_when(&children, predicate, mapper).build(&factory);
+        let mut hand = Hand { core, loops };
+        parents.list([], Version::new("1")).unwrap();
+        feeder.list([], Version::new("1")).unwrap();
+        let (mut model, mut versions) = (BTreeMap::new(), 2..);
+        for burst in bursts {
+            let mut expected = BTreeSet::new();
+            for ((name, delete), new) in burst.into_iter().zip(&mut versions) {
+                let (child, delete) = (versioned(&template, name, new), delete && model.contains_key(&name));
+                let old = if delete { model.remove(&name) } else { model.insert(name, new) };
+                feeder.apply(if delete { Change::Deleted(child) } else { Change::Applied(child) }).unwrap();
+                if passes(old, new) {
+                    expected.extend(old.into_iter().chain([new]).map(|version| version.to_string()));
+                }
+            }
+            hand.deliver();
+            let mut reconciled: Vec<_> = std::iter::from_fn(|| hand.reconcile_next()).collect();
+            reconciled.sort();
+            prop_assert_eq!(reconciled, Vec::from_iter(expected));
+        }
+    }
 }

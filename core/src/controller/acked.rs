@@ -201,7 +201,8 @@ impl<T> Acknowledged<T> {
         let settled = match verdict {
             Verdict::Done | Verdict::GiveUp(_) => true,
             Verdict::RequeueAfter(_)
-            | Verdict::Retry(_) | Verdict::RetryAfter(..)
+            | Verdict::Retry(_)
+            | Verdict::RetryAfter(..)
             | Verdict::Panicked(_)
             | Verdict::Unanswered
             | Verdict::CutShort(_) => false,

@@ -126,6 +126,11 @@ impl Run {
         self.source
     }
 
+    /// When the run was handed out.
+    pub fn started(&self) -> Time {
+        self.started
+    }
+
     /// If this run fails, retries it no sooner than after `delay`.
     #[doc(hidden)]
     pub fn delay_retry(&mut self, delay: Duration) {

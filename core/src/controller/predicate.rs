@@ -69,6 +69,12 @@ pub trait Predicate<T>: Send + Sync + 'static {
     fn vote(&self, event: &Notification<T>) -> Vote {
         Vote::of(self.passes(event))
     }
+
+    /// True for the built-in predicates about changes. They abstain from every addition and deletion, and never block.
+    #[doc(hidden)]
+    fn only_filters_updates(&self) -> bool {
+        false
+    }
 }
 
 impl<T, F> Predicate<T> for F
@@ -103,6 +109,10 @@ impl<P> When<P> {
 }
 
 impl<T, P: Predicate<T>> Predicate<T> for When<P> {
+    fn only_filters_updates(&self) -> bool {
+        self.0.only_filters_updates()
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.0.passes(event)
     }
@@ -216,6 +226,10 @@ impl<T> Predicate<T> for Any {
 }
 
 impl<T: Object> Predicate<T> for GenerationChanged {
+    fn only_filters_updates(&self) -> bool {
+        true
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.vote(event) != Vote::Drop
     }
@@ -250,6 +264,10 @@ fn compare<T: Object>(event: &Notification<T>, vote: impl FnOnce(&T::Meta, &T::M
 }
 
 impl<T: Object> Predicate<T> for MetadataChanged {
+    fn only_filters_updates(&self) -> bool {
+        true
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.vote(event) != Vote::Drop
     }
@@ -272,6 +290,10 @@ impl<T: Object> Predicate<T> for LabelsMatch {
 }
 
 impl<T: Send + Sync + 'static> Predicate<T> for ResourceVersionChanged {
+    fn only_filters_updates(&self) -> bool {
+        true
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.vote(event) != Vote::Drop
     }
@@ -287,6 +309,10 @@ impl<T: Send + Sync + 'static> Predicate<T> for ResourceVersionChanged {
 }
 
 impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for And<P, Q> {
+    fn only_filters_updates(&self) -> bool {
+        self.0.only_filters_updates() && self.1.only_filters_updates()
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.vote(event) != Vote::Drop
     }
@@ -302,6 +328,10 @@ impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for And<P, Q> {
 }
 
 impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for Or<P, Q> {
+    fn only_filters_updates(&self) -> bool {
+        self.0.only_filters_updates() && self.1.only_filters_updates()
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.vote(event) != Vote::Drop
     }
@@ -317,6 +347,10 @@ impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for Or<P, Q> {
 }
 
 impl<T, P: Predicate<T>> Predicate<T> for Not<P> {
+    fn only_filters_updates(&self) -> bool {
+        self.0.only_filters_updates()
+    }
+
     fn passes(&self, event: &Notification<T>) -> bool {
         self.vote(event) != Vote::Drop
     }

@@ -9,6 +9,7 @@ mod forms;
 mod indexer;
 mod informer;
 mod leave;
+mod reconciles;
 mod sockets;
 mod sources;
 #[cfg(target_os = "linux")]

@@ -13,6 +13,7 @@ mod informer;
 mod leave;
 mod panics;
 mod paused;
+mod reconciles;
 mod sockets;
 mod sources;
 mod stop;

@@ -44,6 +44,8 @@ pub struct Written {
     /// True for a delete, an eviction, and a write that completes a deletion by removing the last finalizer. After the
     /// first two, the object may still exist with a `deletionTimestamp`.
     pub is_delete: bool,
+    /// True if the response shows that the object no longer exists.
+    pub is_gone: bool,
 }
 
 #[derive(Deserialize)]
@@ -86,6 +88,7 @@ impl Written {
             uid: non_empty(&meta.uid).or(details["uid"].as_str()).map(Uid::new),
             version,
             is_delete,
+            is_gone: finalized || (request.verb == Verb::Delete && meta.deletion_timestamp.is_none()),
         })
     }
 }

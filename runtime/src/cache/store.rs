@@ -16,7 +16,8 @@ use crate::error::Error;
 use crate::guard::lock_order::{self, Held, Level, Section};
 use crate::guard::{CatchUnwind, refuse_held};
 use crate::guard::{drop_each, drop_quietly};
-use crate::sync::{Arc, Mutex, MutexGuard, RwLock};
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use informer_core::saved::Saved;
 use informer_core::store::{Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
@@ -35,6 +36,9 @@ pub struct SharedStore<T> {
     cluster_scoped: bool,
     store: RwLock<Store<T>>,
     pub(crate) views: Views<T>,
+    /// True while `on_first_read` is set, so that later reads do not take its lock.
+    unread: AtomicBool,
+    on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
 /// The right to change one store.
@@ -66,7 +70,15 @@ impl<T> SharedStore<T> {
         }
         let (writer, store) = (Mutex::new(()), RwLock::new(store));
         let (of, views) = (Arc::clone(collection), Views::new(collection, seed));
-        SharedStore { writer, of, cluster_scoped: false, store, views }
+        SharedStore {
+            writer,
+            of,
+            cluster_scoped: false,
+            store,
+            views,
+            unread: AtomicBool::new(false),
+            on_first_read: Mutex::new(None),
+        }
     }
 
     /// The same, of a collection whose objects have no namespace.
@@ -106,14 +118,14 @@ impl<T> SharedStore<T> {
     /// The object of a key. Where objects have no namespace the name alone counts: whoever looks for a node with a namespace
     /// must not be told that it is gone.
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
-        let store = self.store.read();
+        let store = self.reading();
         let found = store.get(key.as_ref());
         found.or_else(|| self.cluster_scoped.then(|| store.get(key.borrowed().name()))?).cloned()
     }
 
     /// Returns whether the object with this key is present, gone or undecodable. The key is read as by [`get`](Self::get).
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
-        let store = self.store.read();
+        let store = self.reading();
         match store.lookup(key.as_ref()) {
             Lookup::Gone if self.cluster_scoped => store.lookup(key.borrowed().name()),
             found @ (Lookup::Present(_) | Lookup::Gone | Lookup::Undecodable(_)) => found,
@@ -122,23 +134,50 @@ impl<T> SharedStore<T> {
 
     /// True if [`lookup`](Self::lookup) would return `Undecodable`. Clones no object, so it never drops one.
     pub(crate) fn is_stale(&self, key: &Key<impl AsRef<str>>) -> bool {
-        let store = self.store.read();
+        let store = self.reading();
         store.is_stale_key(key.as_ref()) || self.cluster_scoped && store.is_stale_key(key.borrowed().name())
     }
 
     /// The objects whose newest version could not be decoded, sorted by key.
     pub fn undecodable(&self) -> Vec<Undecodable<T>> {
-        self.store.read().undecodable().collect()
+        self.reading().undecodable().collect()
     }
 
     /// All objects at this instant, for a walk that holds up nobody.
     pub fn snapshot(&self) -> Snapshot<T> {
-        self.store.read().snapshot()
+        self.reading().snapshot()
     }
 
     /// Reads under the lock: `f` must be short and must not call user code.
     pub fn read<R>(&self, f: impl FnOnce(&Store<T>) -> R) -> R {
+        f(&self.reading())
+    }
+
+    /// Like [`read`](Self::read), for a caller that does not rely on the contents.
+    pub(crate) fn inspect<R>(&self, f: impl FnOnce(&Store<T>) -> R) -> R {
         f(&self.store.read())
+    }
+
+    /// The numbers of cached and of quarantined objects.
+    pub(crate) fn sizes(&self) -> (usize, usize) {
+        self.inspect(|store| (store.len(), store.quarantined().count()))
+    }
+
+    /// Calls `report` before the first read, under no lock of the store.
+    pub(crate) fn on_first_read(&self, report: Box<dyn FnOnce() + Send>) {
+        *self.on_first_read.lock() = Some(report);
+        self.unread.store(true, Ordering::Release);
+    }
+
+    fn reading(&self) -> RwLockReadGuard<'_, Store<T>> {
+        if self.unread.load(Ordering::Acquire) {
+            self.unread.store(false, Ordering::Release);
+            let report = self.on_first_read.lock().take();
+            if let Some(report) = report {
+                report();
+            }
+        }
+        self.store.read()
     }
 
     pub(crate) fn commit(&self, mut commit: Commit<T>) -> Committed<T> {
@@ -193,7 +232,7 @@ impl<T> SharedStore<T> {
         refuse_held(Level::Changing, "adding an index")?;
         let _dropped_last = def.clone(); // what its function has captured is the user's, and goes under no lock
         let _changing = self.changing("an index is filled");
-        let begun = self.read(|store| store.begin_index(def))?;
+        let begun = self.inspect(|store| store.begin_index(def))?;
         let prepared = begun.build(&CatchUnwind)?;
         Ok(self.store.write().install_index(prepared)?)
     }

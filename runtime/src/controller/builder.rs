@@ -1,87 +1,154 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
-use super::running::ControllerCore;
+use super::caches::SourceCache;
+use super::holds::Holds;
+use super::running::{ControllerCore, PRIMARY, State};
+use super::scope::Cancellation;
+use super::source::{self, Attached, Predicates, Sink};
 use super::startup::{Gate, Source};
 use crate::clock::random_seed;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
-use crate::handler::{HandlerLoop, HandlerOptions};
-use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{Observed, tell};
+use crate::handler::HandlerLoop;
+use crate::informer::InformerHandle;
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::Object;
-use informer_core::controller::{Controller, ControllerConfig, Keys, Mapper, Predicate, any, controller_of, itself};
-use informer_core::listener::Notification;
+use crate::workqueue::RateLimiter;
+use informer_core::controller::{Controller, ControllerConfig, Mapper, OwnerOf, Predicate, controller_of};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
+use informer_core::{Key, Object};
 
-type AddSource = Box<dyn FnOnce(&Arc<ControllerCore>) -> (Source, Box<dyn HandlerLoop>) + Send>;
+type Attach = Box<dyn FnOnce(Sink) -> (Source, Box<dyn HandlerLoop>) + Send>;
 
-/// What a controller reconciles and what makes it do so.
+/// A source that is not attached yet: its name as a trigger, its cache, and how to attach it.
+type Planned = (String, Box<dyn SourceCache>, Attach);
+
+fn plan<T: Object>(
+    informer: &InformerHandle<T>,
+    attach: impl FnOnce(&InformerHandle<T>, Sink) -> Attached + Send + 'static,
+) -> Planned {
+    let informer = informer.clone();
+    let (name, cache) = (informer.resource().to_string(), Box::new(informer.clone()));
+    let attach = move |sink| {
+        let (registration, handler) = attach(&informer, sink);
+        (Source::new(&informer, registration), handler)
+    };
+    (name, cache, Box::new(attach))
+}
+
+/// A controller's sources and settings. The adapters' `Controller` documents each method.
 pub struct ControllerBuilder<T> {
     primary: InformerHandle<T>,
-    predicate: Box<dyn Predicate<T>>,
-    sources: Vec<AddSource>,
+    name: Arc<str>,
+    predicates: Predicates<T>,
+    sources: Vec<Planned>,
     workers: usize,
-    limiter: Option<Limiter>,
+    limiter: RateLimiter<Key>,
     deadline: Option<Duration>,
+    own_writes_timeout: Option<Duration>,
+    reconcile_undecodable: bool,
     cuts_short: bool,
 }
 
 impl<T: Object> ControllerBuilder<T> {
-    /// A controller of the objects of `primary`: each change of one, and its deletion, calls for its key.
+    /// A controller for the objects in `primary`.
     pub fn new(primary: InformerHandle<T>) -> Self {
         ControllerBuilder {
+            name: primary.resource().to_string().into(),
             primary,
-            predicate: Box::new(any()),
+            predicates: Vec::new(),
             sources: Vec::new(),
             workers: ControllerConfig::WORKERS,
-            limiter: None,
+            limiter: RateLimiter::default(),
             deadline: None,
+            own_writes_timeout: None,
+            reconcile_undecodable: false,
             cuts_short: false,
         }
     }
 
-    /// Only changes of the object itself that `predicate` passes.
-    pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
-        self.predicate = Box::new(predicate);
+    /// Sets the name in logs and metrics.
+    pub fn named(mut self, name: &str) -> Self {
+        self.name = name.into();
         self
     }
 
-    /// Changes of objects that an object of this controller's type owns call for their owner.
-    ///
-    /// # Panics
-    ///
-    /// If the kind of this controller's own objects is not known: see [`controller_of`].
+    /// Adds a predicate on the primary objects. All of them must pass.
+    pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
+        self.predicates.push(Quiet::new(Box::new(predicate)));
+        self
+    }
+
+    /// When an object in `informer` changes, enqueues its controlling owner.
     #[track_caller]
     pub fn owns<U: Object>(self, informer: &InformerHandle<U>) -> Self {
-        let owner = controller_of(self.primary.resource());
+        let owner = self.owner_mapper();
         self.watches(informer, owner)
     }
 
-    /// Changes of other objects call for the keys that `mapper` names.
+    /// Like [`owns`](Self::owns), for the changes that pass `predicate`.
+    #[track_caller]
+    pub fn owns_when<U: Object>(self, informer: &InformerHandle<U>, predicate: impl Predicate<U>) -> Self {
+        let owner = self.owner_mapper();
+        self.watches_when(informer, predicate, owner)
+    }
+
+    #[track_caller]
+    fn owner_mapper(&self) -> OwnerOf {
+        controller_of(self.primary.resource())
+    }
+
+    /// When an object in `informer` changes, enqueues the keys that `mapper` returns.
     pub fn watches<U: Object>(mut self, informer: &InformerHandle<U>, mapper: impl Mapper<U>) -> Self {
-        let informer = informer.clone();
-        self.sources.push(Box::new(move |core| source(&informer, core, any(), mapper)));
+        self.sources.push(plan(informer, |informer, sink| source::secondary(informer, sink, Vec::new(), mapper)));
         self
     }
 
-    /// How many reconciles may run at a time; 4 by default, at least 1. Never two for one key.
+    /// Like [`watches`](Self::watches), for the changes that pass `predicate`.
+    pub fn watches_when<U: Object>(
+        mut self,
+        informer: &InformerHandle<U>,
+        predicate: impl Predicate<U>,
+        mapper: impl Mapper<U>,
+    ) -> Self {
+        let predicates: Predicates<U> = vec![Quiet::new(Box::new(predicate))];
+        self.sources.push(plan(informer, |informer, sink| source::secondary(informer, sink, predicates, mapper)));
+        self
+    }
+
+    /// Sets how many reconciles can run at once.
     pub fn workers(mut self, workers: usize) -> Self {
         self.workers = workers;
         self
     }
 
-    /// How retries are spaced.
-    pub fn limiter(mut self, limiter: Limiter) -> Self {
-        self.limiter = Some(limiter);
+    /// Sets the retry delays.
+    pub fn limiter(self, limiter: Limiter) -> Self {
+        self.rate_limiter(limiter.into())
+    }
+
+    /// Sets the retry delays.
+    pub fn rate_limiter(mut self, limiter: RateLimiter<Key>) -> Self {
+        self.limiter = limiter;
         self
     }
 
-    /// How long a reconcile may take; for ever by default, and if it is zero.
+    /// Limits how long a reconcile can take. Zero means no limit.
     pub fn reconcile_deadline(mut self, deadline: Duration) -> Self {
         self.deadline = Some(deadline).filter(|deadline| !deadline.is_zero());
+        self
+    }
+
+    /// Reconciles keys whose object cannot be decoded.
+    pub fn reconcile_undecodable(mut self) -> Self {
+        self.reconcile_undecodable = true;
+        self
+    }
+
+    /// Holds a key until the caches contain the writes of its last reconcile.
+    pub fn read_own_writes(mut self, timeout: Duration) -> Self {
+        self.own_writes_timeout = Some(timeout).filter(|timeout| !timeout.is_zero());
         self
     }
 
@@ -93,18 +160,25 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
-        let mut config = ControllerConfig::new(random_seed()).workers(self.workers);
-        if let Some(limiter) = self.limiter {
-            config = config.limiter(limiter);
-        }
+        let mut config = ControllerConfig::new(random_seed()).workers(self.workers).limiter(self.limiter.bucket_only());
         (config.reconcile_deadline, config.cuts_short) = (self.deadline, self.cuts_short);
+        let primary = plan(&self.primary, move |informer, sink| {
+            source::primary(informer, sink, self.predicates, self.reconcile_undecodable)
+        });
+        let (source_names, caches, attach): (Vec<_>, Vec<_>, Vec<_>) =
+            [primary].into_iter().chain(self.sources).collect();
+        let holds = Holds::new(caches, self.reconcile_undecodable);
         let core = Arc::new(ControllerCore {
-            machine: Mutex::new(Controller::new(config)),
+            state: Mutex::new(State::new(Controller::new(config), holds)),
             cluster_scoped: !self.primary.resource().namespaced,
             signal: Arc::new(Signal::new()),
             clock: factory.clock(),
             observer: factory.observer(),
-            name: self.primary.resource().to_string(),
+            name: self.name,
+            source_names,
+            limiter: Quiet::new(self.limiter),
+            cancellation: Arc::new(Cancellation::new(factory.run_condition())),
+            own_writes_timeout: self.own_writes_timeout,
             gate: Mutex::new(Gate::default()),
             ending: AtomicBool::new(false),
             registry: Arc::downgrade(factory.registry()),
@@ -113,10 +187,9 @@ impl<T: Object> ControllerBuilder<T> {
             deadline: self.deadline,
             watch: Signal::new(),
         });
-        let (primary, predicate) = (self.primary, self.predicate);
-        let predicate = move |event: &Notification<T>| predicate.passes(event);
-        let own: AddSource = Box::new(move |core| source(&primary, core, predicate, itself()));
-        let (sources, loops): (Vec<_>, Vec<_>) = [own].into_iter().chain(self.sources).map(|add| add(&core)).unzip();
+        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger });
+        let (sources, loops): (Vec<_>, Vec<_>) =
+            attach.into_iter().zip(sinks).map(|(attach, sink)| attach(sink)).unzip();
         for source in &sources {
             source.registration().tell_also(Arc::clone(&core.signal));
         }
@@ -124,28 +197,4 @@ impl<T: Object> ControllerBuilder<T> {
         factory.adopt(&(Arc::clone(&core) as Arc<dyn Stoppable>));
         (core, loops)
     }
-}
-
-fn source<U: Object>(
-    informer: &InformerHandle<U>,
-    core: &Arc<ControllerCore>,
-    predicate: impl Predicate<U>,
-    mapper: impl Mapper<U>,
-) -> (Source, Box<dyn HandlerLoop>) {
-    let core = Arc::clone(core);
-    let options = HandlerOptions::named(&format!("controller source {}", informer.resource()));
-    let (predicate, mapper) = (Quiet::new(predicate), Quiet::new(mapper));
-    let (registration, handler) = informer.handler(options, move |notification: &Notification<U>| {
-        if predicate.passes(notification) {
-            let mut keys = Keys::default();
-            mapper.map(notification, &mut keys);
-            for fault in keys.faults() {
-                tell(core.observer.as_ref(), &Observed::OwnerScope(fault));
-            }
-            for key in keys {
-                core.enqueue(key);
-            }
-        }
-    });
-    (Source::new(informer, registration), handler)
 }

@@ -1,13 +1,16 @@
 //! [`Context`]: what a reconciler receives with its key.
 
+use super::scope::Cancellation;
 use crate::cache::lister::Lister;
+use crate::sync::Arc;
+use informer_core::store::Lookup;
 use informer_core::{Key, Obj};
 use std::fmt;
 use std::time::Instant;
 
-/// What a reconciler is given beside the key.
+/// What a reconciler receives with its key: the primary cache, the attempt number and the cancellation state.
 ///
-/// A reconciler is a function of the two, so a test calls it as one, with a context [of its own](Self::new):
+/// A unit test can [create one](Self::new) and call the reconciler directly:
 ///
 /// ```
 /// use informer_core::controller::{Outcome, ReconcileError};
@@ -40,32 +43,35 @@ use std::time::Instant;
 /// let third = reconcile(large, cx.with_attempt(3));
 /// assert_eq!(third, Ok(Outcome::requeue_after(Duration::from_secs(60))));
 /// ```
-///
-/// What calls for which key, and how runs are spaced, is the controller's part, which [a fed informer](crate::informer::manual) tests.
 pub struct Context<T> {
     pub(super) lister: Lister<T>,
     pub(super) attempt: u32,
     pub(super) deadline: Option<Instant>,
+    pub(super) cancellation: Option<Arc<Cancellation>>,
 }
 
 impl<T> Clone for Context<T> {
     fn clone(&self) -> Self {
-        Context { lister: self.lister.clone(), attempt: self.attempt, deadline: self.deadline }
+        Context {
+            lister: self.lister.clone(),
+            attempt: self.attempt,
+            deadline: self.deadline,
+            cancellation: self.cancellation.clone(),
+        }
     }
 }
 
 impl<T: Send + Sync + 'static> Context<T> {
-    /// A context for a call by hand: of a first attempt, without a deadline. `lister` is one [of given objects](Lister::of),
-    /// or that of an informer.
+    /// A context for a test: the first attempt, with no deadline. `lister` comes from [`Lister::of`] or an informer.
     pub fn new(lister: Lister<T>) -> Self {
-        Context { lister, attempt: 1, deadline: None }
+        Context { lister, attempt: 1, deadline: None, cancellation: None }
     }
 
-    /// As of the attempt of this number.
+    /// Sets the attempt number.
     ///
     /// # Panics
     ///
-    /// If it is 0: the first attempt has the number 1.
+    /// If it is 0. Attempts count from 1.
     #[must_use]
     #[track_caller]
     pub fn with_attempt(mut self, attempt: u32) -> Self {
@@ -74,19 +80,33 @@ impl<T: Send + Sync + 'static> Context<T> {
         self
     }
 
-    /// With a deadline, as of a controller that has one.
+    /// Sets the deadline.
     #[must_use]
     pub fn with_deadline(mut self, deadline: Instant) -> Self {
         self.deadline = Some(deadline);
         self
     }
 
-    /// The object as the cache has it; `None` if it is gone.
+    /// The cached object, or `None` if it was deleted.
+    ///
+    /// An object that cannot be decoded is missing or out of date here. By default its key is not reconciled. Use
+    /// [`lookup`](Self::lookup) for other keys, and in a controller with `reconcile_undecodable`.
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         self.lister.get(key)
     }
 
-    /// True if the cache could not decode a newer version of this object: see [`Lister::is_stale`].
+    /// Returns whether the object is present, gone or undecodable.
+    pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
+        self.lister.lookup(key)
+    }
+
+    /// True once the controller was aborted or the process has lost leadership. A long reconcile on a thread should check this
+    /// and return; an async one is dropped at its next `await`. API writes fail from then on.
+    pub fn is_cancelled(&self) -> bool {
+        self.cancellation.as_ref().is_some_and(|cancellation| cancellation.is_cancelled())
+    }
+
+    /// True if the newest version of the object could not be decoded.
     pub fn is_stale(&self, key: &Key<impl AsRef<str>>) -> bool {
         self.lister.is_stale(key)
     }
@@ -96,13 +116,13 @@ impl<T: Send + Sync + 'static> Context<T> {
         &self.lister
     }
 
-    /// How often this key has failed in a row, this run included; 1 for the first try.
+    /// The number of failures in a row before this reconcile, plus one.
     pub fn attempt(&self) -> u32 {
         self.attempt
     }
 
-    /// When this reconcile is to have ended, if its controller has a deadline. For the time limits of what it waits for: on
-    /// threads nothing else ends it.
+    /// When this reconcile should end, if the controller has a deadline. On threads nothing enforces it, so derive
+    /// timeouts from it.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }

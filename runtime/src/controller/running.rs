@@ -1,17 +1,21 @@
 //! [`ControllerCore`]: hands keys to workers and records the results.
 
-use super::context::Context;
+use super::failures::Failures;
+use super::holds::{Holds, Report};
+use super::scope::{Cancellation, Effects};
 use super::startup::{Ended, Gate, Look};
 use crate::clock::Clock;
 use crate::factory::Stoppable;
 use crate::factory::registry::InformerRegistry;
+use crate::guard::{self, Quiet, drop_quietly};
 use crate::handler::Registration;
-use crate::informer::InformerHandle;
 use crate::observe::{Observed, Observer, tell};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, Signal, Weak, deadline};
+use crate::workqueue::RateLimiter;
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Overdue, Run, Verdict};
+use informer_core::queue::{Limiter, Priority};
 use informer_core::time::{Duration, Time};
 use std::time::Instant;
 
@@ -19,16 +23,26 @@ use std::time::Instant;
 /// worth more.
 const LEAST_LOOK: Duration = Duration::from_millis(100);
 
+/// The trigger of a retry or requeue.
+pub(super) const TIMER: u16 = 0;
+/// The trigger of a key that the program enqueued.
+const EXTERNAL: u16 = 1;
+/// The trigger of the primary informer. The other sources follow in order.
+pub(super) const PRIMARY: u16 = 2;
+
 /// A running controller, without its workers.
 pub struct ControllerCore {
-    pub(super) machine: Mutex<Controller>,
+    pub(super) state: Mutex<State>,
     /// What it reconciles has no namespace.
     pub(super) cluster_scoped: bool,
     pub(super) signal: Arc<Signal>,
     pub(super) clock: Clock,
     pub(super) observer: Option<Observer>,
-    /// What it reconciles.
-    pub(super) name: String,
+    pub(super) name: Arc<str>,
+    pub(super) source_names: Vec<String>,
+    pub(super) limiter: Quiet<RateLimiter<Key>>,
+    pub(super) cancellation: Arc<Cancellation>,
+    pub(super) own_writes_timeout: Option<Duration>,
     pub(super) gate: Mutex<Gate>,
     /// It was asked to stop, or a source has ended.
     pub(super) ending: AtomicBool,
@@ -39,6 +53,22 @@ pub struct ControllerCore {
     pub(super) deadline: Option<Duration>,
     /// Told when the controller ends.
     pub(super) watch: Signal,
+}
+
+pub(super) struct State {
+    pub(super) machine: Controller,
+    pub(super) holds: Holds,
+    pub(super) failing: Failures,
+    pub(super) running_since: Vec<Time>,
+    pub(super) started: bool,
+    /// A worker was sent to wait, and the signal has not been notified for it.
+    parked: bool,
+}
+
+impl State {
+    pub(super) fn new(machine: Controller, holds: Holds) -> Self {
+        State { machine, holds, failing: Failures::default(), running_since: Vec::new(), started: false, parked: false }
+    }
 }
 
 /// What a worker is to do.
@@ -62,34 +92,101 @@ impl ControllerCore {
         &self.signal
     }
 
-    /// Calls for a key. Of a cluster-scoped object the name alone counts: with a namespace beside it, it would be another
-    /// key, and two reconciles of one object would run at a time.
+    /// The name in logs and metrics.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn trigger(&self, trigger: u16) -> &str {
+        match trigger {
+            TIMER => "requeue",
+            EXTERNAL => "external",
+            source => &self.source_names[usize::from(source - PRIMARY)],
+        }
+    }
+
+    pub(super) fn observe(&self, observed: &Observed<'_>) {
+        tell(self.observer.as_ref(), observed);
+    }
+
+    /// Enqueues a key from outside.
     pub fn enqueue(&self, key: Key) {
-        let is_other = self.cluster_scoped && !key.namespace().is_empty();
-        let key = if is_other { Key::new("", key.name()) } else { key };
-        let added = self.machine.lock().enqueue(self.clock.now(), key);
-        if added {
+        self.enqueue_from([key], Priority::Normal, EXTERNAL);
+    }
+
+    pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
+        let now = self.clock.now();
+        self.update(|state| {
+            for key in keys {
+                // With a namespace, a cluster-scoped object would have two keys and could be reconciled twice at once.
+                let key =
+                    if self.cluster_scoped && !key.namespace().is_empty() { Key::new("", key.name()) } else { key };
+                state.machine.enqueue_from(now, key, priority, trigger);
+            }
+            !state.machine.queue().is_empty()
+        });
+    }
+
+    /// Enqueues a key if it was held because its object did not decode.
+    pub(super) fn release(&self, key: &Key) {
+        self.update(|State { holds, machine, .. }| {
+            holds
+                .release(key)
+                .is_some_and(|trigger| machine.enqueue_from(self.clock.now(), key.clone(), Priority::Normal, trigger))
+        });
+    }
+
+    pub(super) fn cache_changed(&self) {
+        if self.own_writes_timeout.is_some() {
+            self.update(|state| state.holds.cache_changed());
+        }
+    }
+
+    /// Changes the state, and wakes the waiting workers if `change` returns true.
+    fn update(&self, change: impl FnOnce(&mut State) -> bool) {
+        let mut state = self.state.lock();
+        if change(&mut state) && std::mem::take(&mut state.parked) {
+            drop(state);
             self.signal.notify();
         }
     }
 
-    /// The next thing for a worker.
+    /// The next thing for a worker to do.
     pub fn next(&self) -> Work {
         let seen = self.signal.generation();
         self.tell_overdue();
         let look_again = self.look_at_sources(Gate::look);
-        let mut machine = self.machine.lock();
-        if machine.is_stopped() {
-            return Work::Stop;
-        }
-        match machine.next(self.clock.now()) {
-            Some(run) => Work::Run(run),
-            None => {
-                let next =
-                    [machine.next_deadline().map(|deadline| deadline.at), look_again].into_iter().flatten().min();
-                Work::Wait(seen, next.and_then(|at| self.clock.at(at)))
+        let (may_run, now) = (!self.cancellation.is_cancelled(), self.clock.now());
+        let (mut work, mut reports) = (Work::Stop, Vec::new());
+        self.update(|State { machine, holds, running_since, parked, .. }| {
+            if machine.is_stopped() {
+                return false;
             }
+            let mut timers = [None; 2];
+            if may_run {
+                holds.take_ready(now, |key, trigger| _ = machine.enqueue_from(now, key, Priority::Normal, trigger));
+                let run = machine.next_if(now, |key, trigger| holds.admit(now, key, trigger));
+                reports = std::mem::take(&mut holds.reports);
+                if let Some(run) = run {
+                    running_since.push(run.started());
+                    work = Work::Run(run);
+                    // This worker is busy now, so another one takes over released keys and the timeout of held ones.
+                    return !machine.queue().is_empty() || holds.next_check().is_some();
+                }
+                timers = [machine.next_deadline().map(|deadline| deadline.at), holds.next_check()];
+            }
+            *parked = true;
+            work =
+                Work::Wait(seen, timers.into_iter().flatten().chain(look_again).min().and_then(|at| self.clock.at(at)));
+            false
+        });
+        for report in &reports {
+            self.observe(&match report {
+                Report::Undecodable(object) => Observed::ReconcileSkipped { controller: &self.name, object },
+                Report::WritesTimedOut(key) => Observed::OwnWritesTimedOut { controller: &self.name, key },
+            });
         }
+        work
     }
 
     /// For an adapter whose workers wait until the factory is started, which may never be: looks at the sources in their
@@ -113,12 +210,15 @@ impl ControllerCore {
         match look {
             Look::Nothing(again) => return again,
             Look::Opens => {
-                self.machine.lock().open();
+                let mut state = self.state.lock();
+                state.machine.open();
+                state.started = true;
+                drop(state);
                 self.signal.notify();
             }
             Look::Waits(sources) => {
                 let controller = &self.name;
-                tell(self.observer.as_ref(), &Observed::ControllerWaits { controller, sources: &sources });
+                self.observe(&Observed::ControllerWaits { controller, sources: &sources });
             }
             Look::Ended(source) => self.lose(&source),
         }
@@ -135,13 +235,13 @@ impl ControllerCore {
         self.stop();
         if !was_to_end {
             let (controller, source, died) = (&*self.name, &*source.subject, source.died);
-            tell(self.observer.as_ref(), &Observed::ControllerStopped { controller, source, died });
+            self.observe(&Observed::ControllerStopped { controller, source, died });
         }
     }
 
     /// Takes the outcome of a run and tells the observer.
     pub fn finished(&self, run: Run, verdict: Verdict) -> Finished {
-        self.end(|machine| machine.finished(self.clock.now(), run, verdict))
+        self.end(run, verdict, Effects::default())
     }
 
     /// A run is at its [deadline](Self::until), and what ran for it was dropped before this is called: its key may run
@@ -151,30 +251,48 @@ impl ControllerCore {
     ///
     /// If the run has no deadline.
     pub fn cut_short(&self, run: Run) -> Finished {
-        self.end(|machine| machine.cut_short(self.clock.now(), run))
+        self.finished(run, self.timed_out())
     }
 
-    fn end(&self, end: impl FnOnce(&mut Controller) -> Finished) -> Finished {
-        let mut machine = self.machine.lock();
-        let finished = end(&mut machine);
-        let stopped = machine.is_stopped();
-        drop(machine);
-        self.signal.notify();
+    pub(super) fn timed_out(&self) -> Verdict {
+        Verdict::CutShort(self.deadline.expect("only a controller with a deadline cuts its runs short"))
+    }
+
+    pub(super) fn end(&self, mut run: Run, verdict: Verdict, effects: Effects) -> Finished {
+        if !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
+            let failures = run.attempt() - 1;
+            let backoff = guard::call(|| self.limiter.backoff(run.key(), failures));
+            run.delay_retry(backoff.unwrap_or_else(|_| Limiter::default().backoff(failures)));
+            run.delay_retry(effects.retry_after.unwrap_or_default().min(Limiter::CAP));
+        }
+        let (now, trigger) = (self.clock.now(), run.source());
+        let mut state = self.state.lock();
+        if let Some(index) = state.running_since.iter().position(|since| *since == run.started()) {
+            state.running_since.swap_remove(index);
+        }
+        if let Some(timeout) = self.own_writes_timeout {
+            state.holds.wrote(now, run.key(), effects, timeout);
+        }
+        let mut finished = state.machine.finished(now, run, verdict);
+        state.failing.record(&finished, trigger);
+        let stopped = state.machine.is_stopped();
+        let has_work = finished.due.is_some() || !state.machine.queue().is_empty();
+        let wake = stopped || (has_work && std::mem::take(&mut state.parked));
+        drop(state);
+        if wake {
+            self.signal.notify();
+        }
         if stopped {
             self.watch.notify();
         }
-        tell(self.observer.as_ref(), &Observed::Reconcile(&finished));
+        finished.controller = Arc::clone(&self.name);
+        self.observe(&Observed::Reconcile(&finished));
         finished
     }
 
     /// When a run is to be cut short, where that can be done.
     pub fn until(&self, run: &Run) -> Option<Instant> {
         run.deadline().and_then(|deadline| self.clock.at(deadline))
-    }
-
-    /// What the reconciler of the objects of `informer` is given for a run.
-    pub fn context<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> Context<T> {
-        Context { lister: informer.lister(), attempt: run.attempt(), deadline: self.until(run) }
     }
 
     /// True if somebody is to [watch](Self::watch) over the deadline beside the workers, which may all be taken.
@@ -187,7 +305,7 @@ impl ControllerCore {
     pub fn watch(&self) -> Option<(u64, Instant)> {
         let seen = self.watch.generation();
         self.tell_overdue();
-        let machine = self.machine.lock();
+        let machine = &self.state.lock().machine;
         if machine.is_stopped() {
             return None;
         }
@@ -209,20 +327,24 @@ impl ControllerCore {
         }
         // Ends: each run is told once, and none starts meanwhile that is overdue already.
         loop {
-            let Some(overdue) = self.machine.lock().overdue(self.clock.now()) else { return };
-            tell(self.observer.as_ref(), &Observed::Overdue(&overdue));
+            let Some(overdue) = self.state.lock().machine.overdue(self.clock.now()) else { return };
+            self.observe(&Observed::Overdue(&overdue));
         }
     }
 
     /// The runs that are over their deadline and go on, the oldest first.
     pub fn stuck(&self) -> Vec<Overdue> {
-        self.machine.lock().stuck(self.clock.now()).collect()
+        self.state.lock().machine.stuck(self.clock.now()).collect()
     }
 
     /// No new run starts; those that run complete.
     pub fn stop(&self) {
         self.ending.store(true, Ordering::Release);
-        self.machine.lock().stop();
+        let mut state = self.state.lock();
+        state.machine.stop();
+        let holds = std::mem::take(&mut state.holds);
+        drop(state);
+        drop_quietly(holds); // may have the last handle of a cache
         // A removal drops what waits, which may be code of the user's: under no lock.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);
@@ -230,25 +352,45 @@ impl ControllerCore {
         self.watch.notify();
     }
 
+    /// Stops, cancels the running reconciles, and refuses their further writes.
+    pub fn abort(&self) {
+        self.cancellation.abort();
+        self.stop();
+    }
+
+    /// True once the controller was asked to stop. [`watch_signal`](Self::watch_signal) is notified then.
+    pub fn is_stopping(&self) -> bool {
+        self.ending.load(Ordering::Acquire)
+    }
+
     /// True once it was stopped and nothing runs: a worker would find nothing to do any more.
     pub fn is_stopped(&self) -> bool {
-        self.machine.lock().is_stopped()
+        self.state.lock().machine.is_stopped()
     }
 
     /// What the controller has done so far.
     pub fn counts(&self) -> Counts {
-        self.machine.lock().counts()
+        self.state.lock().machine.counts()
     }
 
     /// True once the controller has begun and nothing runs and nothing waits to run now; keys may wait for their time. It has
     /// begun when all informers that feed it are synced and what they had then has called for its keys. After a stop: true
     /// if nothing runs.
     pub fn is_idle(&self) -> bool {
-        self.machine.lock().is_idle()
+        let state = self.state.lock();
+        state.machine.is_idle() && state.holds.awaiting_writes().next().is_none()
     }
 }
 
 impl Stoppable for ControllerCore {
+    fn abort(&self) {
+        ControllerCore::abort(self);
+    }
+
+    fn is_stopping(&self) -> bool {
+        ControllerCore::is_stopping(self)
+    }
+
     fn stop(&self) {
         ControllerCore::stop(self);
     }

@@ -121,7 +121,7 @@ fn a_key_that_is_told_of_before_it_is_called_for_leaves_a_worker_asleep() {
     finds(|| {
         called_for(|core, key| {
             core.signal.notify();
-            _ = core.machine.lock().enqueue(core.clock.now(), key);
+            _ = core.state.lock().machine.enqueue(core.clock.now(), key);
         });
     });
 }

@@ -14,9 +14,8 @@ use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
 use informer_core::time::{Duration, Time};
 
-/// How long a controller waits for a source while another one is ready, or for one that nobody starts or feeds, before that
-/// is told. Long enough for the list of a large collection beside a small one and for a program that starts its factory
-/// after its controllers; short enough for a person who wonders why nothing happens.
+/// How long a controller waits for a source before it reports that. The time counts while another source is ready, or
+/// while the source is not started or fed.
 pub const GATE_PATIENCE: Duration = Duration::from_secs(10);
 
 /// One informer's handler that calls for keys.

@@ -7,8 +7,12 @@ use crate::guard::{self, Quiet};
 use crate::informer::InformerHandle;
 use crate::sync::Arc;
 use crate::sync::Lives;
-use informer_core::controller::{Outcome, ReconcileError, Verdict};
+use futures_core::Stream;
+use informer_core::controller::{Outcome, ReconcileError};
 use informer_core::{Key, Object};
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
 
 /// Reconciles after which a worker yields. A reconciler that never waits would otherwise starve the informers.
 const BURST: usize = 64;
@@ -68,6 +72,13 @@ impl Workers {
         self.factory.forget_over();
     }
 
+    /// Spawns a task that enqueues the keys of a stream until the stream ends or the controller stops.
+    pub fn enqueue_from(&self, keys: impl Stream<Item = Key> + Send + 'static) {
+        let (core, stopped) = (Arc::clone(&self.core), Arc::clone(&self.core));
+        let forward = guard::guarded(forward(self.factory.executor, core, keys));
+        self.factory.spawn(Some(self.lives.enter()), move || stopped.is_stopped(), async { _ = forward.await });
+    }
+
     /// Waits until the tasks have ended. Dropping the future stops them.
     pub async fn run(self) {
         struct StopOnDrop(Workers);
@@ -102,20 +113,17 @@ async fn work<T, F, Fut>(
         for _ in 0..BURST {
             match core.next() {
                 Work::Run(run) => {
-                    let context = core.context(&primary, &run);
-                    let outcome = match (guard::call(|| reconcile(run.key().clone(), context)), core.until(&run)) {
-                        (Err(text), _) => Some(Err(text)),
-                        (Ok(future), None) => Some(guard::guarded(future).await),
-                        (Ok(future), Some(deadline)) => executor.timeout_at(deadline, guard::guarded(future)).await,
-                    };
-                    // The future has been dropped, so its key may run again.
-                    match outcome {
-                        Some(outcome) => core.finished(run, outcome.map_or_else(Verdict::Panicked, Verdict::from)),
-                        None => core.cut_short(run),
-                    };
+                    let timeout = core.until(&run).map(|deadline| executor.sleep_until(deadline));
+                    core.reconcile_async(&primary, run, &**reconcile, timeout).await;
                 }
-                Work::Wait(seen, None) => core.signal().past(seen).await,
-                Work::Wait(seen, Some(deadline)) => _ = executor.timeout_at(deadline, core.signal().past(seen)).await,
+                Work::Wait(seen, deadline) => {
+                    match deadline {
+                        None => core.signal().past(seen).await,
+                        Some(deadline) => _ = executor.timeout_at(deadline, core.signal().past(seen)).await,
+                    }
+                    // This may be the only thread that is awake. Wake another, or a reconciler that blocks would stop all timers.
+                    executor.yield_to_woken().await;
+                }
                 Work::Stop => return,
             }
         }
@@ -134,5 +142,20 @@ async fn report_missing_start(executor: &'static dyn Executor, core: Arc<Control
 async fn report_overdue(executor: &'static dyn Executor, core: Arc<ControllerCore>) {
     while let Some((seen, deadline)) = core.watch() {
         executor.timeout_at(deadline, core.watch_signal().past(seen)).await;
+    }
+}
+
+async fn forward(executor: &'static dyn Executor, core: Arc<ControllerCore>, keys: impl Stream<Item = Key>) {
+    let (mut keys, mut stopping) = (pin!(keys), pin!(core.watch_signal().past(0)));
+    loop {
+        for _ in 0..BURST {
+            let next = poll_fn(|cx| match stopping.as_mut().poll(cx) {
+                Poll::Ready(()) => Poll::Ready(None),
+                Poll::Pending => keys.as_mut().poll_next(cx),
+            });
+            let Some(key) = next.await else { return };
+            core.enqueue(key);
+        }
+        executor.yield_now().await;
     }
 }

@@ -15,11 +15,19 @@ const SYNC_BURST: usize = 256;
 const ASYNC_BURST: usize = 64;
 
 impl AsyncFactory {
-    /// Runs a synchronous handler on the blocking pool, where it can sleep without delaying any task.
+    /// Runs a synchronous handler on the blocking pool, where it can sleep without delaying any task. One that never
+    /// blocks runs on its own task, which saves a thread switch for each burst.
     pub fn spawn_handler(&self, is_over: impl Fn() -> bool + Send + 'static, mut handler: Box<dyn HandlerLoop>) {
         let executor = self.executor;
         self.spawn(None, is_over, async move {
-            while let Some((returned, idle)) = executor.unblock(move || burst(handler)).await.flatten() {
+            loop {
+                let may_block = handler.may_block();
+                let delivered =
+                    if may_block { executor.unblock(move || burst(handler)).await.flatten() } else { burst(handler) };
+                let Some((returned, idle)) = delivered else { return };
+                if !may_block {
+                    executor.yield_now().await;
+                }
                 handler = returned;
                 if let Some(seen) = idle {
                     handler.signal().past(seen).await;

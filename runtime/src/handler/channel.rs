@@ -1,13 +1,13 @@
 //! [`Channel`]: a handler's ring buffer behind its lock.
 
-use super::options::{HandlerOptions, OnSynced};
+use super::options::{HandlerOptions, OnQuarantine, OnSynced};
 use crate::guard::{self, drop_each};
 use crate::observe::{HandlerCall, Observed};
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Arc, Mutex, Signal};
 use informer_core::informer::HandlerId;
 use informer_core::listener::{Batch, Ring};
-use informer_core::store::Snapshot;
+use informer_core::store::{QuarantineChange, Snapshot};
 
 /// One handler's ring, filled by the driver and emptied by the handler's thread or task.
 pub struct Channel<T> {
@@ -44,6 +44,8 @@ pub(super) struct Buffer<T> {
     /// Whoever holds the deliveries asks for them in a loop of their own, and has so many in hand. Then there is no call of
     /// ours for which a wait for the end could be, and who waits may well be that loop.
     by_hand: Option<usize>,
+    /// Dropped on close, because it may own the registration of this channel.
+    on_quarantine: Option<OnQuarantine>,
 }
 
 /// After how many notifications of a burst a handler that waits is woken, even if its driver has more for it at once: one
@@ -94,6 +96,7 @@ impl<T> Channel<T> {
                 parked: false,
                 unheard: 0,
                 by_hand: None,
+                on_quarantine: options.on_quarantine.clone(),
             }),
             place: AtomicUsize::new(NOTHING_LENT),
             claim: (limit / CLAIM_OF_LIMIT).clamp(1, CLAIM),
@@ -167,6 +170,11 @@ impl<T> Channel<T> {
             self.signal.notify();
         }
         pushed
+    }
+
+    pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange]) {
+        let Some(on_quarantine) = self.buffer.lock().on_quarantine.clone().map(guard::Quiet::new) else { return };
+        changes.iter().for_each(&**on_quarantine);
     }
 
     /// True while more waits than [`Overflow::Pause`] allows.
@@ -247,7 +255,9 @@ impl<T> Channel<T> {
         self.recall(&mut buffer.ring);
         let left = buffer.ring.take();
         let nothing_runs = buffer.by_hand == Some(0);
+        let on_quarantine = buffer.on_quarantine.take();
         drop(buffer);
+        crate::guard::drop_quietly(on_quarantine);
         self.signal.notify();
         // Who waits for a sync need not wait for the call that runs: nothing of the initial state follows it any more.
         self.shared.changed.notify();

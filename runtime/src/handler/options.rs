@@ -26,7 +26,11 @@ pub struct HandlerOptions {
     /// Called once, between the last notification of the initial state and the first one after it, where the
     /// notifications are delivered.
     pub on_synced: Option<Arc<dyn Fn() + Send + Sync>>,
+    pub(crate) on_quarantine: Option<OnQuarantine>,
 }
+
+/// Called by the driver after a commit, so it must not run user code or block.
+pub(crate) type OnQuarantine = Arc<dyn Fn(&informer_core::store::QuarantineChange) + Send + Sync>;
 
 impl fmt::Debug for HandlerOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

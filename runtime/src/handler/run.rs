@@ -15,6 +15,11 @@ pub trait HandlerLoop: Send {
     /// What to wait on after [`Step::Empty`].
     fn signal(&self) -> &Signal;
 
+    /// False if a step never blocks, so that an async adapter can run it on a task.
+    fn may_block(&self) -> bool {
+        true
+    }
+
     /// Delivers until the handler ends: the whole life of a thread that has nothing else to do.
     fn run(&mut self) {
         loop {

@@ -541,6 +541,12 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         let is_list = commit.is_list();
         let mut committed = self.inner.store.commit(commit);
         self.inner.status.store_moved();
+        if is_list {
+            self.inner.status.lists.fetch_add(1, Ordering::Relaxed);
+        }
+        if !committed.quarantine_changes().is_empty() {
+            self.attached.iter().for_each(|channel| channel.quarantine_changed(committed.quarantine_changes()));
+        }
         if let Some(detector) = &mut self.detector {
             detector.after(&committed.notifications, subject, self.shared.observer.as_ref());
         }

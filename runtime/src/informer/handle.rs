@@ -1,7 +1,6 @@
 //! [`InformerHandle`]: the informer methods that are the same on every runtime.
 
 use super::state::{Command, Inner};
-use super::status::NEVER;
 use crate::cache::lister::{Index, Lister};
 use crate::cache::own_writes::OwnWrites;
 use crate::clock::Clock;
@@ -13,7 +12,6 @@ use crate::sync::atomic::{AtomicU64, Ordering};
 use informer_core::reflector::{Failure, Phase};
 use informer_core::saved::Saved;
 use informer_core::store::{IndexDef, IndexValue, IndexValues, Store};
-use informer_core::time::Time;
 use informer_core::{Obj, Object, Resource};
 use std::fmt;
 use std::time::Instant;
@@ -116,7 +114,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     ///
     /// If there is none of this name, or its values are of another type.
     pub fn by_index_of<V: IndexValue>(&self, name: &str) -> Result<Index<T, V>, Error> {
-        self.read(|store| store.check_value_type::<V>(name))?;
+        self.0.store.inspect(|store| store.check_value_type::<V>(name))?;
         Ok(Index::new(Arc::clone(&self.0.store), name.to_string()))
     }
 
@@ -161,8 +159,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     }
 
     fn instant(&self, cell: &AtomicU64) -> Option<Instant> {
-        let nanos = cell.load(Ordering::Relaxed);
-        if nanos == NEVER { None } else { self.0.shared.clock.at(Time::from_nanos(nanos)) }
+        super::health::instant(cell, self.clock())
     }
 
     /// Reads the store under its lock: `f` must be short and must not call user code. It must read nothing but what it is

@@ -5,6 +5,7 @@ use super::spec::InformerSpec;
 use super::status::Status;
 use crate::cache::store::SharedStore;
 use crate::handler::Channel;
+use crate::observe::Observed;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
 use informer_core::Resource;
@@ -52,7 +53,7 @@ pub(crate) struct Inner<T> {
     pub(super) shared: Arc<Shared>,
 }
 
-impl<T: 'static> Inner<T> {
+impl<T: Send + Sync + 'static> Inner<T> {
     pub(crate) fn new(
         spec: &InformerSpec<T>,
         scope: Scope,
@@ -66,9 +67,20 @@ impl<T: 'static> Inner<T> {
         } else {
             SharedStore::new(&status.subject, shared.seed, []).cluster_scoped()
         };
+        let store = Arc::new(store);
+        let counted = Arc::downgrade(&store);
+        _ = status.sizes.set(Box::new(move || counted.upgrade().map_or((0, 0), |store| store.sizes())));
+        if !status.fed && spec.saved.is_none() {
+            let (status, shared) = (Arc::clone(&status), Arc::downgrade(shared));
+            store.on_first_read(Box::new(move || {
+                if let (false, Some(shared)) = (status.started.load(Ordering::Acquire), shared.upgrade()) {
+                    shared.observe(&Observed::ReadBeforeStart { subject: &status.subject });
+                }
+            }));
+        }
         Inner {
             resource,
-            store: Arc::new(store),
+            store,
             status,
             mailbox: Mutex::new(Vec::new()),
             resync: spec.resync,

@@ -2,7 +2,7 @@
 
 use crate::error::Lagging;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use crate::sync::{Arc, Lives, Mutex, Signal};
+use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal};
 use informer_core::informer::HandlerId;
 use informer_core::reflector::{Failure, Health, Phase};
 use informer_core::time::Time;
@@ -18,6 +18,9 @@ pub(crate) struct Status {
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
+    /// Completed lists.
+    pub(super) lists: AtomicU64,
+    pub(super) sizes: OnceLock<Sizes>,
     /// Handlers that the machine waits for, in the order in which they became full.
     pub(super) full: Mutex<Vec<(HandlerId, String)>>,
     /// The informer was asked to stop; its factory goes on.
@@ -29,6 +32,9 @@ pub(crate) struct Status {
     /// What must end before the informer has stopped: its driver, requests and handlers.
     pub(crate) lives: Arc<Lives>,
 }
+
+/// Counts the cached and the quarantined objects.
+type Sizes = Box<dyn Fn() -> (usize, usize) + Send + Sync>;
 
 /// The machine's [`Health`] for whoever asks: nanoseconds of the driver's clock. Written after every step.
 pub(crate) struct SharedHealth {
@@ -69,6 +75,8 @@ impl Status {
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),
+            lists: AtomicU64::new(0),
+            sizes: OnceLock::new(),
             full: Mutex::default(),
             leaving: AtomicBool::new(false),
             moved: Signal::new(),

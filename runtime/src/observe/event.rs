@@ -4,8 +4,9 @@ use crate::error::Lagging;
 use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
 use informer_core::informer::Notice;
 use informer_core::listener::Notification;
+use informer_core::store::BadItem;
 use informer_core::wire::Request;
-use informer_core::{KeyRef, VersionRef};
+use informer_core::{Key, KeyRef, VersionRef};
 use std::fmt;
 
 /// Something that happened. `Display` is the line for a log.
@@ -106,6 +107,32 @@ pub enum Observed<'a> {
     /// A setting has no effect: one from [the environment](crate::Config::ignored), reported when the factory is
     /// created, or one in an [`InformerSpec`](crate::informer::InformerSpec), reported when the informer is requested.
     Ignored(&'a str),
+    /// A key was enqueued, but is not reconciled until its object decodes or is deleted. Reported once each time the key is held.
+    ReconcileSkipped {
+        /// The controller's name.
+        controller: &'a str,
+        /// The object and its decode error.
+        object: &'a BadItem,
+    },
+    /// A controller with `read_own_writes` stopped waiting for a key's writes to reach the caches.
+    OwnWritesTimedOut {
+        /// The controller's name.
+        controller: &'a str,
+        /// The key, which is reconciled now.
+        key: &'a Key,
+    },
+    /// The cache of an informer that has not been started was read. Reported once per informer.
+    ReadBeforeStart {
+        /// What the informer reads.
+        subject: &'a str,
+    },
+    /// The last clone of a factory was dropped without a call to `stop` or `request_stop`.
+    FactoryDropped {
+        /// How many running informers this stops.
+        informers: usize,
+        /// How many controllers this stops.
+        controllers: usize,
+    },
 }
 
 /// What a call of a handler was about: the change as the informer has it. A handler with a filter may be told of an update as
@@ -159,6 +186,10 @@ impl Observed<'_> {
             | Observed::Overdue(_)
             | Observed::ControllerWaits { .. }
             | Observed::ControllerStopped { .. }
+            | Observed::ReconcileSkipped { .. }
+            | Observed::OwnWritesTimedOut { .. }
+            | Observed::ReadBeforeStart { .. }
+            | Observed::FactoryDropped { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
             Observed::Request(_) | Observed::HeldUp { .. } | Observed::Resumed { .. } => false,
@@ -205,6 +236,22 @@ impl fmt::Display for Observed<'_> {
             }
             Observed::Resumed { subject } => write!(f, "{subject}: held up no more"),
             Observed::HandlerDisconnected { handler } => write!(f, "handler {handler} fell behind and was removed"),
+            Observed::ReconcileSkipped { controller, object } => {
+                write!(f, "controller of {controller} skips a key until its object decodes or is deleted: {object}")
+            }
+            Observed::OwnWritesTimedOut { controller, key } => {
+                write!(f, "controller of {controller}: timed out waiting for the writes of {key} to reach the caches")
+            }
+            Observed::ReadBeforeStart { subject } => write!(
+                f,
+                "{subject}: the cache was read, but is empty because the informer is not started; \
+                 call start() on the factory after requesting an informer"
+            ),
+            Observed::FactoryDropped { informers, controllers } => write!(
+                f,
+                "the factory was dropped, which stops {informers} informer(s) and {controllers} controller(s); \
+                 keep it alive, or call stop() first"
+            ),
             Observed::Ignored(line) => f.write_str(line),
         }
     }
@@ -238,7 +285,6 @@ impl fmt::Display for Awaited {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use informer_core::Key;
     use informer_core::controller::{Controller, ControllerConfig, ReconcileError};
     use informer_core::time::Time;
 

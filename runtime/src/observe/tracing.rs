@@ -6,6 +6,7 @@
 use crate::error::ConfigError;
 use crate::guard;
 use crate::observe::Observed;
+use informer_core::controller::Run;
 use informer_core::informer::Notice;
 use informer_core::reflector::Failure;
 use informer_core::wire::Request;
@@ -27,6 +28,10 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::Overdue(_)
         | Observed::ControllerWaits { .. }
         | Observed::ControllerStopped { .. }
+        | Observed::ReconcileSkipped { .. }
+        | Observed::OwnWritesTimedOut { .. }
+        | Observed::ReadBeforeStart { .. }
+        | Observed::FactoryDropped { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }
@@ -48,7 +53,7 @@ pub(crate) fn credentials(error: &ConfigError) {
     quietly(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
 }
 
-/// An informer's span.
+/// The span of an informer or a reconcile.
 pub(crate) struct Span(tracing::Span);
 
 impl Span {
@@ -57,6 +62,17 @@ impl Span {
             guard::call(|| tracing::info_span!(target: TARGET, "informer", reads = subject))
                 .unwrap_or_else(|_| tracing::Span::none()),
         )
+    }
+
+    pub(crate) fn reconcile(controller: &str, run: &Run, trigger: &str) -> Self {
+        let (key, attempt) = (run.key().as_str(), run.attempt());
+        let span = guard::call(|| tracing::info_span!(target: TARGET, "reconcile", controller, key, attempt, trigger));
+        Span(span.unwrap_or_else(|_| tracing::Span::none()))
+    }
+
+    pub(crate) fn in_scope<R>(&self, work: impl FnOnce() -> R) -> R {
+        let _entered = (!self.0.is_disabled()).then(|| guard::Quiet::new(guard::call(|| self.0.enter())));
+        work()
     }
 
     pub(crate) fn request(&self, request: &Request) {

@@ -8,7 +8,9 @@ macro_rules! controller_methods {
     () => {
         mod common {
             use super::{Controller, RunningController};
-            use crate::{Counts, Informer, Limiter, Mapper, Object, Overdue, Predicate};
+            use crate::{Counts, Informer, Key, Limiter, Mapper, Notification, Obj, Object, Overdue, Predicate};
+            use crate::{RateLimiter, mapped};
+            use std::time::Duration;
             use $crate::controller::ControllerBuilder;
 
             impl<T: Object> Controller<T> {
@@ -19,7 +21,7 @@ macro_rules! controller_methods {
                     Controller { builder: ControllerBuilder::new(handle.clone()), handle, factory }
                 }
 
-                /// Enqueues a primary object only for changes that pass `predicate`.
+                /// Enqueues a primary object only for changes that pass `predicate`. With several calls, all must pass.
                 #[doc(alias = "WithPredicates", alias = "predicate_filter")]
                 #[must_use]
                 pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
@@ -46,6 +48,99 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Like [`owns`](Self::owns), for the changes that pass `predicate`.
+                #[must_use]
+                pub fn owns_when<U: Object>(mut self, informer: &Informer<U>, predicate: impl Predicate<U>) -> Self {
+                    self.builder = self.builder.owns_when(informer, predicate);
+                    self
+                }
+
+                /// Like [`watches`](Self::watches), for the changes that pass `predicate`.
+                #[must_use]
+                pub fn watches_when<U: Object>(
+                    mut self,
+                    informer: &Informer<U>,
+                    predicate: impl Predicate<U>,
+                    mapper: impl Mapper<U>,
+                ) -> Self {
+                    self.builder = self.builder.watches_when(informer, predicate, mapper);
+                    self
+                }
+
+                /// Like [`when`](Self::when), for a closure without type annotations.
+                #[must_use]
+                pub fn when_fn(self, predicate: impl Fn(&Notification<T>) -> bool + Send + Sync + 'static) -> Self {
+                    self.when(predicate)
+                }
+
+                /// Like [`owns_when`](Self::owns_when), for a closure without type annotations.
+                #[must_use]
+                pub fn owns_when_fn<U: Object>(
+                    self,
+                    informer: &Informer<U>,
+                    predicate: impl Fn(&Notification<U>) -> bool + Send + Sync + 'static,
+                ) -> Self {
+                    self.owns_when(informer, predicate)
+                }
+
+                /// When an object in `informer` changes, enqueues the keys that `map` returns for its old and its new state.
+                #[must_use]
+                pub fn watches_fn<U: Object, K: IntoIterator<Item = Key>>(
+                    self,
+                    informer: &Informer<U>,
+                    map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
+                ) -> Self {
+                    self.watches(informer, mapped(map))
+                }
+
+                /// Like [`watches_fn`](Self::watches_fn), for the changes that pass `predicate`.
+                #[must_use]
+                pub fn watches_when_fn<U: Object, K: IntoIterator<Item = Key>>(
+                    self,
+                    informer: &Informer<U>,
+                    predicate: impl Fn(&Notification<U>) -> bool + Send + Sync + 'static,
+                    map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
+                ) -> Self {
+                    self.watches_when(informer, predicate, mapped(map))
+                }
+
+                /// Sets the name in logs, spans and metrics. The default is the name of the primary resource.
+                #[must_use]
+                pub fn named(mut self, name: &str) -> Self {
+                    self.builder = self.builder.named(name);
+                    self
+                }
+
+                /// Also reconciles keys whose object cannot be decoded. By default they wait until it decodes or is deleted.
+                ///
+                /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
+                /// old version for such an object. Every change to it triggers a reconcile, regardless of predicates.
+                #[must_use]
+                pub fn reconcile_undecodable(mut self) -> Self {
+                    self.builder = self.builder.reconcile_undecodable();
+                    self
+                }
+
+                /// Delays a key's next reconcile until this controller's caches contain what its last one wrote, for at most
+                /// `timeout`. This prevents conflicts, and duplicates of children that use `generateName`.
+                ///
+                /// It covers writes to single objects through any [`Client`](crate::Client), on the reconciler's own thread or
+                /// task. A write with an unknown outcome delays the key for the whole timeout. So can a write that a cache's
+                /// selector filters out.
+                #[doc(alias = "expectations")]
+                #[must_use]
+                pub fn read_own_writes(mut self, timeout: Duration) -> Self {
+                    self.builder = self.builder.read_own_writes(timeout);
+                    self
+                }
+
+                /// Replaces the retry delays. The default is exponential, from 5 ms to 1,000 s.
+                #[must_use]
+                pub fn rate_limiter(mut self, limiter: RateLimiter<Key>) -> Self {
+                    self.builder = self.builder.rate_limiter(limiter);
+                    self
+                }
+
                 /// Sets how many reconciles can run at once, each for a different key. The default is 4 and the minimum 1.
                 #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]
                 #[must_use]
@@ -54,8 +149,7 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Sets the rate limiter that delays retries.
-                #[doc(alias = "RateLimiter")]
+                /// Like [`rate_limiter`](Self::rate_limiter), for the core's limiter type.
                 #[must_use]
                 pub fn limiter(mut self, limiter: Limiter) -> Self {
                     self.builder = self.builder.limiter(limiter);
@@ -68,6 +162,21 @@ macro_rules! controller_methods {
                 /// stopped or the last factory was dropped. A controller cannot be restarted.
                 pub fn is_stopped(&self) -> bool {
                     self.workers.lives.count() == 0
+                }
+
+                /// Enqueues a key, for example after an event outside the cluster. It has no effect after a stop.
+                pub fn enqueue(&self, key: Key) {
+                    self.workers.core.enqueue(key);
+                }
+
+                /// Stops the controller and cancels its running reconciles, without waiting.
+                ///
+                /// Async reconciles are dropped at their next `await`; on threads,
+                /// [`Context::is_cancelled`](crate::Context::is_cancelled) becomes true. Further writes from a reconciler's
+                /// thread or task fail as not sent. A request that was already sent can still be applied.
+                pub fn abort(&self) {
+                    self.workers.core.abort();
+                    self.stop();
                 }
 
                 /// Returns the controller's counters.
@@ -173,6 +282,24 @@ macro_rules! async_controller {
                 RunningController { workers: Workers::start(self.factory, self.builder, &self.handle, reconcile) }
             }
 
+            /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.
+            ///
+            /// `policy` receives each error with the key and the attempt number, and chooses [`ReconcileError::retry`],
+            /// [`retry_after`](ReconcileError::retry_after) or [`give_up`](ReconcileError::give_up).
+            #[doc(alias = "error_policy")]
+            pub fn start_with_policy<F, Fut, E, P>(self, reconcile: F, policy: P) -> RunningController
+            where
+                F: Fn(Key, Context<T>) -> Fut + Send + Sync + 'static,
+                Fut: Future<Output = Result<Outcome, E>> + Send + 'static,
+                P: Fn(E, &Key, u32) -> ReconcileError + Send + Sync + 'static,
+            {
+                let policy = Arc::new(policy);
+                self.start(move |key, cx| {
+                    let (policy, attempt, future) = (Arc::clone(&policy), cx.attempt(), reconcile(key.clone(), cx));
+                    async move { future.await.map_err(|error| policy(error, &key, attempt)) }
+                })
+            }
+
             /// [Starts](Self::start) the controller and waits until the factory stops it. Dropping the future also stops the
             /// controller; running reconciles complete.
             pub async fn run<F, Fut>(self, reconcile: F)
@@ -198,6 +325,12 @@ macro_rules! async_controller {
         }
 
         impl RunningController {
+            /// Enqueues every key of the stream, until it ends or the controller stops.
+            #[doc(alias = "reconcile_on", alias = "WatchesRawSource")]
+            pub fn enqueue_from(&self, keys: impl futures_core::Stream<Item = Key> + Send + 'static) {
+                self.workers.enqueue_from(keys);
+            }
+
             /// Stops the controller without waiting. Running reconciles complete, and no new ones start.
             pub fn stop(&self) {
                 self.workers.stop();

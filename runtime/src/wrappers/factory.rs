@@ -9,7 +9,7 @@ macro_rules! factory_methods {
         mod common {
             use super::Factory;
             use crate::{Client, Error, FactoryOptions, FedSpec, Feeder, Informer, InformerSpec, Lagging, Leased};
-            use crate::{Object, Resource};
+            use crate::{Health, Object, Resource};
             use $crate::sync::Arc;
             use $crate::sync::Lives;
 
@@ -151,6 +151,22 @@ macro_rules! factory_methods {
                     self.inner.core.lagging()
                 }
 
+                /// Returns whether each cache is being kept up to date. Unlike [`lagging`](Self::lagging), it shows an outage
+                /// after the first sync.
+                pub fn health(&self) -> Health {
+                    self.inner.core.health()
+                }
+
+                /// Stops everything and cancels the running reconciles, without waiting. Call it when `stop` has timed out.
+                ///
+                /// Async reconciles are dropped at their next `await`; on threads,
+                /// [`Context::is_cancelled`](crate::Context::is_cancelled) becomes true. Further writes from a reconciler's
+                /// thread or task fail as not sent. A request that was already sent can still be applied.
+                pub fn abort(&self) {
+                    self.inner.core.abort();
+                    self.request_stop();
+                }
+
                 /// Asks all informers, handlers and controllers to stop, without waiting. Running handler calls and
                 /// reconciles complete, and no new ones start. It can be called from anywhere, including a handler.
                 pub fn request_stop(&self) {
@@ -224,6 +240,7 @@ macro_rules! async_factory {
 
         impl Drop for Owner {
             fn drop(&mut self) {
+                self.0.core.report_drop();
                 self.0.request_stop();
             }
         }

@@ -1,0 +1,49 @@
+//! What a controller asks of its sources' caches, whatever their object types.
+
+use crate::api::Written;
+use crate::informer::InformerHandle;
+use informer_core::store::{BadItem, Goal};
+use informer_core::{Key, Resource};
+
+/// These methods run no user code, so they can be called under the controller's lock.
+pub(super) trait SourceCache: Send + Sync {
+    /// Why the newest version of the object does not decode, if it does not.
+    fn undecodable(&self, key: &Key) -> Option<BadItem>;
+    /// Up to `limit` objects that do not decode.
+    fn all_undecodable(&self, limit: usize) -> Vec<BadItem>;
+    /// True if this is a cache of `resource`, in any API version.
+    fn stores(&self, resource: &Resource) -> bool;
+    /// True if the write is in this cache's resource and namespace, and has not arrived.
+    fn lacks(&self, write: &Written) -> bool;
+}
+
+impl<T: Send + Sync + 'static> SourceCache for InformerHandle<T> {
+    fn undecodable(&self, key: &Key) -> Option<BadItem> {
+        self.0.store.inspect(|store| store.quarantined_key(key.as_str()).cloned())
+    }
+
+    fn all_undecodable(&self, limit: usize) -> Vec<BadItem> {
+        self.0.store.inspect(|store| store.quarantined().take(limit).cloned().collect())
+    }
+
+    fn stores(&self, resource: &Resource) -> bool {
+        (&self.resource().group, &self.resource().plural) == (&resource.group, &resource.plural)
+    }
+
+    fn lacks(&self, write: &Written) -> bool {
+        let in_scope = self.0.scope.namespace.as_ref().is_none_or(|namespace| namespace == write.key.namespace());
+        in_scope
+            && self.stores(&write.resource)
+            && self.0.store.inspect(|store| {
+                if write.is_gone {
+                    // The response to a delete may carry the version from before it.
+                    let cached = store.get(write.key.as_str());
+                    return cached.is_some_and(|cached| write.uid.as_ref().is_none_or(|uid| cached.uid() == *uid));
+                }
+                write
+                    .version
+                    .as_ref()
+                    .is_some_and(|version| matches!(Goal::new(version.clone()).seen(store, &write.key), Ok(None)))
+            })
+    }
+}

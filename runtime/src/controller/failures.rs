@@ -1,0 +1,52 @@
+//! The last error of each failing key, for the status page.
+
+use super::running::TIMER;
+use informer_core::Key;
+use informer_core::controller::{Finished, Verdict};
+use informer_core::time::Time;
+use std::collections::BTreeMap;
+
+/// Keys that gave up may never run again, so their number needs a bound. The oldest failure makes room.
+const MAX_KEYS: usize = 1_000;
+
+/// An error may quote a whole response.
+const MAX_MESSAGE_CHARS: usize = 1_000;
+
+pub(super) struct Failure {
+    pub(super) trigger: u16,
+    pub(super) attempts: u32,
+    pub(super) message: String,
+    pub(super) due: Option<Time>,
+    at: Time,
+}
+
+#[derive(Default)]
+pub(super) struct Failures(BTreeMap<Key, Failure>);
+
+impl Failures {
+    pub(super) fn record(&mut self, finished: &Finished, trigger: u16) {
+        let previous = self.0.remove(&finished.key);
+        let message = match &finished.verdict {
+            Verdict::Done | Verdict::RequeueAfter(_) => return,
+            Verdict::Retry(message) | Verdict::RetryAfter(message, _) | Verdict::GiveUp(message) => message,
+            Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) | _ => &finished.to_string(),
+        };
+        if self.0.len() == MAX_KEYS
+            && let Some(oldest) = self.iter().min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone())
+        {
+            self.0.remove(&oldest);
+        }
+        let failure = Failure {
+            trigger: previous.filter(|_| trigger == TIMER).map_or(trigger, |previous| previous.trigger),
+            attempts: finished.attempt,
+            message: message.chars().take(MAX_MESSAGE_CHARS).collect(),
+            due: finished.due,
+            at: finished.at,
+        };
+        self.0.insert(finished.key.clone(), failure);
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Key, &Failure)> {
+        self.0.iter()
+    }
+}

@@ -1,0 +1,147 @@
+//! A controller's sources: handlers that turn an informer's notifications into keys.
+
+use super::running::ControllerCore;
+use crate::cache::store::SharedStore;
+use crate::guard::Quiet;
+use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
+use crate::informer::{ForAdapters, InformerHandle};
+use crate::observe::Observed;
+use crate::sync::{Arc, Signal};
+use informer_core::controller::{Keys, Mapper, Predicate, itself};
+use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
+use informer_core::queue::Priority;
+use informer_core::store::QuarantineChange;
+use informer_core::{Key, Object};
+
+/// Notifications that may wait for a source of a manually populated informer. Backpressure is an error for a feeder, so this
+/// limit only guards against running out of memory.
+const FED_LIMIT: usize = 1 << 20;
+
+/// All must pass.
+pub(super) type Predicates<T> = Vec<Quiet<Box<dyn Predicate<T>>>>;
+
+pub(super) type Attached = (Registration, Box<dyn HandlerLoop>);
+
+/// Where a source sends its keys.
+#[derive(Clone)]
+pub(super) struct Sink {
+    pub(super) core: Arc<ControllerCore>,
+    /// The source's index in the controller's triggers.
+    pub(super) trigger: u16,
+}
+
+impl Sink {
+    fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
+        self.core.enqueue_from(keys, priority, self.trigger);
+    }
+}
+
+/// Attaches the informer of the objects that the controller reconciles.
+pub(super) fn primary<T: Object>(
+    informer: &InformerHandle<T>,
+    sink: Sink,
+    predicates: Predicates<T>,
+    reconcile_undecodable: bool,
+) -> Attached {
+    let built_in = predicates.iter().all(|predicate| predicate.only_filters_updates());
+    let mut options = options(informer);
+    if reconcile_undecodable {
+        let (sink, store) = (sink.clone(), Arc::clone(&informer.0.store));
+        options.on_synced = Some(Arc::new(move || sink.enqueue(quarantined_keys(&store), Priority::Low)));
+    }
+    let lister = informer.lister();
+    options.on_quarantine = on_quarantine(&sink, move |sink, change| {
+        let (key, left) = (change.key(), change.after().is_none());
+        if left {
+            sink.core.release(key);
+        }
+        // The deletion of a never-decoded object has no notification. The user's own predicate might have rejected it.
+        if reconcile_undecodable || (left && built_in && !lister.has(key)) {
+            sink.enqueue([key.clone()], Priority::Normal);
+        }
+    });
+    attach(informer, options, sink, predicates, itself(), !built_in)
+}
+
+/// Attaches an informer of related objects.
+pub(super) fn secondary<T: Object>(
+    informer: &InformerHandle<T>,
+    sink: Sink,
+    predicates: Predicates<T>,
+    mapper: impl Mapper<T>,
+) -> Attached {
+    let built_in = predicates.iter().all(|predicate| predicate.only_filters_updates());
+    let owner_of = mapper.as_owner_of().filter(|_| built_in).cloned();
+    let may_block = owner_of.is_none();
+    let mut options = options(informer);
+    options.on_quarantine = on_quarantine(&sink, move |sink, change| {
+        let Some(owner_of) = &owner_of else { return };
+        let mut keys = Keys::default();
+        for metadata in change.before().into_iter().chain(change.after()) {
+            owner_of.map_metadata(change.key().borrowed(), metadata, &mut keys);
+        }
+        sink.enqueue(keys, Priority::Normal);
+    });
+    attach(informer, options, sink, predicates, mapper, may_block)
+}
+
+fn quarantined_keys<T>(store: &SharedStore<T>) -> Vec<Key> {
+    store.read(|store| store.quarantined().filter_map(|bad| bad.key.clone()).collect())
+}
+
+/// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
+fn options<T: Object>(informer: &InformerHandle<T>) -> HandlerOptions {
+    let limit = if informer.0.status.fed { FED_LIMIT } else { DEFAULT_LIMIT };
+    HandlerOptions::named(&format!("controller source {}", informer.resource()))
+        .with_overflow(Overflow::Pause { limit })
+}
+
+fn on_quarantine(
+    sink: &Sink,
+    changed: impl Fn(&Sink, &QuarantineChange) + Send + Sync + 'static,
+) -> Option<crate::handler::OnQuarantine> {
+    let sink = sink.clone();
+    Some(Arc::new(move |change| {
+        changed(&sink, change);
+        sink.core.cache_changed();
+    }))
+}
+
+fn attach<T: Object>(
+    informer: &InformerHandle<T>,
+    options: HandlerOptions,
+    sink: Sink,
+    predicates: Predicates<T>,
+    mapper: impl Mapper<T>,
+    may_block: bool,
+) -> Attached {
+    let mapper = Quiet::new(mapper);
+    let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
+        sink.core.cache_changed();
+        if predicates.iter().all(|predicate| predicate.passes(event)) {
+            let mut keys = Keys::default();
+            mapper.map(event, &mut keys);
+            keys.faults().iter().for_each(|fault| sink.core.observe(&Observed::OwnerScope(fault)));
+            let is_backlog = matches!(event.cause(), Cause::List | Cause::Resync);
+            sink.enqueue(keys, if is_backlog { Priority::Low } else { Priority::Normal });
+        }
+    });
+    (registration, if may_block { handler } else { Box::new(NonBlocking(handler)) })
+}
+
+/// A source with only built-in predicates and mappers.
+struct NonBlocking(Box<dyn HandlerLoop>);
+
+impl HandlerLoop for NonBlocking {
+    fn step(&mut self) -> Step {
+        self.0.step()
+    }
+
+    fn signal(&self) -> &Signal {
+        self.0.signal()
+    }
+
+    fn may_block(&self) -> bool {
+        false
+    }
+}

@@ -1,0 +1,101 @@
+//! A controller's state, for metrics and the status page.
+
+use super::running::{ControllerCore, PRIMARY};
+use crate::factory::FactoryCore;
+use crate::sync::Arc;
+use informer_core::Key;
+use informer_core::controller::Counts;
+use std::any::Any;
+use std::time::Duration;
+
+/// The numbers of one controller at one instant.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ControllerStatus {
+    /// True once all sources have synced.
+    pub started: bool,
+    /// Reconcile counters.
+    pub counts: Counts,
+    /// The most reconciles that can run at once.
+    pub workers: usize,
+    /// Reconciles that are running.
+    pub active: usize,
+    /// Keys that wait for a worker.
+    pub depth: usize,
+    /// Keys that wait for a retry or requeue.
+    pub delayed: usize,
+    /// How often a key was queued.
+    pub adds: u64,
+    /// How long the running reconciles have taken so far, in total.
+    pub unfinished: Duration,
+    /// How long the oldest running reconcile has taken so far.
+    pub longest_running: Duration,
+}
+
+/// A key whose last reconcile failed, or that is not being reconciled.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct KeyProblem {
+    /// The key.
+    pub key: Key,
+    /// What enqueued it, ignoring retries.
+    pub trigger: String,
+    /// Failures in a row.
+    pub attempts: u32,
+    /// The last error, or why the key is held.
+    pub message: String,
+    /// The time until it runs again; `None` if it waits for a change.
+    pub retry_in: Option<Duration>,
+}
+
+impl ControllerCore {
+    /// The current numbers.
+    pub fn status(&self) -> ControllerStatus {
+        let (state, now) = (self.state.lock(), self.clock.now());
+        let queue = state.machine.queue();
+        let running = || state.running_since.iter().map(|since| now.since(*since));
+        ControllerStatus {
+            started: state.started,
+            counts: state.machine.counts(),
+            workers: self.workers(),
+            active: queue.processing(),
+            depth: queue.len(),
+            delayed: queue.delayed(),
+            adds: queue.adds(),
+            unfinished: running().sum(),
+            longest_running: running().max().unwrap_or_default(),
+        }
+    }
+
+    /// Up to `limit` keys that are undecodable, failing or waiting for their writes, in that order.
+    pub fn problems(&self, limit: usize) -> Vec<KeyProblem> {
+        let (state, now) = (self.state.lock(), self.clock.now());
+        let problem = |key: &Key, trigger, attempts, message: &str, retry_in| KeyProblem {
+            key: key.clone(),
+            trigger: self.trigger(trigger).to_string(),
+            attempts,
+            message: message.to_string(),
+            retry_in,
+        };
+        let undecodable = state.holds.blocking_cache().map(|cache| cache.all_undecodable(limit)).unwrap_or_default();
+        // The decode error is left out, because it may quote the object.
+        let message = "not reconciled, because the object cannot be decoded; the log names the field";
+        let undecodable =
+            undecodable.iter().flat_map(|bad| &bad.key).map(|key| problem(key, PRIMARY, 0, message, None));
+        let failing = state.failing.iter().map(|(key, failure)| {
+            problem(key, failure.trigger, failure.attempts, &failure.message, failure.due.map(|due| due.since(now)))
+        });
+        let waiting = state.holds.awaiting_writes().map(|(key, trigger, timeout)| {
+            problem(key, trigger, 0, "waiting for its last writes to reach the caches", Some(timeout.since(now)))
+        });
+        undecodable.chain(failing).chain(waiting).take(limit).collect()
+    }
+}
+
+impl FactoryCore {
+    /// The factory's controllers that still have a worker or a handle.
+    #[doc(hidden)]
+    pub fn controllers(&self) -> Vec<Arc<ControllerCore>> {
+        self.dependents().into_iter().filter_map(|one| (one as Arc<dyn Any + Send + Sync>).downcast().ok()).collect()
+    }
+}

@@ -1,0 +1,103 @@
+//! [`Health`]: whether the caches of a factory are being kept up to date.
+
+use super::status::{NEVER, Status};
+use crate::clock::Clock;
+use crate::sync::atomic::{AtomicU64, Ordering};
+use informer_core::reflector::{Failure, Phase};
+use informer_core::time::Time;
+use std::fmt;
+use std::time::Instant;
+
+/// The health of all informers of a factory. `Display` prints `healthy`, or the problems on one line.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Health {
+    /// One entry for each informer.
+    pub informers: Vec<InformerHealth>,
+}
+
+impl Health {
+    /// True if every informer [is healthy](InformerHealth::is_healthy).
+    pub fn is_healthy(&self) -> bool {
+        self.informers.iter().all(InformerHealth::is_healthy)
+    }
+}
+
+impl fmt::Display for Health {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let problems: Vec<_> = self.informers.iter().filter(|one| !one.is_healthy()).map(ToString::to_string).collect();
+        if problems.is_empty() { f.write_str("healthy") } else { f.write_str(&problems.join(" | ")) }
+    }
+}
+
+/// The health of one informer. `Display` gives a log line.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct InformerHealth {
+    /// The resource, namespace and selectors.
+    pub subject: String,
+    /// What it is doing. [`Phase::Idle`] if it was not started.
+    pub phase: Phase,
+    /// True once the first list is in the cache.
+    pub synced: bool,
+    /// The time of the first failure since a watch was last open. The cache may be out of date from then on.
+    pub degraded_since: Option<Instant>,
+    /// When the server last sent anything.
+    pub last_contact: Option<Instant>,
+    /// The last failure since a watch was last opened.
+    pub failure: Option<Failure>,
+    /// Handlers and controller sources that are applying backpressure now.
+    pub blocked_by: Vec<String>,
+    /// Objects in the cache.
+    pub objects: usize,
+    /// Objects that could not be decoded.
+    pub quarantined: usize,
+    /// Completed lists, including the first.
+    pub lists: u64,
+}
+
+impl InformerHealth {
+    /// True if the informer has synced, is running and is not degraded. Undecodable objects and backpressure do not count.
+    pub fn is_healthy(&self) -> bool {
+        self.synced && self.phase != Phase::Stopped && self.degraded_since.is_none()
+    }
+}
+
+impl fmt::Display for InformerHealth {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = match &self.failure {
+            _ if self.is_healthy() => "healthy",
+            _ if self.phase == Phase::Stopped => "stopped",
+            _ if self.phase == Phase::Idle => "not started",
+            Some(failure) => return failure.fmt(f),
+            None if self.synced => "reconnecting",
+            None => "not synced yet",
+        };
+        write!(f, "{}: {state}", self.subject)
+    }
+}
+
+impl Status {
+    pub(crate) fn report(&self, clock: Clock) -> InformerHealth {
+        let phase = if self.stopped.load(Ordering::Acquire) { Phase::Stopped } else { *self.phase.lock() };
+        let failure = self.failure.lock().clone();
+        let (objects, quarantined) = self.sizes.get().map_or((0, 0), |sizes| sizes());
+        InformerHealth {
+            subject: self.subject.to_string(),
+            phase,
+            synced: self.synced.load(Ordering::Acquire),
+            degraded_since: instant(&self.health.degraded_since, clock),
+            last_contact: instant(&self.health.last_contact, clock),
+            failure,
+            blocked_by: self.held_up_by(),
+            objects,
+            quarantined,
+            lists: self.lists.load(Ordering::Relaxed),
+        }
+    }
+}
+
+pub(super) fn instant(cell: &AtomicU64, clock: Clock) -> Option<Instant> {
+    let nanos = cell.load(Ordering::Relaxed);
+    if nanos == NEVER { None } else { clock.at(Time::from_nanos(nanos)) }
+}

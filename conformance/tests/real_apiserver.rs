@@ -14,6 +14,8 @@
 mod certificate;
 #[path = "real_apiserver/compare.rs"]
 mod compare;
+#[path = "real_apiserver/content.rs"]
+mod content;
 #[path = "real_apiserver/definition.rs"]
 mod definition;
 #[path = "real_apiserver/deletion.rs"]

@@ -1,4 +1,4 @@
-//! What a store costs in memory, counted at the allocator: at most 64 bytes per object beside its value and the text of
+//! What a store costs in memory, counted at the allocator: at most 72 bytes per object beside its value and the text of
 //! its key, uid and version included; and for each value of an index at most eight more, where a hundred objects or more
 //! share it.
 
@@ -76,7 +76,7 @@ fn realistic(n: u32) -> Numbered {
 }
 
 #[test]
-fn an_object_takes_at_most_64_bytes_beside_value_and_key_and_eight_per_indexed_value() {
+fn an_object_takes_at_most_72_bytes_beside_value_and_key_and_eight_per_indexed_value() {
     let shared = |name: &str, by: u32| IndexDef::new(name, move |object: &Numbered| format!("value-{}", **object / by));
     let indexes = || [IndexDef::namespace(), shared("hundreds", 100), shared("thousands", 1_000)];
     for count in [0, 1, 3] {
@@ -93,7 +93,7 @@ fn an_object_takes_at_most_64_bytes_beside_value_and_key_and_eight_per_indexed_v
         });
         let per_object = (counted.bytes_current - beside as i64) as f64 / f64::from(OBJECTS);
         println!("{count} indexes: {per_object:.2} bytes per object beside value and key");
-        assert!(per_object <= (64 + 8 * count) as f64, "{count} indexes: {per_object} bytes");
+        assert!(per_object <= (72 + 8 * count) as f64, "{count} indexes: {per_object} bytes");
         assert_eq!(kept.unwrap().len(), OBJECTS as usize);
     }
 }

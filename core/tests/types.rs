@@ -157,6 +157,6 @@ mod k8s_openapi_types {
     #[test]
     fn a_pod_that_does_not_fit_its_type_says_where() {
         let error = Codec::<Pod>::new(Pod::resource()).build(br#"{"spec":{"containers":7}}"#).unwrap_err();
-        assert!(error.to_string().contains("line 1 column"), "{error}");
+        assert!(error.to_string().starts_with("spec.containers: invalid type"), "{error}");
     }
 }

@@ -43,6 +43,8 @@ mod recreated;
 mod settings;
 #[path = "drive/stop_one.rs"]
 mod stop_one;
+#[path = "drive/stored_formats.rs"]
+mod stored_formats;
 #[cfg(feature = "async")]
 #[path = "drive/streams.rs"]
 mod streams;

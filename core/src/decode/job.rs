@@ -3,7 +3,7 @@
 use super::codec::Codec;
 use super::salvage;
 use crate::guard::{Guard, drop_guarded};
-use crate::object::{DecodeError, Key, Obj, Resource, UidRef, Version};
+use crate::object::{ContentHash, DecodeError, Key, Obj, Resource, UidRef, Version};
 use crate::store::{AllValues, BadItem, Gone, Indexers, Item, Rejected, Slot, Store};
 use crate::wire::{ItemKind, RawBatch, RawItem, foreign};
 use alloc::string::String;
@@ -19,6 +19,7 @@ pub struct DecodeJob {
     known: SmallVec<[Known; 8]>,
     /// How many of them are not built, and their bytes.
     unchanged: (usize, usize),
+    hash_seed: u64,
 }
 
 /// Which attempt of which informer a job belongs to: an answer for a stale attempt is dropped.
@@ -33,10 +34,7 @@ pub(crate) struct Ticket {
 /// What it takes for an object of a list to be the one that the store has.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Trust {
-    /// Its uid and version: it is not even read.
-    Versions,
-    /// Its uid and version; and its content, if the list turns out to be older than the cache: then versions may have been
-    /// given out again (C25). Which of both is known only when the list is complete, so it is read.
+    /// The same uid, version and content. If the content hash differs, the object is decoded and compared.
     Contents,
     /// Nothing makes it the same: a refresh tells handlers of every object.
     Nothing,
@@ -46,13 +44,19 @@ pub(crate) enum Trust {
 enum Known {
     No,
     Other(Slot),
-    /// At the same uid and version, which is enough: it stays.
+    /// With the same uid, version and content hash: it stays.
     Same(Slot),
 }
 
 impl DecodeJob {
-    pub(crate) fn new(ticket: Ticket, batch: RawBatch) -> Self {
-        DecodeJob { ticket, batch, known: SmallVec::new(), unchanged: (0, 0) }
+    pub(crate) fn new(ticket: Ticket, batch: RawBatch, resource: &Resource) -> Self {
+        DecodeJob {
+            ticket,
+            batch,
+            known: SmallVec::new(),
+            unchanged: (0, 0),
+            hash_seed: ContentHash::seed(&resource.version),
+        }
     }
 
     /// How many items wait.
@@ -85,26 +89,29 @@ impl DecodeJob {
         self.bytes() - self.unchanged.1
     }
 
-    /// Looks up every item in the store: what has the same uid and version need not be built again. Call it under the
-    /// read lock; it runs no user code.
+    /// Looks up every item in the store: what has the same uid, version and content need not be built again. Call it
+    /// under the read lock; it runs no user code.
     pub fn probe<T>(&mut self, store: &Store<T>) {
-        let trusted = self.ticket.staged && self.ticket.trust == Trust::Versions;
+        let trusted = self.ticket.staged && self.ticket.trust == Trust::Contents;
         let mut unchanged = (0, 0);
         self.known.clear();
-        self.known.extend(self.batch.iter().map(|item| match store.slot_of(item.namespace, item.name) {
-            None => Known::No,
-            Some((slot, object)) => {
-                let same = trusted
-                    && matches!(item.kind, ItemKind::Listed | ItemKind::Added)
-                    && Obj::is_at(object, item.uid, item.version)
-                    && !store.is_stale(slot);
-                if !same {
-                    return Known::Other(slot);
+        self.known.extend(self.batch.iter().enumerate().map(
+            |(at, item)| match store.slot_of(item.namespace, item.name) {
+                None => Known::No,
+                Some((slot, object)) => {
+                    let same = trusted
+                        && matches!(item.kind, ItemKind::Listed | ItemKind::Added)
+                        && Obj::is_at(object, item.uid, item.version)
+                        && !store.is_stale(slot)
+                        && Obj::content_hash(object) == Some(self.batch.content_hash(at, self.hash_seed));
+                    if !same {
+                        return Known::Other(slot);
+                    }
+                    unchanged = (unchanged.0 + 1, unchanged.1 + item.bytes_len());
+                    Known::Same(slot)
                 }
-                unchanged = (unchanged.0 + 1, unchanged.1 + item.bytes_len());
-                Known::Same(slot)
-            }
-        }));
+            },
+        ));
         self.unchanged = unchanged;
     }
 
@@ -136,8 +143,14 @@ impl DecodeJob {
         let (from, trust) = (range.start, self.ticket.trust);
         let with_kind = self.batch.default_kind.as_ref().and_then(|kind| codec.with_default_kind(kind));
         let items = range.map(|at| {
+            let known = match self.known[at] {
+                Known::Same(slot) => return Item::Unchanged(slot),
+                Known::Other(slot) => Some(slot),
+                Known::No => None,
+            };
             let codec = with_kind.as_ref().filter(|_| self.batch.get(at).object_kind.is_empty()).unwrap_or(codec);
-            let mut item = decode_item(self.batch.get(at), self.known[at], maker, codec, indexes, guard);
+            let hash = self.batch.content_hash(at, self.hash_seed);
+            let mut item = decode_item(self.batch.get(at), hash, known, maker, codec, indexes, guard);
             if let (Item::Fresh { known: Some(_), fresh }, Trust::Contents) = (&mut item, trust) {
                 fresh.same = Some(codec.same);
             }
@@ -171,17 +184,14 @@ impl DecodeJob {
 
 fn decode_item<T>(
     raw: RawItem<'_>,
-    known: Known,
+    hash: ContentHash,
+    known: Option<Slot>,
     maker: u8,
     codec: &Codec<T>,
     indexes: &Indexers<T>,
     guard: &dyn Guard,
 ) -> Item<T> {
-    let (is_listed, known) = match known {
-        Known::Same(slot) => return Item::Unchanged(slot),
-        Known::Other(slot) => (raw.kind == ItemKind::Listed, Some(slot)),
-        Known::No => (raw.kind == ItemKind::Listed, None),
-    };
+    let is_listed = raw.kind == ItemKind::Listed;
     if !raw.has_key() {
         let reason = if is_listed { "an item of the list has no readable name" } else { "no readable name" };
         return Item::Bad { known, bad: BadItem::new(None, Version::new(raw.version), reason).into() };
@@ -201,7 +211,8 @@ fn decode_item<T>(
             let ran = guard.run(&mut || {
                 let uid = UidRef::of(raw.uid);
                 let built = codec.build(raw.json);
-                let built = built.map(|value| Obj::made(maker, raw.namespace, raw.name, uid, raw.version, value));
+                let built =
+                    built.map(|value| Obj::made(maker, raw.namespace, raw.name, uid, raw.version, Some(hash), value));
                 if let Ok(object) = made.insert(built) {
                     indexes.values(object, &mut values);
                 }
@@ -279,8 +290,11 @@ mod tests {
     fn decode<T: Object>(kind: ItemKind, items: &[&str]) -> Vec<String> {
         let mut batch = RawBatch::new();
         items.iter().for_each(|json| batch.push(kind, json.as_bytes()));
-        let mut job =
-            DecodeJob::new(Ticket { attempt: 1, staged: kind == ItemKind::Listed, trust: Trust::Versions }, batch);
+        let mut job = DecodeJob::new(
+            Ticket { attempt: 1, staged: kind == ItemKind::Listed, trust: Trust::Contents },
+            batch,
+            &PODS,
+        );
         let store = Store::new(7);
         job.probe(&store);
         let decoded = job.decode::<T>(&Codec::new(PODS), &store.indexers(), &NoGuard);
@@ -459,7 +473,7 @@ mod tests {
             batch.push(ItemKind::Listed, json.as_bytes());
         }
         let store = Store::new(7);
-        let mut job = DecodeJob::new(Ticket { attempt: 1, staged: true, trust: Trust::Versions }, batch);
+        let mut job = DecodeJob::new(Ticket { attempt: 1, staged: true, trust: Trust::Contents }, batch, &PODS);
         job.probe(&store);
         (job, Codec::new(PODS), store)
     }

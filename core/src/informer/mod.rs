@@ -420,12 +420,11 @@ impl<T> Informer<T> {
                     self.outputs.push_back(Output::Cancel(id));
                 }
             }
-            Effect::Items { attempt, staged, doubt, batch } => {
+            Effect::Items { attempt, staged, batch } => {
                 self.waiting_bytes += batch.bytes_len();
                 let trust = match self.refresh {
                     Some(_) => Trust::Nothing,
-                    None if doubt => Trust::Contents,
-                    None => Trust::Versions,
+                    None => Trust::Contents,
                 };
                 let ticket = Ticket { attempt, staged, trust };
                 if !self.join_job(ticket, &batch) {
@@ -521,7 +520,7 @@ impl<T> Informer<T> {
             None => false,
             Some(Work::Decode(ticket, batch)) => {
                 self.busy = Busy::Decoding { ticket, bytes: batch.bytes_len(), wanted: true };
-                self.outputs.push_back(Output::Decode(DecodeJob::new(ticket, batch)));
+                self.outputs.push_back(Output::Decode(DecodeJob::new(ticket, batch, self.resource())));
                 true
             }
             Some(Work::Finish { attempt, phase, version, set_back }) => {

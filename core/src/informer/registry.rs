@@ -36,6 +36,7 @@ use crate::object::Resource;
 use crate::reflector::ReflectorConfig;
 use crate::reflector::failure::subject;
 use crate::selector::{FieldSelector, LabelSelector};
+use crate::store::checkpoint::Origin;
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map;
 use alloc::format;
@@ -74,6 +75,21 @@ impl Scope {
             field_selector: fields
                 .map(|text| text.parse().map_or_else(|_| text.clone(), |read: FieldSelector| read.to_string()))
                 .filter(|text| !text.is_empty()),
+        }
+    }
+
+    /// The form in which saved state records this scope.
+    #[doc(hidden)]
+    pub fn origin(&self) -> Origin {
+        // No `..`: a new field must be recorded too.
+        let Scope { resource, namespace, label_selector, field_selector } = self;
+        Origin {
+            group: resource.group.to_string(),
+            version: resource.version.to_string(),
+            resource: resource.plural.to_string(),
+            namespaces: namespace.iter().cloned().collect(),
+            label_selector: label_selector.clone().unwrap_or_default(),
+            field_selector: field_selector.clone().unwrap_or_default(),
         }
     }
 }

@@ -170,7 +170,8 @@ impl Object for DynamicObject {
 
     /// The same fields with the same text; `kind` and `apiVersion`, which a list leaves out, apart.
     fn is_same(&self, other: &Self) -> bool {
-        self.json == other.json || self.fields().is_some_and(|fields| other.fields() == Some(fields))
+        self.api_version == other.api_version
+            && (self.json == other.json || self.fields().is_some_and(|fields| other.fields() == Some(fields)))
     }
 }
 

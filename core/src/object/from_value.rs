@@ -1,6 +1,7 @@
 //! [`Obj::of`]: a handle to an object that did not come from an informer, such as the response to a write.
 
-use super::{Key, Meta, Obj, Object, Uid, Version};
+use super::{ContentHash, DynamicObject, Key, Meta, Obj, Object, Uid, Version};
+use core::any::Any;
 
 impl<T: Object> Obj<T> {
     /// Creates a handle with the key, uid and version in the value's metadata. `None` if [`Meta::identity`] gives no
@@ -24,6 +25,9 @@ impl<T: Object> Obj<T> {
         }
         let key = Key::new(identity.namespace, identity.name);
         let (uid, version) = (Uid::new(identity.uid), Version::new(identity.resource_version));
-        Some(Obj::new(key, uid, version, value))
+        // A `DynamicObject` still has its JSON, so a list after a preload can recognise it.
+        let dynamic = (&value as &dyn Any).downcast_ref::<DynamicObject>();
+        let hash = dynamic.and_then(|object| ContentHash::of_json(object.json(), object.api_version()));
+        Some(Obj::made(0, "", key.as_str(), uid.borrowed(), version.as_str(), hash, value))
     }
 }

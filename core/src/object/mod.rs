@@ -35,6 +35,7 @@
 //! ```
 
 mod condition;
+mod content_hash;
 mod dynamic;
 mod from_value;
 mod identity;
@@ -49,6 +50,7 @@ mod string_map;
 mod tail;
 
 pub use condition::{Condition, StatusCondition};
+pub(crate) use content_hash::ContentHash;
 pub use dynamic::DynamicObject;
 pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
@@ -107,9 +109,10 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
         json::from_str(&repair_utf8(json))
     }
 
-    /// True if `other` is known to have the same content. It is asked of two objects with the same uid and version, and
-    /// only after the server was set back to an older state: it may have given that version to another content then
-    /// (C25). `false`, the default, says that nobody knows: handlers are told of an update.
+    /// True if `other` is known to have the same content.
+    ///
+    /// Called when a list contains an object with the cached uid and version whose JSON may differ from what was cached. If it
+    /// returns `false`, the default, the cached object is replaced and handlers receive an update.
     fn is_same(&self, other: &Self) -> bool {
         let _ = other;
         false
@@ -205,12 +208,20 @@ impl<T> Obj<T> {
         version: Version<impl AsRef<str>>,
         value: T,
     ) -> Self {
-        Obj::made(0, "", key.as_ref(), uid.borrowed(), version.as_ref(), value)
+        Obj::made(0, "", key.as_ref(), uid.borrowed(), version.as_ref(), None, value)
     }
 
     /// The object of `name` in `namespace`; see [`maker`](Self::maker).
-    pub(crate) fn made(maker: u8, namespace: &str, name: &str, uid: UidRef<'_>, version: &str, value: T) -> Self {
-        Obj(ThinArc::from_header_and_slice(value, &tail::write(maker, namespace, name, uid, version)))
+    pub(crate) fn made(
+        maker: u8,
+        namespace: &str,
+        name: &str,
+        uid: UidRef<'_>,
+        version: &str,
+        hash: Option<ContentHash>,
+        value: T,
+    ) -> Self {
+        Obj(ThinArc::from_header_and_slice(value, &tail::write(maker, namespace, name, uid, version, hash)))
     }
 
     /// Namespace and name.
@@ -249,6 +260,11 @@ impl<T> Obj<T> {
         ThinArc::strong_count(&this.0) == 1
     }
 
+    /// The hash of the JSON that it was decoded from, if that is known.
+    pub(crate) fn content_hash(this: &Self) -> Option<ContentHash> {
+        tail::content_hash(&this.0.slice)
+    }
+
     /// The bytes of the key: for what compares and hashes many.
     #[inline]
     pub(crate) fn key_bytes(this: &Self) -> &[u8] {
@@ -266,9 +282,9 @@ impl<T> Obj<T> {
         }
     }
 
-    /// True if it has this uid and version, and so is the object that is meant. A version that is empty says nothing.
+    /// True if it has this uid and version.
     pub(crate) fn is_at(this: &Self, uid: &str, version: &str) -> bool {
-        !version.is_empty() && this.tail().version == version.as_bytes() && this.uid() == *uid
+        this.tail().version == version.as_bytes() && this.uid() == *uid
     }
 
     /// True if the other one has the same uid and version: what one is, the other is, too.
@@ -336,7 +352,7 @@ mod tests {
     #[test]
     fn a_handle_says_who_it_is_as_it_was_told() {
         for (uid, maker) in [("0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968", 0), ("u-1", 7), ("", 255)] {
-            let object = Obj::made(maker, "web", "a", UidRef::of(uid), "12", [3, 4]);
+            let object = Obj::made(maker, "web", "a", UidRef::of(uid), "12", None, [3, 4]);
             let again = Obj::new(object.key(), object.uid(), object.version(), 5_u8);
             assert_eq!((again.key(), again.uid(), again.version()), (object.key(), object.uid(), object.version()));
             assert_eq!((Obj::maker(&object), Obj::maker(&again), object.uid().to_string().as_str()), (maker, 0, uid));

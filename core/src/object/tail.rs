@@ -1,21 +1,24 @@
 //! The bytes behind the value of an [`Obj`](super::Obj): who it is, in the allocation of the value itself.
 //!
 //! ```text
-//! short   maker │ length of the key (2) │ key │ uid (16) │ version
-//! long    maker │ 0xffff                │ lengths of key and uid (4 + 4) │ key │ uid │ version
+//! short   maker │ length of the key (2) │ key │ uid (16) │ version │ content hash (8)
+//! long    maker │ 0xffff                │ lengths of key and uid (4 + 4) │ key │ uid │ version │ content hash (8)
 //! ```
 //!
 //! The key comes first: who looks for it mostly reads one line of memory.
 //!
 //! Short is what API servers send: a canonical UUID, and a key of two names of at most 253 bytes. Anything else is long:
 //! a key of 65,535 bytes or more, or another uid. Nothing is cut: lengths that do not fit are refused. What is left
-//! behind the key is the version, so its length stands nowhere.
+//! before the hash is the version, so its length stands nowhere.
 
+use super::content_hash::ContentHash;
 use super::identity::{KeyRef, UidRef, VersionRef};
 use smallvec::SmallVec;
 
 /// Stands for the length of the key in the long form.
 const LONG: u16 = u16::MAX;
+
+const HASH_BYTES: usize = size_of::<u64>();
 
 /// Why slicing cannot fail.
 const WHOLE: &str = "the bytes were written by `write`";
@@ -28,7 +31,14 @@ pub(super) type Buffer = SmallVec<[u8; 256]>;
 /// # Panics
 ///
 /// If the key or a uid that is no UUID has 4 GiB or more.
-pub(super) fn write(maker: u8, namespace: &str, name: &str, uid: UidRef<'_>, version: &str) -> Buffer {
+pub(super) fn write(
+    maker: u8,
+    namespace: &str,
+    name: &str,
+    uid: UidRef<'_>,
+    version: &str,
+    hash: Option<ContentHash>,
+) -> Buffer {
     let mut tail = Buffer::new();
     let slash = usize::from(!namespace.is_empty());
     let key = namespace.len() + slash + name.len();
@@ -41,7 +51,7 @@ pub(super) fn write(maker: u8, namespace: &str, name: &str, uid: UidRef<'_>, ver
     tail.push(maker);
     match (short, uid.as_uuid()) {
         (Some(length), Some(uuid)) => {
-            tail.reserve_exact(2 + uuid.len() + key + version.len());
+            tail.reserve_exact(2 + uuid.len() + key + version.len() + HASH_BYTES);
             tail.extend_from_slice(&length.to_le_bytes());
             push_key(&mut tail);
             tail.extend_from_slice(&uuid);
@@ -51,7 +61,7 @@ pub(super) fn write(maker: u8, namespace: &str, name: &str, uid: UidRef<'_>, ver
             uid.print(|part| printed.extend_from_slice(part.as_bytes()));
             let lengths = [key, printed.len()]
                 .map(|length| u32::try_from(length).expect("a key or uid has less than 4 GiB").to_le_bytes());
-            tail.reserve_exact(2 + 8 + printed.len() + key + version.len());
+            tail.reserve_exact(2 + 8 + printed.len() + key + version.len() + HASH_BYTES);
             tail.extend_from_slice(&LONG.to_le_bytes());
             tail.extend_from_slice(lengths.as_flattened());
             push_key(&mut tail);
@@ -59,7 +69,12 @@ pub(super) fn write(maker: u8, namespace: &str, name: &str, uid: UidRef<'_>, ver
         }
     }
     tail.extend_from_slice(version.as_bytes());
+    tail.extend_from_slice(&hash.map_or(0, ContentHash::to_bits).to_le_bytes());
     tail
+}
+
+pub(super) fn content_hash(tail: &[u8]) -> Option<ContentHash> {
+    ContentHash::from_bits(u64::from_le_bytes(*tail.last_chunk().expect(WHOLE)))
 }
 
 /// What a tail says. Bytes, because a look at them that needs no text need not pay for the proof that they are one.
@@ -79,6 +94,7 @@ enum Uid<'a> {
 impl<'a> Tail<'a> {
     #[inline]
     pub(super) fn read(tail: &'a [u8]) -> Self {
+        let (tail, _) = tail.split_last_chunk::<HASH_BYTES>().expect(WHOLE);
         let (start, rest) = tail.split_first_chunk::<3>().expect(WHOLE);
         let length = u16::from_le_bytes([start[1], start[2]]);
         if length == LONG {
@@ -127,13 +143,14 @@ mod tests {
     const UUID: &str = "0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968";
 
     fn there_and_back(namespace: &str, name: &str, uid: &str, version: &str) -> usize {
-        let bytes = write(7, namespace, name, UidRef::of(uid), version);
+        let bytes = write(7, namespace, name, UidRef::of(uid), version, ContentHash::from_bits(9));
+        assert_eq!(content_hash(&bytes), ContentHash::from_bits(9));
         let tail = Tail::read(&bytes);
         assert_eq!(bytes[0], 7);
         assert!(tail.key().is(namespace, name) && tail.key().as_str().len() >= name.len());
         assert_eq!((tail.uid().to_string().as_str(), tail.version().as_str()), (uid, version));
         assert_eq!(tail.uid(), UidRef::of(uid));
-        bytes.len() - tail.key.len() - tail.version.len()
+        bytes.len() - tail.key.len() - tail.version.len() - HASH_BYTES
     }
 
     proptest! {
@@ -147,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_api_servers_send_takes_nineteen_bytes_and_its_texts() {
+    fn what_api_servers_send_takes_nineteen_bytes_its_texts_and_a_hash() {
         let longest = "n".repeat(253);
         for (namespace, name) in [("", "a"), ("web", "a"), (longest.as_str(), longest.as_str())] {
             assert_eq!(there_and_back(namespace, name, UUID, "123456"), 19);

@@ -154,7 +154,7 @@ impl Reflector {
 
     fn items(&mut self, attempt: u64, batch: RawBatch) {
         if !batch.is_empty() {
-            self.effects.push_back(Effect::Items { attempt, staged: true, doubt: self.memory.latest, batch });
+            self.effects.push_back(Effect::Items { attempt, staged: true, batch });
         }
     }
 

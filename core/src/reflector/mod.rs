@@ -182,12 +182,10 @@ pub enum End {
 pub(crate) enum Effect {
     Send(Request),
     Cancel(RequestId),
-    /// Items to decode. `staged`: part of a list that shows only when it is finished. `doubt`: the list asks for the newest
-    /// state and may turn out to be older than ours, so a version that we know need not stand for what we know.
+    /// Items to decode. `staged`: part of a list that shows only when it is finished.
     Items {
         attempt: u64,
         staged: bool,
-        doubt: bool,
         batch: RawBatch,
     },
     /// The staged list is complete and stands for `version`; `phase` says how it was asked for. `set_back`: the server

@@ -104,12 +104,7 @@ impl Reflector {
                         self.streaming_cut(now, &streaming, fault);
                         return;
                     }
-                    self.effects.push_back(Effect::Items {
-                        attempt: streaming.attempt,
-                        staged: true,
-                        doubt: self.memory.latest,
-                        batch,
-                    });
+                    self.effects.push_back(Effect::Items { attempt: streaming.attempt, staged: true, batch });
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
                     let Some(watching) = self.streamed(now, streaming, version) else { return };

@@ -81,7 +81,7 @@ impl<T> Commit<T> {
         }
     }
 
-    /// Drops from a list what the store turns out to have already, after a server was set back or might have been. May
+    /// Drops from a list what the store turns out to have already, although the content hash did not show it. May
     /// compare contents, which is user code: call it under no lock that a reader takes, with what gives the store's object
     /// of a key and its place; then [`Store::commit`] compares none. A comparison that panics counts as a difference.
     pub fn settle(&mut self, guard: &dyn Guard, known: impl Fn(&str) -> Option<(Slot, Obj<T>)>) {

@@ -112,11 +112,9 @@ impl<T> Staged<T> {
             if !Obj::is_unchanged(&old, new) {
                 continue;
             }
-            let mut unchanged = !self.set_back;
-            if self.set_back {
-                // After a panic it is as good as different.
-                let _ = guard.run(&mut || unchanged = same(&old, new));
-            }
+            // A comparison that panics counts as a difference.
+            let mut unchanged = false;
+            let _ = guard.run(&mut || unchanged = same(&old, new));
             if unchanged {
                 self.survivors.insert(slot);
                 self.passed_over.extend(place.take().map(|fresh| fresh.object));

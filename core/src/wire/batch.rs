@@ -18,7 +18,7 @@ use super::excerpt::excerpt;
 use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
 use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
-use crate::object::{Key, Resource, repair_utf8};
+use crate::object::{ContentHash, Key, Resource, repair_utf8};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
@@ -94,6 +94,17 @@ impl RawBatch {
     /// The items, in the order of the wire.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = RawItem<'_>> {
         self.items.iter().map(|entry| self.item(entry))
+    }
+
+    /// The hash of the item at `index`, with a [seed](ContentHash::seed) for its API version.
+    pub(crate) fn content_hash(&self, index: usize, seed: u64) -> ContentHash {
+        let entry = &self.items[index];
+        let range = |field: Field| {
+            let span = entry.spans[field as usize];
+            span.start as usize..span.end as usize
+        };
+        let json = &self.bytes[entry.start..][..entry.length as usize];
+        ContentHash::new(seed, json, range(Field::ApiVersion), range(Field::Kind))
     }
 
     /// Removes all items and keeps the memory for the next ones.

@@ -207,11 +207,11 @@ fn row(id: &str) -> usize {
 fn bounds() -> Vec<Bound> {
     use Better::{AtLeast, AtMost};
     let mut bounds = Vec::new();
-    // 64 bytes, and 8 for each index value.
+    // 72 bytes including the content hash, and 8 for each index value.
     for (what, id, bytes) in [
-        ("overhead of an object, no index", "overhead-0", 64.0),
-        ("overhead of an object, 1 index", "overhead-1", 72.0),
-        ("overhead of an object, 3 indexes", "overhead-3", 88.0),
+        ("overhead of an object, no index", "overhead-0", 72.0),
+        ("overhead of an object, 1 index", "overhead-1", 80.0),
+        ("overhead of an object, 3 indexes", "overhead-3", 96.0),
     ] {
         bounds.push(Bound::absolute(what, (OURS, row(id)), AtMost(bytes)));
     }

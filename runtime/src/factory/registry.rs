@@ -24,7 +24,6 @@ use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex};
 use informer_core::factory::{Fingerprint, Registry, Scope};
-use informer_core::saved::SavedError;
 use std::any::Any;
 
 /// The informers of one factory.
@@ -115,8 +114,7 @@ impl InformerRegistry {
     ) -> Result<InformerHandle<T>, Error> {
         let scope = Scope::of(&spec.config.reflector);
         if let Some(saved) = &spec.saved {
-            SavedError::check_of(saved.of(), &scope.to_string())?;
-            SavedError::check_schema(saved.schema(), spec.saved_as())?;
+            saved.check_for(&scope.origin(), spec.saved_as())?;
         }
         let ignored = spec.take_ignored();
         // Dropped behind the lock if nobody needs it: it holds what users gave us, perhaps a lease of another informer.

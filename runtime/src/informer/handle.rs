@@ -177,7 +177,8 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         if version.is_empty() {
             return None;
         }
-        Some(Saved::new(&self.0.status.subject, snapshot.iter().cloned(), version).with_schema(&self.0.schema))
+        let saved = Saved::new("", snapshot.iter().cloned(), version);
+        Some(saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema))
     }
 
     /// Lists the newest state again, whatever is cached: after a change of a conversion that changed no object.

@@ -314,8 +314,7 @@ impl<T: 'static> InformerSpec<T> {
         lines: impl IntoIterator<Item = &'a str>,
         build: impl FnMut(&str) -> Result<T, DecodeError>,
     ) -> Result<Saved<T>, SavedError> {
-        let of = Scope::of(&self.config.reflector).to_string();
-        Saved::read_as(&of, self.saved_as(), lines, build)
+        Saved::read_for(&Scope::of(&self.config.reflector).origin(), self.saved_as(), lines, build)
     }
 
     /// Takes the messages about settings that have no effect on any informer.

@@ -310,7 +310,7 @@ const PLACES: [(&str, Refuses, &str, Happens); 22] = [
     }),
     ("comparison", Refuses::Changing, "after the server was set back", |world, arm| {
         arm(world);
-        world.hand.set_back("3", &[object("a", "5", ""), object("b", "5", "")]);
+        world.hand.set_back("3", &[object("a", "5", "restored"), object("b", "5", "")]);
     }),
     ("decoder", Refuses::Waiting, "of an event", |world, arm| {
         arm(world);

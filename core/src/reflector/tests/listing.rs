@@ -314,11 +314,11 @@ fn a_version_that_a_restore_gave_out_again_does_not_hide_other_content() {
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/a@4 ns/b@3".into(), "4".into()));
     assert_eq!(world.told(1), ["updated ns/a@4 (was 4) by Relist"], "what is the same is no news");
     assert!(world.store.get("ns/a").unwrap().json().contains("other"));
-    // From here on a version says again what it says.
+    // The same content again causes no update.
     world.answer(403, "");
     world.back_off(3_200);
     world.request();
-    world.answer(200, &list("4", &[("a", "4"), ("b", "3")]));
+    world.answer(200, &other("4"));
     assert_eq!((world.told(1), world.watch_version()), (std::vec![], "4".into()));
 }
 
@@ -335,14 +335,14 @@ fn refused_as_stale() -> World {
 }
 
 #[test]
-fn a_newest_list_that_is_no_older_than_the_cache_trusts_its_versions() {
+fn relist_applies_new_content_under_the_same_version() {
     let mut world = refused_as_stale();
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
     world.answer(
         200,
         &list("9", &[("a", "4"), ("c", "7")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#),
     );
-    assert_eq!(world.told(1), ["added ns/c@7 by Relist"]);
+    assert_eq!(world.told(1), ["updated ns/a@4 (was 4) by Relist", "added ns/c@7 by Relist"]);
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/a@4 ns/c@7".into(), "9".into()));
 }
 

@@ -58,16 +58,24 @@
 //!
 //! [`InformerConfig::preloaded`]: crate::informer::InformerConfig::preloaded
 
+mod origin;
+
+#[doc(hidden)]
+pub use origin::Origin;
+
 use super::{BadItem, Store};
-use crate::object::{DecodeError, Key, Obj, Uid, Version};
+use crate::object::{ContentHash, DecodeError, Key, Obj, UidRef, Version};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::any::type_name;
 use core::fmt;
+use origin::same_type_name;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use xxhash_rust::xxh64::xxh64;
 
 /// The form of the lines.
 const FORM: u32 = 1;
@@ -76,6 +84,7 @@ const FORM: u32 = 1;
 #[derive(Clone)]
 pub struct Saved<T> {
     of: String,
+    origin: Option<Origin>,
     schema: String,
     objects: Vec<Obj<T>>,
     version: Version,
@@ -93,6 +102,9 @@ struct Header<'a> {
     #[serde(borrow)]
     resource_version: Cow<'a, str>,
     objects: usize,
+    /// Absent in files of release 0.1.0, and in a state that no informer saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
 }
 
 #[derive(Serialize)]
@@ -101,6 +113,8 @@ struct Written<'a> {
     key: &'a str,
     uid: String,
     resource_version: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content_hash: Option<String>,
     object: &'a RawValue,
 }
 
@@ -113,6 +127,7 @@ struct Read<'a> {
     uid: Cow<'a, str>,
     #[serde(borrow)]
     resource_version: Cow<'a, str>,
+    content_hash: Option<String>,
     #[serde(borrow)]
     object: &'a RawValue,
 }
@@ -122,7 +137,7 @@ impl<T> Saved<T> {
     /// [`Scope`](crate::informer::registry::Scope) prints; empty if nobody is to check it.
     pub fn new(of: &str, objects: impl IntoIterator<Item = Obj<T>>, version: Version) -> Self {
         let schema = type_name::<T>().to_string();
-        Saved { of: of.to_string(), schema, objects: objects.into_iter().collect(), version }
+        Saved { of: of.to_string(), origin: None, schema, objects: objects.into_iter().collect(), version }
     }
 
     /// With a name of one's own for the form of the objects, in place of that of their type: to be changed whenever what an
@@ -132,6 +147,33 @@ impl<T> Saved<T> {
     pub fn with_schema(mut self, schema: &str) -> Self {
         self.schema = schema.to_string();
         self
+    }
+
+    /// Records what the informer was watching.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_origin(self, origin: Origin) -> Self {
+        Saved { of: origin.label(), origin: Some(origin), ..self }
+    }
+
+    /// Checks that an informer with this origin and schema may start from this state.
+    #[doc(hidden)]
+    pub fn check_for(&self, origin: &Origin, schema: &str) -> Result<(), SavedError> {
+        self.check(&origin.label(), Some(origin), schema)
+    }
+
+    fn check(&self, of: &str, origin: Option<&Origin>, schema: &str) -> Result<(), SavedError> {
+        match self.origin.as_ref().zip(origin) {
+            Some((is, wanted)) if is != wanted => {
+                return Err(SavedError::Other { is: is.describe_against(wanted), wanted: wanted.describe_against(is) });
+            }
+            Some(_) => {}
+            None => SavedError::check_of(&self.of, of)?,
+        }
+        if schema == type_name::<T>() && same_type_name(&self.schema, schema) {
+            return Ok(());
+        }
+        SavedError::check_schema(&self.schema, schema)
     }
 
     /// What a store holds, if it stands for a version. What could not be decoded is left out: the next list has it.
@@ -176,6 +218,7 @@ impl<T> Saved<T> {
             schema: Cow::Borrowed(&self.schema),
             resource_version: Cow::Borrowed(self.version.as_str()),
             objects: self.objects.len(),
+            origin: self.origin.clone(),
         };
         let header = serde_json::to_string(&header).map_err(|error| SavedError::at(1, error));
         let line = move |(at, object): (usize, &Obj<T>)| {
@@ -193,6 +236,8 @@ impl<T> Saved<T> {
                 key: object.key().as_str(),
                 uid: object.uid().to_string(),
                 resource_version: object.version().as_str(),
+                content_hash: Obj::content_hash(object)
+                    .map(|hash| format!("{:016x}", hash.to_bits() ^ mask(&self.schema, &raw))),
                 object: &raw,
             };
             serde_json::to_string(&written).map_err(|error| bad(&error))
@@ -223,6 +268,27 @@ impl<T> Saved<T> {
         of: &str,
         schema: &str,
         lines: impl IntoIterator<Item = &'a str>,
+        build: impl FnMut(&str) -> Result<T, DecodeError>,
+    ) -> Result<Self, SavedError> {
+        Saved::parse(of, None, schema, lines, build)
+    }
+
+    /// Reads a state for an informer with this origin and schema.
+    #[doc(hidden)]
+    pub fn read_for<'a>(
+        origin: &Origin,
+        schema: &str,
+        lines: impl IntoIterator<Item = &'a str>,
+        build: impl FnMut(&str) -> Result<T, DecodeError>,
+    ) -> Result<Self, SavedError> {
+        Saved::parse(&origin.label(), Some(origin), schema, lines, build)
+    }
+
+    fn parse<'a>(
+        of: &str,
+        origin: Option<&Origin>,
+        schema: &str,
+        lines: impl IntoIterator<Item = &'a str>,
         mut build: impl FnMut(&str) -> Result<T, DecodeError>,
     ) -> Result<Self, SavedError> {
         let mut lines = lines.into_iter();
@@ -232,8 +298,14 @@ impl<T> Saved<T> {
             let form = header.informer_state;
             return Err(SavedError::at(1, format_args!("it is of form {form}, and form {FORM} is understood")));
         }
-        SavedError::check_of(&header.of, of)?;
-        SavedError::check_schema(&header.schema, schema)?;
+        let saved = Saved {
+            of: header.of.into_owned(),
+            origin: header.origin,
+            schema: header.schema.into_owned(),
+            objects: Vec::new(),
+            version: Version::new(&header.resource_version),
+        };
+        saved.check(of, origin, schema)?;
         let mut objects = Vec::new();
         for (at, line) in lines.enumerate() {
             let at = at + 2;
@@ -242,15 +314,25 @@ impl<T> Saved<T> {
             let version = Version::new(&read.resource_version);
             let value = build(read.object.get())
                 .map_err(|error| SavedError::at(at, BadItem::new(Some(key.clone()), version.clone(), error)))?;
-            objects.push(Obj::new(key, Uid::new(&read.uid), version, value));
+            let hash = match read.content_hash.and_then(|hex| u64::from_str_radix(&hex, 16).ok()) {
+                Some(masked) => ContentHash::from_bits(masked ^ mask(schema, read.object)),
+                // Matches if the object was saved exactly as the server sends it.
+                None => origin.and_then(|origin| ContentHash::of_json(read.object.get(), &origin.version)),
+            };
+            objects.push(Obj::made(0, "", key.as_str(), UidRef::of(&read.uid), version.as_str(), hash, value));
         }
         if objects.len() != header.objects {
             let (has, said) = (objects.len(), header.objects);
             return Err(SavedError::at(has + 1, format_args!("it is the last one, of {has} objects, not {said}")));
         }
-        let version = Version::new(&header.resource_version);
-        Ok(Saved { of: header.of.into_owned(), schema: schema.to_string(), objects, version })
+        Ok(Saved { schema: schema.to_string(), objects, ..saved })
     }
+}
+
+/// Ties a recorded hash to the line and type that it was written with. If the line is edited, or is read as a type from another
+/// module that may have more fields, the hash no longer matches and the first list replaces the object.
+fn mask(schema: &str, object: &RawValue) -> u64 {
+    xxh64(object.get().as_bytes(), xxh64(schema.as_bytes(), 0))
 }
 
 impl<T> fmt::Debug for Saved<T> {
@@ -337,7 +419,7 @@ impl core::error::Error for SavedError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::format;
+    use crate::object::Uid;
 
     fn saved() -> Saved<u32> {
         let object = |name: &str, value: u32| {

@@ -1,4 +1,4 @@
-//! [`Notification`]: what a handler is told.
+//! The add, update and delete notifications that handlers receive.
 
 use crate::object::{KeyRef, Obj, same_incarnation};
 use core::fmt;
@@ -7,52 +7,54 @@ use core::fmt;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Cause {
-    /// The first complete list, or its replay to a handler that came later.
+    /// The first complete list, or its replay to a handler that was added later.
     List,
-    /// A later list: something was missed in between. Or one that was [fed](crate::fed), which tells of what is new.
+    /// A later list, which revealed a missed change, or a later list that was [fed manually](crate::informer::manual).
     Relist,
-    /// An event of the watch, or a change that was fed.
+    /// A watch event, or a manually fed change.
     Watch,
-    /// Nothing changed; the handler asked to be told again now and then.
+    /// A periodic resync that the handler requested. The object did not change.
     Resync,
 }
 
 /// One change of one object, as one handler sees it.
 ///
-/// For each handler and key the sequence is: added, any number of updates, deleted; and so on (I11). `old` is the
-/// very object that this handler was given last (I12).
+/// For each handler and key, the sequence is one add, any number of updates, and one delete; it may then repeat. `old`
+/// is always the object that this handler received last.
 #[non_exhaustive]
+#[doc(alias = "ResourceEventHandler", alias = "DeletedFinalStateUnknown")]
 pub enum Notification<T> {
-    /// The handler did not have this key.
+    /// The key is new to this handler.
     Added {
         /// The object.
         object: Obj<T>,
-        /// True if it belonged to the first complete list, or to the replay for a late handler.
+        /// True if the object is part of the first complete list, or of the replay to a handler added later.
         initial: bool,
-        /// How it was learned.
+        /// How the informer learned of the change.
         cause: Cause,
     },
-    /// The handler had this key, in the same incarnation; in another one only if it asked for that
-    /// ([`Recreated::Flagged`](crate::listener::Recreated)), and then [`is_recreation`](Notification::is_recreation) says so.
+    /// The object changed or was resynced. Its uid stays the same unless the handler chose
+    /// [`Recreated::Flagged`](crate::listener::Recreated); see [`is_recreation`](Notification::is_recreation).
     Updated {
-        /// What it was given last.
+        /// The object that this handler received last.
         old: Obj<T>,
-        /// What is true now; the same as `old` at a resync.
+        /// The current object. In a resync it is the same as `old`. After a relist it may have the same resource
+        /// version as `old` but different content.
         new: Obj<T>,
-        /// How it was learned.
+        /// How the informer learned of the change.
         cause: Cause,
     },
-    /// The handler had this key, and it is gone (or it no longer matches the informer's selector).
+    /// The object was deleted, or no longer matches the informer's selectors.
     Deleted {
-        /// What the server sent with the deletion. If the final state is unknown, the last one that was known: `old`, or a
-        /// newer one that this handler was not told of. Always of the incarnation of `old`.
+        /// The final state that the server sent. If that is unknown, the last known state: `old`, or a newer version
+        /// that this handler did not receive. It has the same uid as `old`.
         object: Obj<T>,
-        /// What the handler was given last.
+        /// The object that this handler received last.
         old: Obj<T>,
-        /// How it was learned.
+        /// How the informer learned of the change.
         cause: Cause,
-        /// False if the deletion itself was missed: a list no longer had the object, or another incarnation took its
-        /// place.
+        /// False if the delete event was missed: a list no longer contained the object, or contained another uid under
+        /// its key. This is client-go's `DeletedFinalStateUnknown`.
         final_state_known: bool,
     },
 }
@@ -72,7 +74,7 @@ impl<T> Notification<T> {
         self.object().key()
     }
 
-    /// The object: the new one, or the last one of a deletion.
+    /// The new object, or the last state of a deleted one.
     pub fn object(&self) -> &Obj<T> {
         match self {
             Notification::Added { object, .. } | Notification::Deleted { object, .. } => object,
@@ -80,7 +82,7 @@ impl<T> Notification<T> {
         }
     }
 
-    /// What the handler was given last, if anything.
+    /// The object that this handler received last. `None` for an add.
     pub fn old(&self) -> Option<&Obj<T>> {
         match self {
             Notification::Added { .. } => None,
@@ -88,8 +90,8 @@ impl<T> Notification<T> {
         }
     }
 
-    /// [`object`](Self::object) and [`old`](Self::old), for whoever keeps them or drops them one by one. Of a deletion whose
-    /// final state is unknown they may be the same object.
+    /// Returns [`object`](Self::object) and [`old`](Self::old) by value. They may be the same object in a delete whose
+    /// final state is unknown.
     ///
     /// ```
     /// use informer_core::listener::{Cause, Notification};
@@ -110,7 +112,7 @@ impl<T> Notification<T> {
         }
     }
 
-    /// Its objects, each a thing of its own to drop; the old one first.
+    /// Returns the objects by value, the old one first, so that they can be dropped separately.
     ///
     /// ```
     /// use informer_core::listener::{Cause, Notification};
@@ -126,13 +128,13 @@ impl<T> Notification<T> {
         old.into_iter().chain([object])
     }
 
-    /// True for an update between two incarnations: the object was deleted and made again unseen, and its uid is another
-    /// one. Only a handler that asked for [`Recreated::Flagged`](crate::listener::Recreated) is told so; for others it is a deletion
-    /// and an addition.
+    /// True for an update in which the uid changed, because the informer missed that the object was deleted and
+    /// recreated. Only handlers with [`Recreated::Flagged`](crate::listener::Recreated) receive such updates; others
+    /// receive a delete and an add.
     ///
-    /// A handler must do what it does at a deletion of `old` and at an addition of `new`, though it may do it in one
-    /// step: what it keeps outside under the uid of `old` is nobody's any more; finalizers of `old` were taken off by
-    /// somebody else, and those that `new` needs are not on it yet; its generation and status begin anew.
+    /// Handle it as a delete of `old` and an add of `new`. External resources of the old uid are orphaned, something
+    /// else removed the old finalizers, the new object does not have yours yet, and its generation and status start
+    /// over.
     pub fn is_recreation(&self) -> bool {
         match self {
             Notification::Updated { old, new, .. } => !same_incarnation(old.uid(), new.uid()),
@@ -140,7 +142,7 @@ impl<T> Notification<T> {
         }
     }
 
-    /// How the change was learned.
+    /// How the informer learned of the change.
     pub fn cause(&self) -> Cause {
         match self {
             Notification::Added { cause, .. }

@@ -1,20 +1,22 @@
 //! Kubernetes' list-and-watch cache as a sans-IO state machine.
 //!
-//! This crate owns every decision of an informer and does no IO: no clock, no thread, no lock, no socket, no
-//! randomness of its own. A driver feeds it bytes and time and carries out what it asks for.
+//! This crate makes all of an informer's decisions and performs no IO. It has no clock, threads, locks, sockets or
+//! source of randomness. A driver passes in bytes and the time, and performs the actions that come out. Most programs
+//! use a ready-made driver such as `informer-tokio` or `informer-blocking`.
 //!
 //! ```text
 //! bytes ─► wire ─► reflector ─► fifo ─► store + indexes ─► listeners ─► handler ─► predicate ─► queue ─► reconciler
 //!          frames   list/watch   deltas   objects, changes   rings
 //! ```
 //!
-//! [`informer`] joins the left half and shows a whole life by hand; [`controller`] does the same for the right half.
+//! [`informer`] covers the path from bytes to handlers, and [`controller`] the path from handlers to reconcilers. Each
+//! has a complete example.
 //!
 //! # Codes
 //!
-//! Documentation and tests name rules by short codes: `I` the invariants of caches and queues, `C` and `W` rules of list and
-//! watch, `B` bugs from production, traps of client-go. The section "What the codes mean" of the repository's ARCHITECTURE.md
-//! lists the invariants, and `conformance/rules.tsv` the others, each with what shows it.
+//! Some tests and internal comments refer to rules by code: `I` for invariants of caches and queues, `C` and `W` for
+//! list and watch rules, `B` for known production bugs, and "trap" for client-go pitfalls. `conformance/rules.tsv` maps
+//! rules to tests.
 #![no_std]
 #![forbid(unsafe_code)]
 

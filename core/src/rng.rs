@@ -1,7 +1,7 @@
-//! The only source of randomness: a seed that the caller must give.
+//! A seeded random number generator for jitter.
 //!
-//! Jitter spreads the retries of a fleet; it is no secret, so a small generator (SplitMix64) is enough. Each machine
-//! derives a stream of its own, so that two informers never draw from one sequence.
+//! Jitter spreads retries across clients and need not be secret, so SplitMix64 is enough. Each state machine derives
+//! its own sequence from the caller's seed.
 
 use core::time::Duration;
 

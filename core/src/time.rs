@@ -1,8 +1,7 @@
-//! Time as the core knows it: a number that the driver hands in.
+//! Timestamps and deadlines, supplied by the driver.
 //!
-//! The core reads no clock. Every input carries a [`Time`]: nanoseconds since an epoch that the driver picks (the
-//! start of the process, the start of a simulation). It never runs backward for a machine: a smaller value than the
-//! one before is clamped ([`Clock`]). Spans are [`Duration`]s.
+//! The core reads no clock. Every input carries a [`Time`] in nanoseconds since an epoch that the driver chooses, such
+//! as the start of the process. A [`Clock`] clamps it, so that time never runs backward for a state machine.
 //!
 //! ```
 //! use core::time::Duration;

@@ -7,3 +7,5 @@ macro_rules! page {
     };
 }
 page!(connecting, "connecting.md");
+page!(bare_core, "core.md");
+page!(stored_formats, "stored-formats.md");

@@ -269,7 +269,7 @@ mod tests {
             (resource().unwrap_err(), "\"podz\" names no resource that is known: "),
             (selector().unwrap_err(), "label selector \"a in\": "),
             (key().unwrap_err(), "\"a/b/c\" "),
-            (token().unwrap_err(), "\"?\" is no page token: "),
+            (token().unwrap_err(), "invalid page token \"?\": "),
         ] {
             assert!(error.to_string().starts_with(start), "{error}");
             assert!(matches!(error, Error::Unreadable(_)) && error.source().is_none());

@@ -740,7 +740,7 @@ fn pages_are_of_one_instant_and_a_token_outlives_it() {
     ];
     assert_eq!(refused, [TokenError::OtherList, TokenError::OtherList]);
     let error = Error::from(lister.page_after("not a token", 2).unwrap_err()).to_string();
-    assert!(error.starts_with("\"not a token\" is no page token: "), "{error}");
+    assert!(error.starts_with("invalid page token \"not a token\": "), "{error}");
 }
 
 #[test]

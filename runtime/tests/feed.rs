@@ -408,11 +408,11 @@ fn an_informer_has_one_source() {
     let again = factory.fed(FedSpec::<DynamicObject>::of(lights())).unwrap_err();
     assert_eq!(
         again.to_string(),
-        "there is an informer of lights.example.com already, with another \"source\": it has feeder 1, and feeder 2 is \
-         asked for; ask for it with the same options, or use another factory"
+        "an informer for lights.example.com already exists with another \"source\": it has feeder 1, but feeder 2 was \
+         requested; use the same options or another factory"
     );
     let server = factory.informer(InformerSpec::<DynamicObject>::of(lights())).unwrap_err();
-    assert!(server.to_string().contains("it has feeder 1, and a server is asked for"), "{server}");
+    assert!(server.to_string().contains("it has feeder 1, but a server was requested"), "{server}");
     factory.request_stop();
     assert!(matches!(factory.fed(FedSpec::<u32>::of(lights())), Err(Error::Stopped)));
 }

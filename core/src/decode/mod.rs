@@ -1,9 +1,8 @@
-//! From raw items to objects: [`Codec`], and the one function every driver calls for `Output::Decode`.
+//! Decodes raw list items and watch events into objects.
 //!
-//! Decoding is nine tenths of the work of a sync, and it is work, not a decision. So the machine hands out a batch of
-//! raw items and any driver, inline or on a pool, turns it into [`Decoded`] objects in two steps: [`probe`] looks up
-//! what the store has (short, under its read lock), [`decode`] builds what is new (long, user code, under no lock).
-//! [`part`] and [`join`] are `decode` for several threads: items do not depend on one another.
+//! Decoding is most of the work of a sync, so the state machine hands it to the driver, to run inline or on a thread
+//! pool. [`probe`] finds the unchanged items; it is short and runs under the store's read lock. [`decode`] builds the
+//! others; it runs user code and needs no lock. [`part`] and [`join`] split that second step across threads.
 //!
 //! [`probe`]: DecodeJob::probe
 //! [`decode`]: DecodeJob::decode

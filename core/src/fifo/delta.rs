@@ -1,4 +1,4 @@
-//! [`DeltaFifo`]: per key the list of what happened to it, keys in the order in which they came.
+//! A queue of changes grouped by key, like client-go's `DeltaFIFO`.
 //!
 //! ```text
 //!   keys:    web/a ──► web/c ──► web/b          pop takes the first key with all of its deltas

@@ -1,4 +1,4 @@
-//! [`InOrderQueue`]: every change, in the order of the wire, and a list as one step.
+//! A queue that keeps changes in the order received and applies a list atomically.
 //!
 //! What client-go calls `RealFIFO` in its atomic mode, and what informers use: no change is merged with another, the
 //! order across keys is kept, and a list replaces the store in one commit.

@@ -1,5 +1,5 @@
-//! [`Lines`]: per key what happened to it, keys in the order in which they came. What [`DeltaFifo`](super::DeltaFifo) and
-//! [`PerKeyQueue`](super::per_key::PerKeyQueue) are made of.
+//! Per-key lists of changes, ordered by each key's first change. Shared by [`DeltaFifo`](super::DeltaFifo) and
+//! [`PerKeyQueue`](super::per_key::PerKeyQueue).
 //!
 //! Invariants, asserted in debug builds: a key stands in the order exactly if it has a line, once; no line is empty; no
 //! two deletions of a key are neighbours (trap 46); beyond the exact part a line holds at most two things.

@@ -1,4 +1,4 @@
-//! [`Queue`]: the queue of one informer, of whichever [`QueueKind`].
+//! Selects an informer's queue by [`QueueKind`].
 
 use super::in_order::InOrderQueue;
 use super::per_key::PerKeyQueue;
@@ -8,18 +8,18 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// In which order an informer applies the changes of a watch.
+/// The order in which an informer applies watch events.
 ///
-/// Either way a list is one step, the changes of one object keep their order, a handler is told added, updated and deleted
-/// in an order that makes sense, and the store's version says that every change up to it is applied.
+/// With either kind, a list is applied atomically, the changes to one object stay in order, and every change up to the
+/// store's resource version is applied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum QueueKind {
-    /// That of the wire: [`InOrderQueue`].
+    /// In the order received; see [`InOrderQueue`].
     #[default]
     InOrder,
-    /// Of what is decoded together, one object after the other, in the order of each one's first change: as
-    /// [`DeltaFifo`](super::DeltaFifo) does it. For handlers that save work when the changes of one object come together.
+    /// Each decoded batch is grouped by object, in the order of each object's first change, as in
+    /// [`DeltaFifo`](super::DeltaFifo). Useful if a handler saves work when an object's changes arrive together.
     DeltaFifo,
 }
 

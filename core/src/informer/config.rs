@@ -5,30 +5,29 @@ use crate::object::{Resource, Version};
 use crate::reflector::ReflectorConfig;
 use crate::time::Duration;
 
-/// Raw bytes that wait to be decoded before the machine asks for a pause of the body, unless
-/// [configured](InformerConfig::in_flight_bytes): some thousand objects, so that a driver always has work.
+/// The default for [`InformerConfig::in_flight_bytes`]: a few thousand objects, so that the driver always has work.
 pub const IN_FLIGHT_BYTES: usize = 4 * 1024 * 1024;
 
-/// The least resync period, client-go's, unless [configured](InformerConfig::min_resync): a smaller one is raised to it.
+/// The default for [`InformerConfig::min_resync`], the same as client-go's.
 pub const MIN_RESYNC: Duration = Duration::from_secs(1);
 
-/// What an informer reads, and how strictly.
+/// Settings of one informer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct InformerConfig {
     /// The collection and how it is read.
     pub reflector: ReflectorConfig,
-    /// A list with an object that does not decode fails as a whole, as client-go's does, and is tried again.
+    /// Fails and retries a whole list if one object does not decode, as client-go does.
     pub strict_decode: bool,
-    /// In which order the changes of a watch are applied: that of the wire by default.
+    /// The order in which watch events are applied. By default, the order received.
     pub queue: QueueKind,
-    /// Raw bytes that wait to be decoded before the body is paused; it goes on at half of that.
+    /// The body is paused while more than this many bytes wait to be decoded, and resumed at half of it.
     pub in_flight_bytes: usize,
-    /// The least resync period: a smaller one is raised to it.
+    /// The minimum resync period. Shorter periods are raised to it.
     pub min_resync: Duration,
-    /// The driver's store was [preloaded](crate::store::Store::preload) with the state that this version stands for.
+    /// The resource version of the state that the store was [preloaded](crate::store::Store::preload) with.
     pub preloaded: Option<Version>,
-    /// It is given its objects by hand ([`Input::Fed`](super::Input::Fed)) and reads nothing: no request is ever sent.
+    /// Objects come from [`Input::Fed`](super::Input::Fed), and no request is sent.
     pub fed: bool,
 }
 

@@ -10,139 +10,135 @@ use crate::wire::{Head, Request, RequestId};
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Names a handler of one informer; the driver picks the number.
+/// Identifies a handler of one informer. The driver chooses the number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct HandlerId(pub u64);
 
-/// What a driver tells the machine.
+/// An input from the driver to the state machine.
 #[non_exhaustive]
 pub enum Input<'a, T> {
-    /// Begin. What is [fed](Self::Fed) needs no beginning.
+    /// Starts the informer. Not needed for one that is [fed manually](Self::Fed).
     Start,
-    /// End for good: the request in flight is cancelled, nothing is sent any more, and no resync falls due.
+    /// Stops the informer permanently. Cancels the request in flight and all resyncs.
     Stop,
-    /// The connection for a request stands. A head implies it.
+    /// The connection for a request is established. `Head` implies it.
     Connected {
-        /// Which request.
+        /// The request's id.
         id: RequestId,
     },
-    /// Status code and headers came.
+    /// The response status and headers arrived.
     Head {
-        /// Which request.
+        /// The request's id.
         id: RequestId,
-        /// What came.
+        /// The chunk.
         head: &'a Head,
     },
-    /// A part of the body came, cut anywhere.
+    /// A chunk of the response body arrived. It may be split anywhere.
     Body {
-        /// Which request.
+        /// The request's id.
         id: RequestId,
-        /// What came.
+        /// The chunk.
         bytes: &'a [u8],
     },
-    /// The answer, or the attempt to get one, is over.
+    /// The response ended or the request failed.
     End {
-        /// Which request.
+        /// The request's id.
         id: RequestId,
-        /// How it went.
+        /// The outcome.
         end: &'a End,
     },
-    /// A batch is decoded; the answer to [`Output::Decode`].
+    /// The result of [`Output::Decode`].
     Decoded(Decoded<T>),
-    /// A change is in the store; the answer to [`Output::Commit`].
+    /// The result of [`Output::Commit`].
     Committed(Receipt<T>),
-    /// A complete state or changes, given by hand. The first is a list; none is to be given while a handler is full
-    /// ([`Informer::is_held_up`](super::Informer::is_held_up)), so no more waits than was given before the outputs were taken. Nothing happens after a
-    /// stop.
+    /// A manually supplied list or batch of changes. The first must be a list. Do not feed while
+    /// [`Informer::is_held_up`](super::Informer::is_held_up) is true. Ignored after a stop.
     Fed(Fed<T>),
     /// Time passed.
     Tick,
-    /// The wall clock, as a span since the beginning of 1970. To be given before the start, and whenever it and the
-    /// clock of `now` turn out to disagree by more than before: then this machine may have slept with its clock (a
-    /// virtual machine, a laptop), and a watch that is open is opened anew on a fresh connection, at the same version. A
-    /// clock that is set back changes nothing. It may be left out: then such a sleep is found by the deadline of a silent
-    /// watch, and a `Retry-After` date in an answer without a `Date` is passed over.
+    /// The wall clock, as the time since the Unix epoch. Pass it before `Start`, and whenever its offset from `now`
+    /// grows. That suggests that the host was suspended, so an open watch is reopened on a new connection at the same
+    /// version. A backward jump has no effect. Without this input, only the watch's silence timeout detects a suspend,
+    /// and a `Retry-After` date is ignored unless the response has a `Date` header.
     WallClock(Duration),
-    /// A handler is there. It is attached as soon as a complete list is in the store.
+    /// Adds a handler. It is attached once the store has a complete list.
     AddHandler {
-        /// Its number; one that was never used before.
+        /// An id that has not been used before.
         id: HandlerId,
-        /// Repeat everything in this period; at least [`InformerConfig::min_resync`](super::InformerConfig::min_resync).
+        /// The resync period, raised to at least [`InformerConfig::min_resync`](super::InformerConfig::min_resync).
         resync: Option<Duration>,
     },
-    /// A handler goes.
+    /// Removes a handler.
     RemoveHandler {
-        /// Its number.
+        /// The handler's id.
         id: HandlerId,
     },
-    /// More waits for a handler than it allows ([`Overflow::Pause`](crate::listener::Overflow::Pause)), or no longer. While
-    /// that is so for one of them, nothing is decoded or committed, and no body is read: liveness deadlines stand still. To
-    /// be given before the [`Committed`](Self::Committed) of what made it full. A handler that is gone holds up nothing.
+    /// A handler's buffer became full or has room again ([`Overflow::Pause`](crate::listener::Overflow::Pause)). While
+    /// any handler is full, nothing is read, decoded or committed, and liveness timeouts are suspended. Pass it before
+    /// the [`Committed`](Self::Committed) that filled the buffer. A removed handler blocks nothing.
     Backlog {
-        /// Its number.
+        /// The handler's id.
         id: HandlerId,
         /// Whether its ring is full.
         full: bool,
     },
-    /// List the newest state again and decode all of it, whatever is cached: for a conversion that changed without any
-    /// object changing. Handlers are told of each object as an update. Nothing happens before the start, nor to an informer
-    /// that is fed.
+    /// Relists the newest state and decodes every object, changed or not. Handlers receive an update for each. Ignored
+    /// before `Start` and by a manually fed informer.
     Refresh,
 }
 
-/// What the machine asks for.
+/// An action for the driver to perform.
 ///
-/// A driver must carry out each of them, so it must know all of them: a match that names them fails to compile when there is
-/// one more, where an arm for the rest would pass over it. That makes one more a breaking change of this crate, as it is.
+/// A driver must perform every action, so this enum is exhaustive, and adding a variant is a breaking change.
 #[must_use = "an output that is not carried out is lost"]
 pub enum Output<T> {
-    /// Send a request; answer with `Connected`, `Head`, `Body` and `End` under its id.
+    /// Send a request, and pass back `Connected`, `Head`, `Body` and `End` with its id.
     Send(Request),
-    /// Give up a request: close its connection, nothing of it is wanted any more.
+    /// Cancel a request and close its connection.
     Cancel(RequestId),
     /// Read no more of this body until `Resume`.
     Pause(RequestId),
-    /// Go on reading.
+    /// Resume reading this body.
     Resume(RequestId),
-    /// Probe and decode; answer with [`Input::Decoded`].
+    /// Probe and decode the batch, and pass back [`Input::Decoded`].
     Decode(DecodeJob),
-    /// Commit to the store and push the notifications to all attached rings; answer with [`Input::Committed`].
+    /// Commit to the store, push the notifications to all attached rings, and pass back [`Input::Committed`].
     Commit(Commit<T>),
-    /// Begin the ring of this handler with the store as it is now, and push what comes from here on.
+    /// Replay the current store into this handler's ring, and push later notifications to it.
     Attach(HandlerId),
-    /// The same for a store that was preloaded, right before its first list is committed: the initial state of the ring is
-    /// not complete yet. Comes in the place of `Attach`.
+    /// Replaces `Attach` for a preloaded store, just before its first list is committed. The ring's initial state stays
+    /// incomplete until `Complete`.
     Begin(HandlerId),
-    /// The initial state of a ring that was begun is complete.
+    /// Mark the initial state of this handler's ring as complete.
     Complete(HandlerId),
     /// Push nothing more to the ring of this handler.
     Detach(HandlerId),
-    /// Repeat the store as it is now to this handler.
+    /// Queue a resync of the current store for this handler.
     Resync(HandlerId),
-    /// Objects that came to nothing: of a list that was given up, or with a later word about their key, or at a stop. To
-    /// be dropped, which is code of the user's if their type says so: where a panic of it does no harm. Nothing is answered.
+    /// Drop these objects, which were superseded or belong to an aborted list or a stopped informer. Dropping may run
+    /// user code, so do it where a panic is harmless.
     Unwanted(Vec<Obj<T>>),
-    /// Something that a user may want to know.
+    /// An event to log or count.
     Notice(Notice),
-    /// Nothing more to do until an input, or this deadline. The only place where a driver's timer comes from.
+    /// There is nothing to do until the next input or this deadline. Pass [`Input::Tick`] when the deadline is reached.
     Wait(Option<Deadline>),
 }
 
-/// What happened, for logs and metrics; nothing has to be done about it.
+/// An informer event for logs and metrics. It requires no action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
     /// The reflector moved to another phase.
     Phase(Phase),
-    /// Something failed, and is dealt with.
+    /// Something failed. The informer handles the failure itself.
     Failure(Failure),
     /// The first complete list is in the store.
     Synced,
     /// A resync period below [`InformerConfig::min_resync`](super::InformerConfig::min_resync) was raised to it.
     ResyncRaised {
-        /// Whose.
+        /// The handler's id.
         handler: HandlerId,
-        /// What was asked for.
+        /// The requested period.
         asked: Duration,
     },
 }
@@ -155,10 +151,7 @@ impl fmt::Display for Notice {
             Notice::Failure(failure) => write!(f, "{failure}"),
             Notice::Synced => f.write_str("synced"),
             Notice::ResyncRaised { handler: HandlerId(id), asked } => {
-                write!(
-                    f,
-                    "handler {id} asked for a resync every {asked:?}, which was raised to the least that is allowed"
-                )
+                write!(f, "handler {id} asked for a resync every {asked:?}, which was raised to the minimum period")
             }
         }
     }

@@ -1,22 +1,22 @@
-//! [`Fed`]: what an informer is given by hand, in the place of a server's lists and events.
+//! Populates an informer manually instead of from a server.
 //!
 //! ```text
 //! a source of one's own ─► Fed::list, Fed::changes ─► index ─► Input::Fed ─► queue ─► Commit ─► Committed, Attach …
 //!                            objects that are built     user code      from here on as for what was read and decoded
 //! ```
 //!
-//! For a cache of something that is no Kubernetes API, for the test of a controller without a server, for a store that
-//! threads share. The source is believed as a server is: a list is the whole state, and what it leaves out is gone; the
-//! same uid and version under one key are the same object, so a list tells nobody of it; changes come in order.
+//! Use this to cache data from outside Kubernetes, to test a controller without a server, or to share a store between
+//! threads. The source is trusted: a list is the complete state, objects missing from it are deleted, a listed object
+//! with the cached uid and version is unchanged, and changes arrive in order.
 //!
 //! Rules:
 //!
-//! - the machine is made with [`InformerConfig::fed`]; it sends nothing, `Start` and `Refresh` change nothing;
-//! - the first thing is a list, which may be empty: before it nobody knows what the changes are changes of;
-//! - an object without a name, or one on which an index function panics, is quarantined as one that does not decode;
-//! - changes are not measured against the store: one of an older version replaces the newer one, as the source says;
-//! - an object without a version is taken, for it is easy to make one by hand. It is the same as no other, so each list
-//!   tells of it as an update; and the version of the store stays where it is.
+//! - Set [`InformerConfig::fed`]. The informer sends no requests and ignores `Start` and `Refresh`.
+//! - Feed a list first. It may be empty.
+//! - An object without a name, or one on which an index function panics, is quarantined.
+//! - Versions are not ordered: a change with an older version replaces a newer object.
+//! - An object without a version is accepted. Every list reports it as updated, and it does not move the store's
+//!   version.
 //!
 //! ```
 //! use informer_core::decode::NoGuard;
@@ -78,19 +78,19 @@ use alloc::vec::Vec;
 use core::{fmt, hint};
 use smallvec::SmallVec;
 
-/// One change, as a watch would tell it.
+/// One manually supplied change, equivalent to a watch event.
 pub enum Change<T> {
-    /// The object is there now, new or changed.
+    /// The object was added or updated.
     Applied(Obj<T>),
-    /// The object is gone; with its last state. Of a key that the store does not have it changes nothing.
+    /// The object was deleted, with this final state. Ignored if the key is not cached.
     Deleted(Obj<T>),
-    /// The object of this key is gone, for a source that knows no more. Handlers get what the store had, with an unknown
-    /// final state; the version of the store stays. Of a key that the store does not have it changes nothing.
+    /// The object with this key was deleted. Handlers receive the cached object with an unknown final state, and the
+    /// store's version does not move. Ignored if the key is not cached.
     DeletedKey(Key),
 }
 
 impl<T> Change<T> {
-    /// The key that it is about.
+    /// The key of the changed object.
     pub fn key(&self) -> KeyRef<'_> {
         match self {
             Change::Applied(object) | Change::Deleted(object) => object.key(),

@@ -1,4 +1,4 @@
-//! [`Informer`]: the machine that joins reflector, queue and handlers, and speaks the contract of every machine here.
+//! The state machine that connects the reflector, the delta queue and the handlers.
 //!
 //! ```text
 //!  Head, Body, End ─► reflector ─► items ─► Decode ─► Decoded ─► queue ─► Commit ─► Committed ─► Attach …
@@ -6,19 +6,18 @@
 //!                        └─► Send, Cancel, Pause, Resume
 //! ```
 //!
-//! The machine owns no object that readers see: the store and the rings are the driver's, behind its locks or in plain
-//! cells. `Decode` and `Commit` are effects that the driver carries out with one call each.
+//! The driver owns the store and the handlers' rings, with or without locks. The machine holds no object that readers
+//! can see, and asks the driver to `Decode` and `Commit`.
 //!
-//! The contract: [`handle`](Informer::handle) one input, then take outputs until [`Output::Wait`]. Outputs come in one
-//! total order; draining late only delays. `handle` fires every timer that is due before it looks at the input. A
-//! spurious [`Input::Tick`] changes nothing; an answer with a stale id is dropped.
+//! Pass one input to [`handle`](Informer::handle), then poll outputs until [`Output::Wait`]. Outputs are totally
+//! ordered, and polling late only delays them. Due timers fire before the input is processed. A spurious
+//! [`Input::Tick`] has no effect, and a response with a stale id is dropped.
 //!
-//! Invariants. One effect (`Decode` or `Commit`) is out at a time, so the store changes in the order of the wire: an answer
-//! that was not asked for panics. In debug builds it is asserted where it happens that at most one request is in flight
-//! (I27) and that a handler is attached once; after every input, that handlers are attached if and only if a complete list
-//! is in the store, and that work waits for nothing but an effect or a full handler.
+//! Only one `Decode` or `Commit` is outstanding at a time, so the store changes in the order received. Passing back a
+//! result that was not requested panics. Debug builds also assert that at most one request is in flight, that each
+//! handler is attached once and only after a complete list, and that work waits only for the driver or a full handler.
 //!
-//! A whole life by hand:
+//! A minimal driver:
 //!
 //! ```
 //! use informer_core::decode::{Codec, NoGuard};

@@ -1,9 +1,8 @@
-//! [`Registry`]: one informer per type and scope, however often it is asked for.
+//! Shares one informer among all requests for the same type and scope.
 //!
-//! Two controllers that ask for the same pods must share one list, one watch and one cache (B135). If they ask with
-//! different options, one of them would silently get what it did not ask for, as in client-go (trap 77); here that is
-//! an error which names the option. What an informer is, and when it starts, is the runtime's matter: the registry keeps
-//! whatever handle it is given.
+//! Two controllers that request the same pods share one list, watch and cache. If their options differ, the second
+//! request fails with an error that names the option; client-go silently ignores the difference. The registry stores
+//! whatever handle the runtime gives it, and starts nothing.
 //!
 //! ```
 //! use informer_core::informer::registry::{Fingerprint, Registry, Scope};
@@ -27,7 +26,7 @@
 //! assert_eq!(
 //!     error.to_string(),
 //!     "there is an informer of pods with labels \"app=shop,tier=web\" already, with another \"strict decode\": it has \
-//!      false, and true is asked for; ask for it with the same options, or use another factory"
+//!      false, but true was requested; use the same options or another factory"
 //! );
 //! ```
 
@@ -159,17 +158,17 @@ impl Fingerprint {
     }
 }
 
-/// An informer was asked for with other options than it has. It goes on as it is.
+/// An existing informer was requested with different options. The informer is unchanged.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Conflict {
-    /// Which informer, as its [`Scope`] prints.
+    /// The informer's [`Scope`], as displayed.
     pub informer: String,
     /// The option that differs.
     pub option: &'static str,
-    /// What the informer has.
+    /// The informer's value of the option.
     pub has: String,
-    /// What was asked for.
+    /// The requested value.
     pub asked: String,
 }
 
@@ -178,8 +177,8 @@ impl fmt::Display for Conflict {
         let Conflict { informer, option, has, asked } = self;
         write!(
             f,
-            "there is an informer of {informer} already, with another {option:?}: it has {has}, and {asked} is asked for; \
-             ask for it with the same options, or use another factory"
+            "an informer for {informer} already exists with another {option:?}: it has {has}, but {asked} was requested; \
+             use the same options or another factory"
         )
     }
 }

@@ -1,4 +1,5 @@
-//! What becomes of two changes of one key that a handler has not been told of (I11, I12, I21).
+//! Coalesces two undelivered changes to one key. Add, update and delete stay in order, and `old` remains the object
+//! that the handler last saw.
 //!
 //! | waits | comes | becomes |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! [`Walk`]: a stretch of a ring that its handler walks without asking the ring for each step.
+//! A cursor over notifications that a handler has borrowed from its ring.
 
 use super::{Batch, Cause, Notification, Recreated};
 use crate::object::Obj;

@@ -1,6 +1,6 @@
-//! [`Filter`]: the notifications of a handler that is to see only some of the objects.
+//! Limits a handler's notifications to the objects that pass a filter.
 //!
-//! A change that crosses the border is told as what it is to the handler:
+//! An object that starts or stops passing the filter is reported as added or deleted:
 //!
 //! | the handler has it | the change | it is kept | what is told |
 //! |---|---|---|---|
@@ -11,13 +11,13 @@
 //! | yes | deleted | is not asked | deleted; `old` is what the handler has |
 //! | no | any | no | nothing |
 //!
-//! Whether the handler has an object is remembered, not asked of the function again. So the sequence of each key is
-//! added → updated* → deleted with unbroken `old` (I11, I12) whatever the function says, even one that panics, or that
-//! changes its mind, which counts from the next change or resync of the object on. A panic changes nothing: the
-//! notification is not told, and the next one of that key goes on from what the handler has; no deletion is made up.
+//! The filter remembers which objects the handler has and does not test old objects again. Add, update and delete
+//! therefore stay in order, and `old` is what the handler last saw, whatever the function returns. A changed result
+//! takes effect at the object's next change or resync. If the function panics, the notification is skipped and no
+//! delete is generated.
 //!
-//! What is said of notifications and not of objects, such as that a generation has changed, is a controller's
-//! [`Predicate`](crate::controller::Predicate): it may drop what it likes, because a controller works on keys.
+//! To filter on changes, such as a new generation, use a controller's [`Predicate`](crate::controller::Predicate). It
+//! can drop any notification, because a controller works on keys.
 //!
 //! Memory: one handle for each object that the handler has.
 //!
@@ -49,6 +49,7 @@ use core::fmt;
 type Keep<T> = dyn FnMut(&Obj<T>) -> bool + Send + Sync;
 
 /// Shows a handler only the objects for which a function holds; see the [module](self).
+#[doc(alias = "FilteringResourceEventHandler")]
 pub struct Filter<T> {
     keep: Box<Keep<T>>,
     /// What the handler has.

@@ -1,4 +1,4 @@
-//! [`Shown`]: the last object of each key that somebody was shown.
+//! Remembers the last object delivered for each key.
 //!
 //! Invariant: at most one object of a key. One handle for each, and no second copy of its key.
 //!

@@ -1,22 +1,21 @@
-//! One ring per handler: what it has still to be told.
+//! Per-handler buffers of undelivered notifications.
 //!
 //! ```text
 //! commit ──► batch ──► push ──► [ replay of a snapshot | synced | batches … | resync of a snapshot | batches … ] ──► turn
 //!              └─────► push ──► [ the same for another handler ] ──► turn
 //! ```
 //!
-//! The notifications of a commit are one [`Batch`], and a ring holds a counted pointer to it and the place where its handler
-//! is. A handler that takes its turn is lent the whole stretch and walks it by reference ([`Walk`]).
+//! The notifications of a commit form one shared [`Batch`]. Each handler's [`Ring`] holds a reference to it and a
+//! position. The handler borrows a run of notifications as a [`Walk`].
 //!
-//! The initial state and a resync are not copied into the ring: they stand in it as one entry that walks a snapshot
-//! (one count per 64 objects), and live changes queue behind. A ring holds notifications exactly up to its limit;
-//! beyond it, it keeps at most two per key (a deletion, and what came after), merged so that the handler still sees
-//! added → updated* → deleted with unbroken `old` (I11, I12, I21). A ring that begins to merge takes copies of what is left
-//! of its batches, and of what it has lent. So memory is bounded by the live keys, however long a handler sleeps, and no
-//! handler keeps batches alive that the others have passed, but for the one that its call walks.
+//! The initial state and a resync are each one entry that iterates over a snapshot, with live changes queued behind it.
+//! Past its limit, a ring coalesces to at most two notifications per key: a delete and what followed it. Add, update
+//! and delete stay in order, and `old` remains the object that the handler last saw. A coalescing ring copies what it
+//! needs out of the shared batches. Memory is therefore bounded by the live keys, and a slow handler keeps alive only
+//! the batch of its current call.
 //!
-//! The call that runs does not count against the limit. A handler that waits for work takes the next change at once, so
-//! a change that finds it waiting is as good as running, even if more changes come before its thread wakes up.
+//! The running call does not count against the limit. Neither does the first change for an idle handler, even if more
+//! arrive before its thread wakes.
 //!
 //! ```
 //! use informer_core::listener::{Cause, Delivery, Notification, Overflow, Ring};

@@ -1,36 +1,36 @@
-//! [`Overflow`]: what happens when a handler does not keep up.
+//! Policies for a handler that falls behind.
 
-/// What happens when a handler does not keep up. The call that runs does not count against a limit.
+/// What happens when a handler falls behind. The running call does not count against a limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Overflow {
-    /// Exact up to `limit` buffered notifications, then merged per key. The default, with 1,024.
+    /// Buffers up to `limit` notifications, then coalesces them per key. This is the default, with a limit of 1,024.
     Coalesce {
-        /// Notifications that are kept exactly.
+        /// The number of notifications buffered before coalescing starts.
         limit: usize,
     },
-    /// Everything is kept: memory grows with the events.
+    /// Buffers every notification. Memory is unbounded.
     Unbounded,
-    /// A handler with more than `limit` buffered notifications is removed and told so.
+    /// Removes a handler with more than `limit` buffered notifications, and reports the removal.
     Disconnect {
-        /// Notifications that are kept.
+        /// The maximum number of buffered notifications.
         limit: usize,
     },
-    /// Everything is delivered, one by one, and memory is bounded all the same: while more than `limit` notifications wait,
-    /// the informer reads nothing more from its server, and it goes on when half of them are left. What is committed
-    /// at once may exceed the limit: up to [`COMMIT_EVENTS`](crate::fifo::COMMIT_EVENTS) events, or the changes of one list.
+    /// Delivers every notification and bounds memory by backpressure. The informer stops reading from the server while
+    /// more than `limit` notifications are buffered, and resumes at half of that. One commit may exceed the limit by up
+    /// to [`COMMIT_EVENTS`](crate::fifo::COMMIT_EVENTS) events, or by the changes of one list.
     ///
-    /// It is the informer that waits: its cache grows old, and its other handlers hear nothing new. So not for a handler
-    /// that waits for something which the cache must bring, and not for one that may sleep for long: a server ends the
-    /// watch of a client that does not read, and the version to go on from expires after minutes.
+    /// While the informer is paused, its cache goes stale and its other handlers receive nothing new. Do not use this
+    /// for a handler that waits for the cache or blocks for long: the server closes a watch that is not read, and the
+    /// resource version expires within minutes.
     Pause {
-        /// Notifications that may wait.
+        /// The maximum number of buffered notifications.
         limit: usize,
     },
 }
 
 impl Overflow {
-    /// The bound, if there is one.
+    /// The buffer limit, if there is one.
     pub fn limit(self) -> Option<usize> {
         match self {
             Overflow::Unbounded => None,
@@ -45,5 +45,5 @@ impl Default for Overflow {
     }
 }
 
-/// What a ring keeps exactly unless told otherwise: as much as client-go's initial buffer.
+/// The default number of notifications buffered before coalescing. It equals client-go's initial buffer size.
 pub const DEFAULT_LIMIT: usize = 1_024;

@@ -1,4 +1,4 @@
-//! [`Recreated`]: how a handler is told of an object that was deleted and made again while nobody watched.
+//! Reports an object whose deletion and recreation the informer missed.
 //!
 //! The informer finds another uid under a known key, in a later list or in an event after a gap: two incarnations, of which
 //! the end of the first and the beginning of the second were not seen. That is two notifications of one commit, one
@@ -43,21 +43,19 @@
 use super::Notification;
 use crate::object::same_incarnation;
 
-/// How a handler is told of an object that was deleted and made again unseen: its uid is another one.
+/// How a handler is notified when a key has a new uid because the informer missed a deletion and recreation.
 ///
-/// Whichever it is, the end of the first incarnation was missed, and so was what its finalizers have waited for. What a
-/// handler keeps outside, it should keep by uid and not by name: what belongs to the first one is to be taken away, what
-/// is there already is not the second one's.
+/// Either way, the handler missed the old object's finalization. Track external resources by uid instead of name, so
+/// that those of the old object are cleaned up and not attributed to the new one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Recreated {
-    /// As deleted, with an unknown final state, and at once as added: two incarnations are two objects.
+    /// As a delete with an unknown final state, immediately followed by an add.
     #[default]
     Split,
-    /// As one update, of which [`Notification::is_recreation`] is true: for a handler that wants to see both together, or
-    /// that must not take down and set up again what it would then only change. Who does not ask for
-    /// [`is_recreation`](Notification::is_recreation) takes the second for a continuation of the first: its uid, its
-    /// generation and all that is known of it begin anew.
+    /// As one update for which [`Notification::is_recreation`] is true. Use this to see both objects together, or to
+    /// avoid tearing down something that only needs a change. The handler must check the flag: the uid, the generation
+    /// and all other state start over.
     Flagged,
 }
 

@@ -1,4 +1,4 @@
-//! [`Ring`]: what one handler has still to be told. See the module above for what it promises.
+//! One handler's buffer of undelivered notifications. The parent module states its guarantees.
 //!
 //! ```text
 //! push ──► room: the batch as it is ──────► Batch … ─┐
@@ -24,13 +24,13 @@ use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 
-/// What comes out of a ring.
+/// An item delivered to a handler.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Delivery<T> {
-    /// Tell the handler.
+    /// A change to one object.
     Notification(Notification<T>),
-    /// Everything that belonged to the initial state has been popped before. Comes once, also for an empty store.
+    /// The whole initial state has been delivered. Sent once, even if the store is empty.
     Synced,
 }
 
@@ -44,7 +44,7 @@ pub enum Turn<T> {
     Synced,
 }
 
-/// What one handler has still to be told.
+/// One handler's buffer of undelivered notifications.
 pub struct Ring<T> {
     entries: VecDeque<Entry<T>>,
     /// The number of the first entry, so that an entry keeps its number while others are popped.
@@ -69,13 +69,13 @@ pub struct Ring<T> {
     stats: RingStats,
 }
 
-/// Counters of one ring.
+/// Counters for one handler's buffer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct RingStats {
     /// The most notifications that were ever buffered.
     pub high_water: usize,
-    /// Notifications that were merged into earlier ones.
+    /// The number of notifications coalesced into earlier ones.
     pub merged: u64,
     /// How often the informer was paused for this handler, under [`Overflow::Pause`].
     pub pauses: u64,

@@ -1,7 +1,7 @@
-//! [`Lister`]: reading a store by namespace, labels and index.
+//! Queries a store by namespace, labels and index.
 //!
-//! A pure view: it borrows the store, so whoever shares one calls it under the read lock, and what it returns are
-//! counted pointers to clone. It makes no request, whatever it is asked for. Each call looks anew (B099).
+//! A [`Lister`] borrows the store, so use it under the read lock and clone the handles that you keep. Every call reads
+//! the current state, and none sends a request.
 //!
 //! ```
 //! use informer_core::decode::Codec;

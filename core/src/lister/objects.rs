@@ -1,4 +1,4 @@
-//! [`Objects`]: the answer of a lister, and how it is held.
+//! The result of a lister query.
 //!
 //! ```text
 //! strewn     a counted pointer to each object
@@ -20,11 +20,10 @@ use core::slice;
 /// and a few strewn objects do not hold what lies beside them.
 pub(super) const TOGETHER: usize = 4;
 
-/// The objects of an answer as they were at one instant, in no order that a user may rely on. It never changes, and holds up
-/// nobody.
+/// An immutable, unordered snapshot of the objects that a query returned. Holding it does not block the informer.
 ///
-/// It holds the objects by the part of the cache that they lie in, so as long as it is kept, earlier states of other objects
-/// may be kept with it, at most 64 for one. [`into_vec`](Self::into_vec) holds its objects and nothing else.
+/// It shares chunks of 64 objects with the cache, so it may keep old versions of other objects in memory. To hold a
+/// result for long, use [`into_vec`](Self::into_vec), which keeps only the matching objects.
 pub struct Objects<T>(pub(super) Found<T>);
 
 pub(super) enum Found<T> {
@@ -64,18 +63,18 @@ impl<T> Found<T> {
 }
 
 impl<T> Objects<T> {
-    /// How many there are.
+    /// The number of objects.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// True if there is none.
+    /// True if there are no objects.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// One of them, by its number in the order of [`iter`](Self::iter). In an answer that is the whole cache, what comes
-    /// before is walked over; in any other one it is found by a search of a few steps.
+    /// The object at a position in the order of [`iter`](Self::iter). Takes linear time if the result is the whole
+    /// cache, and a short search otherwise.
     pub fn get(&self, number: usize) -> Option<&Obj<T>> {
         match &self.0 {
             Found::Handles(objects) => objects.get(number),
@@ -84,12 +83,12 @@ impl<T> Objects<T> {
         }
     }
 
-    /// The first one.
+    /// The first object, if any.
     pub fn first(&self) -> Option<&Obj<T>> {
         self.get(0)
     }
 
-    /// All of them.
+    /// Iterates over the objects.
     pub fn iter(&self) -> Iter<'_, T> {
         let walk = match &self.0 {
             Found::Handles(objects) => Walk::Handles(objects.iter()),
@@ -99,7 +98,7 @@ impl<T> Objects<T> {
         Iter { walk, left: self.len() }
     }
 
-    /// A counted pointer to each.
+    /// Collects a handle to each object.
     pub fn into_vec(self) -> Vec<Obj<T>> {
         match self.0 {
             Found::Handles(objects) => objects,
@@ -138,7 +137,7 @@ impl<T> fmt::Debug for Objects<T> {
     }
 }
 
-/// The objects of [`Objects`].
+/// An iterator over [`Objects`].
 pub struct Iter<'a, T> {
     walk: Walk<'a, T>,
     left: usize,

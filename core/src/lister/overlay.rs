@@ -1,8 +1,7 @@
-//! [`Overlay`]: our own writes on top of a cache, until the cache has them.
+//! Shows a program's own writes on top of a cache until the cache catches up.
 //!
-//! The server answers a write before the watch tells the cache of it. A reconciler that reads the cache in between acts
-//! on the state from before its own write: it creates a second child, or repeats a change. An overlay shows what the
-//! server answered for as long as the cache is older, and not a moment longer:
+//! The response to a write arrives before its watch event. A reconciler that reads the cache in between may create a
+//! second child or repeat a change. An overlay shows the response for exactly as long as the cache is older:
 //!
 //! ```text
 //!  answer to a write ── put, deleted ──► Overlay ─┐
@@ -10,19 +9,19 @@
 //!  list and watch ───── commit ────────► Store ───┘
 //! ```
 //!
-//! The store is never written to (B049), and is always right about what it has come to. Invariants:
+//! The overlay never writes to the store. Invariants:
 //!
-//! - an entry of version `v` counts only while the store is older: it does not stand for `v` or a later version, and its
-//!   object of the key, if there is one, is older than `v`. So a late answer cannot bring an old or deleted object back,
-//!   and a read through the overlay never goes back behind an earlier one, unless the server itself was set back;
-//! - an object of ours that somebody else deleted unseen is gone as soon as the store stands for a later version, and
-//!   [`settle`](Overlay::settle) tells it, once;
-//! - a deleted incarnation stays deleted, whatever answers come later;
-//! - when the server is set back, the entries are gone with its history (C25);
-//! - there are at most [`MAX_ENTRIES`].
+//! - An entry at version `v` applies only while both the store's version and its object for that key are older than
+//!   `v`. A late response therefore cannot restore an old or deleted object, and reads never go back in time unless the
+//!   server is rolled back.
+//! - An object that is deleted before it reaches the cache disappears once the store passes its version.
+//!   [`settle`](Overlay::settle) reports that once.
+//! - A deleted uid stays deleted, whatever responses arrive later.
+//! - A server rollback discards all entries.
+//! - There are at most [`MAX_ENTRIES`] entries.
 //!
-//! Where the newest version of an object cannot be decoded, the store keeps an older one; a newer own write stays visible
-//! then. Versions that cannot be compared (C2) make no entry: nothing could ever end it.
+//! If the newest version of an object is undecodable, a write newer than the last good version stays visible. Writes
+//! with non-decimal versions are rejected, because their entries could never expire.
 //!
 //! ```
 //! use informer_core::lister::overlay::{How, Overlay};
@@ -72,45 +71,44 @@ enum Write<T> {
     Deleted(Uid),
 }
 
-/// How an own write ended its stay in the overlay.
+/// Why a write was removed from the overlay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum How {
-    /// The store has it, or what came after it.
+    /// The store has this version or a later one.
     CaughtUp,
-    /// The store has come past it and does not have the object: somebody deleted it before the store ever showed it at
-    /// this version, or the informer does not select it.
+    /// The store passed this version without the object. It was deleted first, or is outside the informer's scope.
     Vanished,
-    /// The server was set back to an older state; whether the write is still there, only a read can tell.
+    /// The server was rolled back. Read the object to learn whether the write survived.
     SetBack,
 }
 
-/// An own write that the overlay let go of.
+/// A write that was removed from the overlay.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Settled<T> {
     /// The key.
     pub key: Key,
-    /// What was shown; none for a deletion.
+    /// The written object, or `None` for a deletion.
     pub object: Option<Obj<T>>,
-    /// Why it is not shown any more.
+    /// Why it was removed.
     pub how: How,
 }
 
-/// Why an own write cannot be shown. The write itself is done; the cache will tell of it.
+/// Why a write could not be recorded. The write itself succeeded and will reach the cache.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OverlayError {
-    /// Its version, or the one that the store stands for, is no decimal number (C2).
+    /// The resource version of the write or of the cache is not a decimal number.
     Incomparable {
-        /// Of what.
+        /// The key of the written object.
         key: Key,
         /// Its version.
         version: Version,
     },
-    /// There are [`MAX_ENTRIES`] already, for which the cache has yet to come.
+    /// [`MAX_ENTRIES`] writes are already waiting for the cache.
     Full {
-        /// Of what.
+        /// The key of the written object.
         key: Key,
     },
 }
@@ -126,8 +124,8 @@ impl fmt::Display for OverlayError {
             ),
             OverlayError::Full { key } => write!(
                 f,
-                "the write of {key} cannot be shown before the cache has it: {MAX_ENTRIES} own writes wait for the cache \
-                 already; settle those that are over, or wait until the cache has caught up"
+                "the write of {key} cannot be shown before the cache has it: {MAX_ENTRIES} writes are already pending; \
+                 call settle(), or wait for the cache to catch up"
             ),
         }
     }
@@ -149,11 +147,11 @@ impl<T> Overlay<T> {
         Self::default()
     }
 
-    /// Shows the object that the server answered to a create, update or patch. False if the store, or an own write, is at
-    /// this version or a later one, or the incarnation was deleted: then it changes nothing.
+    /// Records the response to a create, update or patch. Returns false and changes nothing if the store or a recorded
+    /// write has this version or a later one, or if this uid was deleted.
     ///
-    /// It must be one that the informer of the store selects, changed by the same transform. An answer to a deletion that
-    /// still carries the object (finalizers hold it) is such an object, too.
+    /// The object must match the informer's selectors and have passed through the same transform. A delete response
+    /// whose object is held by finalizers also qualifies.
     ///
     /// # Errors
     ///
@@ -170,9 +168,9 @@ impl<T> Overlay<T> {
         self.insert(store, key, Entry { version, set_backs: store.set_backs(), write: Write::Put(object) })
     }
 
-    /// Hides an incarnation that the server said it deleted, until the store has no object of that uid any more. `version`
-    /// is that of the answer if it carried the final object, else that of the object as it was last seen; an object that
-    /// turns out to be newer than that is shown. False if the store knows already.
+    /// Hides a deleted object until the store no longer has its uid. `version` is that of the final object in the
+    /// response, or else the last version seen; a newer object is still shown. Returns false if the store has already
+    /// caught up.
     ///
     /// For a deletion that waits (for finalizers, or for a grace period) [`put`](Self::put) the object of the answer
     /// instead: it is still there.

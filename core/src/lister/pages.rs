@@ -1,9 +1,9 @@
-//! [`View`]: the objects of a list at one instant, sorted by key; [`Page`]: a piece of it.
+//! Sorted snapshots of a list, and their pages.
 //!
-//! A view holds handles of its own: the store goes on as if it were not there. Sorting costs once per view, however many
-//! clients read their pages of it. A client that comes back with a [`PageToken`] of a view that is gone gets what follows
-//! its key in another one, and is told so: an object may then be missing that came before the key meanwhile, and one that
-//! it has seen may be gone. Nothing is given twice.
+//! A view holds its own object handles and does not affect the store. It is sorted once, however many clients page
+//! through it. A [`PageToken`] of a dropped view continues after its key in another view, and the page reports that.
+//! The client may then miss objects that were added before that key, and may have seen objects that are now deleted. No
+//! key is returned twice.
 //!
 //! ```
 //! use informer_core::lister::{ListId, Lister, PageToken, View};
@@ -52,18 +52,18 @@ pub struct View<T> {
     objects: Vec<Obj<T>>,
 }
 
-/// A piece of a [`View`].
+/// One page of a sorted snapshot.
 #[non_exhaustive]
 pub struct Page<T> {
     /// The objects, sorted by key.
     pub objects: Vec<Obj<T>>,
-    /// Leads to the next page; `None` at the end.
+    /// The token for the next page, or `None` on the last page.
     pub next: Option<PageToken>,
     /// How many objects follow this page.
     pub remaining: usize,
-    /// The version that the cache stood for.
+    /// The resource version that the cache was synced to.
     pub version: Version,
-    /// True if the token was of another snapshot, which nobody holds any more: this page is of a later one.
+    /// True if the token's snapshot was dropped, so this page comes from a later one.
     pub moved: bool,
 }
 
@@ -211,7 +211,7 @@ mod tests {
         let token = PageToken::new(other, 1, "a/a");
         let error = view(1, &all).page(1, Some(&token)).unwrap_err();
         assert_eq!(error, TokenError::OtherList);
-        assert!(error.to_string().contains("namespace and selector that it was given for"), "{error}");
+        assert!(error.to_string().contains("use the same kind, namespace and selector"), "{error}");
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! [`Selection`]: how the objects of a namespace that a selector selects are found; [`Detached`]: the same without the
-//! store, so that the rest of the work needs no lock.
+//! Evaluates namespace and label queries: the index lookup under the lock ([`Selection`]), the rest outside it
+//! ([`Detached`]).
 //!
 //! ```text
 //! namespace, requirements ──► those with an index ──► the smallest set: candidates (slots)

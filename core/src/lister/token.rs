@@ -1,11 +1,11 @@
-//! [`PageToken`]: where a page ended, as a text that a client can keep and hand back; [`ListId`].
+//! Continuation tokens for paging through a cache.
 //!
 //! ```text
 //! base64url of:  form (1)  check (4)  list (8)  snapshot (8)  last key (the rest)
 //! ```
 //!
-//! A token comes back from outside, so nothing about it is trusted: whatever it says, a page is one of the list that was
-//! asked for. The check is no seal. It tells a text that was cut or mistyped from one that is whole.
+//! Tokens are untrusted input: whatever one contains, the page comes from the requested list. The checksum detects
+//! truncation and typing errors, but does not authenticate the token.
 
 use crate::selector::LabelSelector;
 use alloc::boxed::Box;
@@ -26,7 +26,7 @@ const HEAD: usize = 1 + 4 + 8 + 8;
 /// Characters of a token at most: a key has at most 507, and some room is left. More is refused unread.
 const MAX_TEXT: usize = 2_048;
 
-/// Which list a page belongs to: a collection, a namespace and a selector. The same in every process.
+/// Identifies a list by its collection, namespace and selector. It is the same in every process.
 ///
 /// ```
 /// use informer_core::lister::ListId;
@@ -40,7 +40,7 @@ const MAX_TEXT: usize = 2_048;
 pub struct ListId(u64);
 
 impl ListId {
-    /// The list of what `selector` selects in a namespace (`""` for all) of what is called `collection`.
+    /// Identifies the objects of `collection` that match `selector` in a namespace (`""` for all).
     pub fn new(collection: &str, namespace: &str, selector: &LabelSelector) -> Self {
         // A byte that no name and no selector has ends each part.
         ListId(fnv(format!("{collection}\0{namespace}\0{selector}").as_bytes()))
@@ -52,9 +52,9 @@ fn fnv(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
-/// Where a page ended: after which key, in which list, and in which snapshot of it.
+/// The position after a page: its last key, its list and its snapshot.
 ///
-/// `Display` and `FromStr` are the text that a client keeps: letters, digits, `-` and `_`.
+/// `Display` and `FromStr` convert it to and from a string of letters, digits, `-` and `_`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PageToken {
     list: ListId,
@@ -67,7 +67,7 @@ impl PageToken {
         PageToken { list, snapshot, after: after.into() }
     }
 
-    /// The snapshot that the page was of.
+    /// The id of the snapshot that the page came from.
     pub fn snapshot(&self) -> u64 {
         self.snapshot
     }
@@ -77,7 +77,7 @@ impl PageToken {
         &self.after
     }
 
-    /// The list that the page was of.
+    /// The list that the page came from.
     pub fn list(&self) -> ListId {
         self.list
     }
@@ -114,9 +114,7 @@ impl FromStr for PageToken {
         let bytes = decode(text).map_err(|reason| broken(&reason))?;
         let Some((form, rest)) = bytes.split_first() else { return Err(broken("it is empty")) };
         if *form != FORM {
-            return Err(broken(&format!(
-                "it is no token of a page, or one of another version of this program (form {form}, and not {FORM})"
-            )));
+            return Err(broken(&format!("unsupported format version {form}, expected {FORM}")));
         }
         let cut = || broken("it is cut off");
         let (check, body) = rest.split_first_chunk().ok_or_else(cut)?;
@@ -125,24 +123,24 @@ impl FromStr for PageToken {
         }
         let (list, rest) = body.split_first_chunk().ok_or_else(cut)?;
         let (snapshot, after) = rest.split_first_chunk().ok_or_else(cut)?;
-        let after = core::str::from_utf8(after).map_err(|_| broken("its key is no text"))?;
+        let after = core::str::from_utf8(after).map_err(|_| broken("its key is not valid UTF-8"))?;
         let (list, snapshot) = (ListId(u64::from_be_bytes(*list)), u64::from_be_bytes(*snapshot));
         Ok(PageToken { list, snapshot, after: after.into() })
     }
 }
 
-/// A page token that leads to no page.
+/// An invalid page token.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TokenError {
-    /// The text is no token.
+    /// The string is not a valid token.
     Unreadable {
-        /// The text, or how it begins.
+        /// The string, truncated if it is long.
         text: String,
         /// What is wrong with it.
         reason: String,
     },
-    /// The token is of another list.
+    /// The token belongs to a different list.
     OtherList,
 }
 
@@ -150,11 +148,10 @@ impl fmt::Display for TokenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TokenError::Unreadable { text, reason } => {
-                write!(f, "{text:?} is no page token: {reason}; hand it back as it was given, or begin without one")
+                write!(f, "invalid page token {text:?}: {reason}; pass the token unchanged, or omit it to start from the first page")
             }
             TokenError::OtherList => f.write_str(
-                "the page token is of another list: use it with the kind, namespace and selector that it was given for, or \
-                 begin without one",
+                "the page token belongs to a different list; use the same kind, namespace and selector, or omit the token",
             ),
         }
     }
@@ -243,9 +240,12 @@ mod tests {
     #[test]
     fn an_error_says_what_is_wrong_and_what_to_do() {
         let error = |text: &str| text.parse::<PageToken>().unwrap_err().to_string();
-        assert_eq!(error(""), "\"\" is no page token: it is empty; hand it back as it was given, or begin without one");
-        assert!(error("a b").contains("\"a b\" is no page token: invalid character at byte 1"));
-        assert!(error("Zg").contains("it is no token of a page, or one of another version"));
+        assert_eq!(
+            error(""),
+            "invalid page token \"\": it is empty; pass the token unchanged, or omit it to start from the first page"
+        );
+        assert!(error("a b").contains("invalid page token \"a b\": invalid character at byte 1"));
+        assert!(error("Zg").contains("unsupported format version"));
         assert!(error("A").contains("it is cut off"));
         let long = error(&"A".repeat(5_000));
         assert!(long.contains("AAA…") && long.contains("5000 characters") && long.len() < 300, "{long}");

@@ -1,4 +1,4 @@
-//! What is wrong with a selector: where it stands, what was found and what was expected.
+//! Errors from parsing and building selectors.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -7,10 +7,10 @@ use core::error::Error;
 use core::fmt;
 use core::ops::Range;
 
-/// A text that is no selector.
+/// A string that is not a valid selector.
 ///
-/// Display names the kind of selector, its whole text, the byte at which it goes wrong, what stands there and what
-/// was expected. For other words, as a server that must answer in those of apimachinery needs them, there are the parts:
+/// `Display` shows the kind of selector, the input, the byte offset, and what was found and expected. The parts are
+/// also available separately, for example to reproduce apimachinery's messages:
 ///
 /// ```
 /// use informer_core::selector::{Expected, LabelSelector, SelectorProblem};
@@ -87,18 +87,18 @@ impl SelectorError {
         SelectorError { kind, text: text.to_string(), requirement, at, problem }
     }
 
-    /// The text that was read.
+    /// The input string.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The byte of [`text`](Self::text) at which it goes wrong; its length if something is missing at the end.
+    /// The byte offset of the error in [`text`](Self::text), or its length if the input ended early.
     pub fn position(&self) -> usize {
         self.at
     }
 
-    /// The requirement in which it goes wrong: the whole of it in a field selector; in a label selector up to the end
-    /// of what is wrong, as nothing behind that was read.
+    /// The requirement that contains the error. For a label selector it ends after the invalid token, where parsing
+    /// stopped.
     pub fn requirement(&self) -> &str {
         &self.text[self.requirement.clone()]
     }
@@ -174,7 +174,7 @@ impl fmt::Display for LabelPart {
     }
 }
 
-/// A key or a value that no label can have, or that a comparison cannot use.
+/// An invalid label key, value or comparison operand.
 #[derive(Clone, PartialEq, Eq)]
 pub struct LabelError {
     pub(super) part: LabelPart,
@@ -196,7 +196,7 @@ impl LabelError {
 
 impl fmt::Display for LabelError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} is no {}: {}", self.text, self.part, self.rule)
+        write!(f, "{:?} is not a valid {}: {}", self.text, self.part, self.rule)
     }
 }
 
@@ -204,9 +204,8 @@ crate::debug_is_display!(LabelError);
 
 impl Error for LabelError {}
 
-/// [`LabelSelector::nothing`](super::LabelSelector::nothing) has no text: the API has no selector that matches
-/// nothing, and the empty text matches everything (B107). The answer to such a list is known without a request: it is
-/// empty.
+/// [`LabelSelector::nothing`](super::LabelSelector::nothing) cannot be sent: the API has no syntax for it, and an empty
+/// selector matches everything. Skip the request, since the list would be empty.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct MatchesNothing;
 

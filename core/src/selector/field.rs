@@ -11,15 +11,15 @@ const SELECTOR: &str = "field selector";
 
 /// Requirements on the values of fields, all of which must hold: `field=value`, `field==value`, `field!=value`.
 ///
-/// The grammar is that of apimachinery's `fields.ParseSelector`. In a value, `\,`, `\=` and `\\` stand for the
-/// character behind the backslash; these three cannot stand there plain. Empty parts between commas are passed over.
+/// The grammar is that of apimachinery's `fields.ParseSelector`. In a value, comma, equals sign and backslash must be
+/// escaped as `\,`, `\=` and `\\`. Empty parts between commas are ignored.
 ///
-/// Which fields can be asked for is the server's choice: `metadata.name` and `metadata.namespace` always, others by
-/// kind (`spec.nodeName` of pods). An object cannot be tested without knowing how to read its fields, so
-/// [`matches`](Self::matches) takes a function that looks one up.
+/// The server decides which fields are selectable: always `metadata.name` and `metadata.namespace`, and others by kind,
+/// such as a pod's `spec.nodeName`. To test an object locally, give [`matches`](Self::matches) a function that reads
+/// its fields.
 ///
-/// Requirements are kept in order, once each, and `==` as `=`: selectors that differ in no more than that are equal,
-/// and `to_string` of any selector parses to that selector.
+/// Requirements are sorted and deduplicated, and `==` becomes `=`, so selectors that differ only in these ways are
+/// equal. Every selector round-trips through `to_string` and `parse`.
 ///
 /// ```
 /// use informer_core::selector::FieldSelector;
@@ -49,12 +49,12 @@ pub struct FieldRequirement {
 }
 
 impl FieldSelector {
-    /// Matches every object; its text is empty.
+    /// Matches every object. Its string form is empty.
     pub const fn everything() -> Self {
         FieldSelector { requirements: Vec::new() }
     }
 
-    /// The field has this value. Any value goes; it is escaped when it is printed.
+    /// Requires the field to equal `value`. Any value is allowed, and is escaped as needed.
     ///
     /// # Errors
     ///
@@ -63,7 +63,7 @@ impl FieldSelector {
         Self::one(field, value, true)
     }
 
-    /// The field does not have this value.
+    /// Requires the field to differ from `value`.
     ///
     /// # Errors
     ///
@@ -79,7 +79,7 @@ impl FieldSelector {
         })
     }
 
-    /// Matches what both match.
+    /// Combines two selectors. An object must match both.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.requirements.extend(other.requirements);
@@ -88,11 +88,11 @@ impl FieldSelector {
         self
     }
 
-    /// True if an object whose fields are looked up by `field` is selected. `None` says that the object has no such
-    /// field, which is the same as an empty one, as on the server.
+    /// True if the fields match. `field` returns the value for a path; `None` counts as an empty value, as on the
+    /// server.
     ///
-    /// A server that does not know a field refuses the request; so look at [`requirements`](Self::requirements)
-    /// before, if that can happen.
+    /// A server rejects a field that it does not support. To do the same, check [`requirements`](Self::requirements)
+    /// first.
     pub fn matches<'a>(&self, field: impl Fn(&str) -> Option<&'a str>) -> bool {
         self.requirements.iter().all(|one| (field(&one.field).unwrap_or("") == &*one.value) == one.equal)
     }

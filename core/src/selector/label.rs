@@ -26,11 +26,11 @@ const SELECTOR: &str = "label selector";
 /// | `!k` | the label is not there |
 /// | `k>5`, `k<5` | the label is there, is a decimal integer of 64 bits, and is greater or less |
 ///
-/// An empty value is a value: `k=` and `k in ()` want a label that is there and empty (B106). The empty text is
-/// [`everything`](Self::everything).
+/// An empty value counts as a value: `k=` and `k in ()` require the label to exist and be empty. The empty string
+/// parses as [`everything`](Self::everything).
 ///
-/// Requirements are kept in the order of their keys, once each, and `==` as `=`: selectors that differ in no more than
-/// that are equal, and `to_string` of any selector but [`nothing`](Self::nothing) parses to that selector.
+/// Requirements are sorted by key and deduplicated, and `==` becomes `=`, so selectors that differ only in these ways
+/// are equal. Every selector except [`nothing`](Self::nothing) round-trips through `to_string` and `parse`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct LabelSelector(Form);
 
@@ -72,28 +72,28 @@ pub enum LabelTest {
 }
 
 impl LabelSelector {
-    /// Matches every object; its text is empty.
+    /// Matches every object. Its string form is empty.
     pub const fn everything() -> Self {
         LabelSelector(Form::All(Vec::new()))
     }
 
-    /// Matches no object. It has no text that a request could carry: [`to_query`](Self::to_query) refuses, and its
-    /// `Display` does not parse.
+    /// Matches no object. It cannot be sent to a server: [`to_query`](Self::to_query) fails, and its `Display` output
+    /// does not parse.
     pub const fn nothing() -> Self {
         LabelSelector(Form::Nothing)
     }
 
-    /// The label `key` is there and is `value`.
+    /// Requires the label `key` to equal `value`.
     ///
     /// # Errors
     ///
-    /// If no label can have this key or value.
+    /// If a label key or value is invalid.
     pub fn eq(key: &str, value: &str) -> Result<Self, LabelError> {
         Ok(LabelSelector(Form::All(alloc::vec![Requirement::equals(key, value)?])))
     }
 
-    /// Each of these labels is there and has this value; client-go's `SelectorFromSet`. Of no labels it is
-    /// [`everything`](Self::everything); of one label with two values it is a selector that no object fits.
+    /// Requires each label to have the given value, like client-go's `SelectorFromSet`. With no labels it matches
+    /// [`everything`](Self::everything). With two values for one key it matches no object.
     ///
     /// ```
     /// use informer_core::object::{ObjectMeta, StringMap};
@@ -111,7 +111,8 @@ impl LabelSelector {
     ///
     /// # Errors
     ///
-    /// If no label can have one of these keys or values.
+    /// If a label key or value is invalid.
+    #[doc(alias = "SelectorFromSet")]
     pub fn from_labels<K: AsRef<str>, V: AsRef<str>>(
         labels: impl IntoIterator<Item = (K, V)>,
     ) -> Result<Self, LabelError> {
@@ -119,65 +120,65 @@ impl LabelSelector {
         Ok(Self::all(labels.into_iter().map(equal).collect::<Result<_, _>>()?))
     }
 
-    /// The label `key` is not there, or is not `value`.
+    /// Requires the label `key` to be absent or to differ from `value`.
     ///
     /// # Errors
     ///
-    /// If no label can have this key or value.
+    /// If a label key or value is invalid.
     pub fn ne(key: &str, value: &str) -> Result<Self, LabelError> {
         syntax::check_value(value)?;
         Self::one(key, LabelTest::NotEquals(value.into()))
     }
 
-    /// The label `key` is there and is one of `values`.
+    /// Requires the label `key` to be one of `values`.
     ///
     /// # Errors
     ///
-    /// If no label can have this key or one of these values, or if there are none: no text stands for the empty set,
-    /// as `k in ()` holds the empty value. [`nothing`](Self::nothing) is what it would be.
+    /// If the key or a value is invalid, or `values` is empty. The syntax has no empty set, since `k in ()` contains
+    /// the empty value; use [`nothing`](Self::nothing).
     pub fn is_in<V: AsRef<str>>(key: &str, values: impl IntoIterator<Item = V>) -> Result<Self, LabelError> {
         Self::one(key, LabelTest::In(set(key, values)?))
     }
 
-    /// The label `key` is not there, or is none of `values`.
+    /// Requires the label `key` to be absent or none of `values`.
     ///
     /// # Errors
     ///
-    /// If no label can have this key or one of these values, or if there are none: no text stands for the empty set.
-    /// [`everything`](Self::everything) is what it would be.
+    /// If the key or a value is invalid, or `values` is empty. The syntax has no empty set; use
+    /// [`everything`](Self::everything).
     pub fn not_in<V: AsRef<str>>(key: &str, values: impl IntoIterator<Item = V>) -> Result<Self, LabelError> {
         Self::one(key, LabelTest::NotIn(set(key, values)?))
     }
 
-    /// The label `key` is there, with any value.
+    /// Requires the label `key` to exist.
     ///
     /// # Errors
     ///
-    /// If no label can have this key.
+    /// If the label key is invalid.
     pub fn exists(key: &str) -> Result<Self, LabelError> {
         Self::one(key, LabelTest::Exists)
     }
 
-    /// The label `key` is not there.
+    /// Requires the label `key` to be absent.
     ///
     /// # Errors
     ///
-    /// If no label can have this key.
+    /// If the label key is invalid.
     pub fn absent(key: &str) -> Result<Self, LabelError> {
         Self::one(key, LabelTest::Absent)
     }
 
-    /// The label `key` is there, is a decimal integer of 64 bits, and is greater than `number`.
+    /// Requires the label `key` to be a 64-bit decimal integer greater than `number`.
     ///
     /// # Errors
     ///
-    /// If no label can have this key, or if `number` is negative: the server refuses such a selector, as a label value
-    /// starts with a letter or a digit.
+    /// If the key is invalid or `number` is negative. The server rejects negative numbers, because a label value starts
+    /// with a letter or digit.
     pub fn greater(key: &str, number: i64) -> Result<Self, LabelError> {
         Self::one(key, LabelTest::Greater(syntax::check_number(&number.to_string())?))
     }
 
-    /// The label `key` is there, is a decimal integer of 64 bits, and is less than `number`.
+    /// Requires the label `key` to be a 64-bit decimal integer less than `number`.
     ///
     /// # Errors
     ///
@@ -190,7 +191,7 @@ impl LabelSelector {
         Ok(LabelSelector(Form::All(alloc::vec![Requirement::new(key, test)?])))
     }
 
-    /// Matches what both match.
+    /// Combines two selectors. An object must match both.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match (self.0, other.0) {
@@ -213,7 +214,7 @@ impl LabelSelector {
         self.matches_labels(|name| meta.label(name))
     }
 
-    /// True if an object whose labels are looked up by `label` is selected; `None` says that there is no such label.
+    /// True if the labels match. `label` returns the value for a key, or `None` if the label is absent.
     pub fn matches_labels<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
         match &self.0 {
             Form::Nothing => false,
@@ -228,8 +229,8 @@ impl LabelSelector {
         matches!(&self.0, Form::All(requirements) if requirements.is_empty())
     }
 
-    /// True for [`nothing`](Self::nothing). A selector that contradicts itself, such as `a,!a`, matches nothing
-    /// either, but can be sent and is not meant here.
+    /// True only for [`nothing`](Self::nothing). A contradiction such as `a,!a` also matches no object, but can be
+    /// sent, and returns false.
     pub fn is_nothing(&self) -> bool {
         matches!(self.0, Form::Nothing)
     }
@@ -657,7 +658,11 @@ mod tests {
         assert_eq!(error("c,a in (-b,_d").requirement(), "a in (-b,_d"); // not a set, whatever its values
         assert_eq!((error("c,a in (_,-b)").requirement(), error("c,a in (_,-b)").position()), ("a in (_,-b", 10));
         let bad_key = error("ok,a||b=1");
-        assert!(bad_key.to_string().starts_with("label selector \"ok,a||b=1\": at byte 3: \"a||b\" is no label key: "));
+        assert!(
+            bad_key
+                .to_string()
+                .starts_with("label selector \"ok,a||b=1\": at byte 3: \"a||b\" is not a valid label key: ")
+        );
         let SelectorProblem::Label(label) = bad_key.problem() else { panic!("{bad_key}") };
         assert_eq!(label.text(), "a||b");
         assert!(core::error::Error::source(&bad_key).is_none(), "its text is told already");

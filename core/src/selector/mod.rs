@@ -1,8 +1,7 @@
-//! Which objects of a collection: [`LabelSelector`] and [`FieldSelector`].
+//! Label and field selectors.
 //!
-//! A selector is text in a request and a test in memory, and both must mean the same. So there is one parser, it
-//! accepts what the API server accepts, and what it made prints as text that parses to the same selector again. What
-//! it refuses is an error and never a selector that happens to match everything (B107).
+//! A selector means the same in a request as in memory. The parser accepts what the API server accepts, and a printed
+//! selector parses to the same value. Invalid input is an error, never a selector that matches everything.
 //!
 //! ```
 //! use informer_core::selector::LabelSelector;
@@ -26,8 +25,8 @@
 //! # Ok::<(), informer_core::selector::SelectorError>(())
 //! ```
 //!
-//! An informer with a selector sees an object that leaves the selection as deleted, although it still exists (B103):
-//! the server says so, and the object of that notification carries the labels that took it out.
+//! When an object stops matching an informer's selector, the server reports it as deleted although it still exists. The
+//! notification carries the object as the server sent it with that event.
 
 mod error;
 mod field;

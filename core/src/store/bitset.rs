@@ -1,4 +1,4 @@
-//! [`Word`]: slots of a store by the 64, those of one chunk.
+//! Bitset blocks of 64 slots, one per chunk of the store.
 //!
 //! What an index answers lies together more often than not. A word is a chunk's number and a bit for each slot in it, so a
 //! namespace of five hundred objects is nine words, and a chunk that belongs to it as a whole is one step.

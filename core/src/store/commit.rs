@@ -178,9 +178,8 @@ impl<T> core::fmt::Debug for Receipt<T> {
 }
 
 impl<T> Store<T> {
-    /// Looks at what a commit of events is about to change, so that it lies in the processor's caches by then: a driver that
-    /// does this under the read lock holds the write lock for a fraction of the time, and most of that is waiting for
-    /// memory. It changes nothing.
+    /// Prefetches the memory that a commit of events will change. Call it under the read lock to shorten the time under
+    /// the write lock. It changes nothing.
     pub fn warm(&self, commit: &Commit<T>) {
         let Change::Events(items) = &commit.change else { return };
         for item in items {
@@ -196,8 +195,8 @@ impl<T> Store<T> {
         }
     }
 
-    /// Carries out what the machine decided. Runs no user code unless an index was added since the objects were
-    /// decoded; [`Commit::reindex`] sees to that before.
+    /// Applies a change from the informer. Runs no user code if [`Commit::settle`] and [`Commit::reindex`] were called
+    /// first.
     pub fn commit(&mut self, mut commit: Commit<T>) -> Committed<T> {
         commit.settle(&NoGuard, |key| self.fresh_slot(key));
         let mut done = Committed { notifications: commit.told, dropped: Vec::new(), receipt: Receipt::default() };

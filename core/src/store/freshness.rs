@@ -1,8 +1,7 @@
-//! [`Goal`]: whether a cache has a write that we know of.
+//! Checks whether a cache has caught up with a write.
 //!
-//! A write is answered by the server before the watch tells the cache of it. Who reads the cache in between sees the
-//! state from before their own write. A [`Goal`] is the version that the answer carried; asked after each change of the
-//! store, it says when the cache has caught up, or that it never will:
+//! The response to a write arrives before its watch event, so the cache is briefly stale. A [`Goal`] holds the resource
+//! version of the response. Check it after each commit to learn when the cache has caught up, or that it never will:
 //!
 //! ```text
 //!                  ┌─ the store stands for the version, or a later one ─► reached
@@ -10,7 +9,7 @@
 //!                  └─ no comparison, or the server was set back ────────► Unreachable
 //! ```
 //!
-//! Versions are compared by the official rule only (C1, C2). The goal waits for nothing: runtimes do, with a deadline.
+//! Only decimal resource versions are compared. A goal never blocks; the runtimes do the waiting, with a timeout.
 //!
 //! ```
 //! use informer_core::store::{Goal, Seen, Store};
@@ -30,7 +29,7 @@ use crate::object::{Key, Obj, Version};
 use core::cmp::Ordering;
 use core::fmt;
 
-/// A version that a store is to come to.
+/// A resource version that a store should reach.
 #[derive(Clone, Debug)]
 pub struct Goal {
     version: Version,
@@ -38,18 +37,18 @@ pub struct Goal {
     set_backs: Option<u64>,
 }
 
-/// What a store that stands for a version has under a key.
+/// What the cache holds for a key once it has reached a resource version.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Seen<T> {
-    /// The object, at the version or a later one; perhaps another incarnation by now.
+    /// The object, at that version or a later one. It may have been recreated since.
     Present(Obj<T>),
-    /// No object: it was deleted since, or the informer does not select it.
+    /// The object has been deleted, or is outside the informer's scope.
     Absent,
-    /// An older version, although the store stands for the one asked for or a later one: that version was not one of this
-    /// object, or the server lost it in a restore.
+    /// An older version, although the cache has caught up. The requested version did not belong to this object, or was
+    /// lost in a restore.
     Older(Obj<T>),
-    /// The newest version cannot be decoded; with it the last one that could, if there is one.
+    /// The newest version could not be decoded. Holds the last good version, if any.
     Undecodable(Option<Obj<T>>),
 }
 
@@ -69,23 +68,22 @@ impl<T> Seen<T> {
     }
 }
 
-/// Why looking again is of no use.
+/// Why a cache will never reach a resource version.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unreachable {
-    /// One of the two versions is no decimal number, so nobody can say which is later (C2).
+    /// One of the versions is not a decimal number, so they cannot be ordered.
     Incomparable {
         /// The version asked for.
         asked: Version,
-        /// What the store stands for; empty before the first list.
+        /// The version that the store is synced to. Empty before the first list.
         stands_for: Version,
     },
-    /// The server was set back to an older state since the first look: the version may be lost, or be given to another
-    /// write (C25).
+    /// The server was rolled back after the first check. The version may be lost, or reused for another write.
     SetBack {
         /// The version asked for.
         asked: Version,
-        /// What the store stands for now.
+        /// The version that the store is synced to. Empty before the first list.
         stands_for: Version,
     },
 }
@@ -94,17 +92,17 @@ impl fmt::Display for Unreachable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Unreachable::Incomparable { asked, stands_for } if stands_for.is_empty() => {
-                write!(f, "{:?} is no version that can be compared: only decimal numbers can", asked.as_str())
+                write!(f, "{:?} is not a comparable resource version: it must be a decimal number", asked.as_str())
             }
             Unreachable::Incomparable { asked, stands_for } => write!(
                 f,
-                "{:?} cannot be compared with {:?}, for which the cache stands: only decimal numbers can",
+                "{:?} cannot be compared with {:?}, the version of the cache: both must be decimal numbers",
                 asked.as_str(),
                 stands_for.as_str()
             ),
             Unreachable::SetBack { asked, stands_for } => write!(
                 f,
-                "the server was set back to version {stands_for}, so version {asked} may be lost: read the object again"
+                "the server was rolled back to version {stands_for}, so version {asked} may be lost: read the object again"
             ),
         }
     }
@@ -234,7 +232,10 @@ mod tests {
         let mut store = Store::new(1);
         for odd in ["", "0", "abc", "007"] {
             let error = goal(odd).reached(&store).unwrap_err();
-            assert!(format!("{error}").starts_with(&format!("{odd:?} is no version that can be compared")), "{error}");
+            assert!(
+                format!("{error}").starts_with(&format!("{odd:?} is not a comparable resource version")),
+                "{error}"
+            );
         }
         list(&mut store, &[], "abc");
         assert_eq!(goal("abc").reached(&store), Ok(true), "equal is equal");
@@ -256,7 +257,7 @@ mod tests {
         for version in ["50", "105"] {
             list(&mut store, &[pod("a", "3")], version);
             let error = before.reached(&store).unwrap_err();
-            let texts: Vec<_> = ["set back", version, "105"].into_iter().collect();
+            let texts: Vec<_> = ["rolled back", version, "105"].into_iter().collect();
             assert!(texts.iter().all(|text| format!("{error}").contains(text)), "{error}");
         }
         assert_eq!(after.reached(&store), Ok(true));

@@ -1,4 +1,4 @@
-//! The cache of one informer: objects by key, indexes, the version it stands for.
+//! The cache of one informer: objects by key, indexes, and the resource version that it is synced to.
 //!
 //! ```text
 //!            ┌────────── slots: Obj, Obj, –, Obj … (chunks, copied only if a snapshot holds them)
@@ -6,17 +6,15 @@
 //!  index  ───┘  a bucket per value, holding slot numbers
 //! ```
 //!
-//! A [`Store`] is passive: whoever owns it changes it through [`commit`](Store::commit) with what the machine decided,
-//! and gets the [`Notification`]s back. There is one writer. Invariants:
+//! A [`Store`] is passive and has one writer, which passes the informer's output to [`commit`](Store::commit) and
+//! receives [`Notification`](crate::listener::Notification)s. Invariants:
 //!
-//! - every object is found under its key, and only there (I6);
-//! - every index equals a recomputation (I7); no bucket is empty;
-//! - a commit is whole: after it returns, readers see all of it (I6), and the store already has each change whose
-//!   notification it returned (I14).
+//! - Every object is stored under its own key only.
+//! - Every index equals a recomputation from the objects, and no bucket is empty.
+//! - A commit is atomic, and the store contains each change before its notification is returned.
 //!
-//! In debug builds each change of a store of at most 64 objects asserts the first, and that each index agrees with itself;
-//! that it equals a recomputation, which is user code, and all of the third is what tests compare with a naive store
-//! (`core/tests/store.rs`, `indexes.rs`).
+//! Debug builds check the first invariant and the internal consistency of each index after every change to a store of
+//! up to 64 objects. `core/tests/store.rs` and `indexes.rs` check the rest against a naive model.
 //!
 //! ```
 //! use informer_core::store::{IndexDef, Store};
@@ -76,7 +74,8 @@ use index::ValueType;
 use slots::{SlotSet, Slots};
 use smallvec::SmallVec;
 
-/// The cache.
+/// An indexed cache of objects, without locking.
+#[doc(alias = "Indexer", alias = "ThreadSafeStore")]
 pub struct Store<T> {
     slots: Slots<T>,
     by_key: HashTable<u32>,
@@ -118,7 +117,7 @@ impl<T> Clone for Store<T> {
 }
 
 impl<T> Store<T> {
-    /// An empty store. `seed` guards its hash tables against chosen keys; a simulation passes a fixed one.
+    /// Creates an empty store. `seed` protects its hash tables against chosen keys; a simulation passes a fixed one.
     pub fn new(seed: u64) -> Self {
         Store {
             slots: Slots::new(),
@@ -136,12 +135,12 @@ impl<T> Store<T> {
         }
     }
 
-    /// How many objects there are.
+    /// The number of objects.
     pub fn len(&self) -> usize {
         self.slots.len()
     }
 
-    /// True if there are none.
+    /// True if there are no objects.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -151,23 +150,23 @@ impl<T> Store<T> {
         self.populated
     }
 
-    /// The version that the store stands for: every change up to it is applied. Empty before the first list.
+    /// The resource version that the store is synced to: every change up to it is applied. Empty before the first list.
     pub fn version(&self) -> VersionRef<'_> {
         self.version.borrowed()
     }
 
-    /// A number that moves with every object that comes, changes or goes: while it stays, so do all answers about
-    /// objects.
+    /// A counter that increases whenever a cached object is added, replaced or removed.
     pub fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// How often a list was older than what the store stood for: the server was set back (C25).
+    /// How often a list showed that the server was rolled back, for example by an etcd restore.
     pub fn set_backs(&self) -> u64 {
         self.set_backs
     }
 
-    /// The object of a key, `namespace/name` or `name`.
+    /// The last decoded version of the object with this key (`namespace/name` or `name`). See also
+    /// [`lookup`](Self::lookup).
     pub fn get(&self, key: &str) -> Option<&Obj<T>> {
         self.slots.get(self.find(key)?)
     }
@@ -186,12 +185,12 @@ impl<T> Store<T> {
         self.quarantine.iter().map(|(key, rejected)| Undecodable::new(rejected, self.get(key.as_str())))
     }
 
-    /// All objects, in no order that a user may rely on.
+    /// Iterates over all objects in unspecified order.
     pub fn iter(&self) -> impl Iterator<Item = &Obj<T>> {
         self.slots.iter().map(|(_, object)| object)
     }
 
-    /// All objects at this instant, for a walk that holds up nobody.
+    /// Takes a snapshot of all objects, which can be read without blocking the writer.
     pub fn snapshot(&self) -> Snapshot<T> {
         self.slots.snapshot()
     }
@@ -214,7 +213,7 @@ impl<T> Store<T> {
     ///
     /// # Errors
     ///
-    /// If there is no such index, or its values are of another type. `String` reads every index, as its texts.
+    /// If there is no such index, or its values have another type. Every index can be read as `String`.
     pub fn by_value<'a, V: IndexValue>(
         &'a self,
         index: &str,
@@ -224,7 +223,7 @@ impl<T> Store<T> {
         self.by_index(index, &V::to_text(value))
     }
 
-    /// That the index called `index` can be read as one of `V`.
+    /// Checks that the values of `index` can be read as `V`.
     ///
     /// # Errors
     ///
@@ -237,8 +236,8 @@ impl<T> Store<T> {
         Err(IndexError::OtherType { index: String::from(index), holds: holds.name(), asked: asked.name() })
     }
 
-    /// The values in use of the index called `index`, each with the number of its objects, in no fixed order. Whoever must not
-    /// hold the store until all are read has a [`ValueWalk`].
+    /// The values of `index` with their object counts, in unspecified order. Use [`ValueWalk`] to read them without
+    /// borrowing the store throughout.
     ///
     /// # Errors
     ///
@@ -257,17 +256,17 @@ impl<T> Store<T> {
         self.indexes.iter().map(Index::name)
     }
 
-    /// The index functions now in force, for [`DecodeJob::decode`](crate::decode::DecodeJob::decode).
+    /// The current index functions, for [`DecodeJob::decode`](crate::decode::DecodeJob::decode).
     pub fn indexers(&self) -> Indexers<T> {
         self.indexers.clone()
     }
 
-    /// The items whose newest version could not be built, with the reason.
+    /// The errors of all quarantined objects. [`undecodable`](Self::undecodable) also returns their metadata.
     pub fn quarantined(&self) -> impl Iterator<Item = &BadItem> {
         self.quarantine.values().map(|bad| &**bad)
     }
 
-    /// The newest version of a key, if it could not be built.
+    /// The error of the object with this key, if it is quarantined.
     pub fn quarantined_key(&self, key: &str) -> Option<&BadItem> {
         self.quarantine.get(key).map(|bad| &**bad)
     }
@@ -277,7 +276,7 @@ impl<T> Store<T> {
         self.quarantine.contains_key(key)
     }
 
-    /// Puts an object in by hand: for a store without an informer. Gives back what was there.
+    /// Inserts or replaces an object in a store that has no informer. Returns the replaced object.
     pub fn upsert(&mut self, object: Obj<T>) -> Option<Obj<T>> {
         // Looked up first: what that reads of memory is on its way while values are computed.
         let Some(slot) = self.find_bytes(Obj::key_bytes(&object)) else {
@@ -299,10 +298,10 @@ impl<T> Store<T> {
         Some(old)
     }
 
-    /// Puts many objects in by hand, as [`upsert`](Self::upsert) does one, in less time for each: what is to be read of memory
-    /// is waited for together. Of a key that comes twice the last object counts. Gives back what was there, in no fixed order.
+    /// Inserts or replaces many objects. This is faster than repeated [`upsert`](Self::upsert) calls, because memory
+    /// reads overlap. If a key repeats, the last object wins. Returns the replaced objects in unspecified order.
     ///
-    /// An index function that panics keeps out what had not been put in yet; the store stays whole.
+    /// If an index function panics, the remaining objects are not inserted and the store stays consistent.
     ///
     /// ```
     /// use informer_core::store::Store;
@@ -369,19 +368,19 @@ impl<T> Store<T> {
         }
     }
 
-    /// Takes a store apart that is needed no more: its objects and the functions of its indexes are the user's, and are
-    /// dropped by the caller.
+    /// Consumes the store and returns its objects and index functions, so that the caller controls where they are
+    /// dropped.
     pub fn dismantle(self) -> (Snapshot<T>, Indexers<T>) {
         (self.slots.into_snapshot(), self.indexers)
     }
 
-    /// Gives an empty store the state of an earlier run, before anything is committed: readers have it at once, and the
-    /// first list tells what changed since. Of a key that comes twice the last object counts; those before it are given back,
-    /// to be dropped under no lock.
+    /// Fills an empty store with saved state, before the first commit. Readers see it immediately, and the first list
+    /// reports what has changed. If a key repeats, the last object wins; the others are returned, to be dropped outside
+    /// any lock.
     ///
     /// # Panics
     ///
-    /// If the store has an object or stood for a version before: what it has is newer.
+    /// If the store already has an object or a resource version.
     pub fn preload(&mut self, objects: impl IntoIterator<Item = Obj<T>>, version: Version) -> Vec<Obj<T>> {
         assert!(self.is_empty() && self.version.is_empty(), "only an empty store can be preloaded");
         let replaced = self.upsert_all(objects);
@@ -390,7 +389,7 @@ impl<T> Store<T> {
         replaced
     }
 
-    /// Takes an object out by hand: for a store without an informer.
+    /// Removes an object from a store that has no informer.
     pub fn remove(&mut self, key: &str) -> Option<Obj<T>> {
         self.quarantine.remove(key);
         let slot = self.find(key)?;
@@ -436,8 +435,7 @@ impl<T> Store<T> {
         self.indexes.iter().find(|index| source(index.source()))
     }
 
-    /// The object of a key and its place, if it is the newest that the server has of it as far as we know: for
-    /// [`Commit::settle`].
+    /// The slot and object of a key, unless a newer version is quarantined. For use with [`Commit::settle`].
     pub fn fresh_slot(&self, key: &str) -> Option<(Slot, Obj<T>)> {
         let slot = self.find(key).filter(|slot| !self.stale.contains(*slot))?;
         Some((slot, self.slots.get(slot)?.clone()))

@@ -132,7 +132,7 @@ fn iter<T>(chunks: &[Arc<Chunk<T>>]) -> impl Iterator<Item = (Slot, &Obj<T>)> {
     })
 }
 
-/// All objects of a store at one instant. It never changes and holds up nobody.
+/// An immutable view of all objects in a store. Holding it does not block the informer.
 pub struct Snapshot<T> {
     chunks: Vec<Arc<Chunk<T>>>,
     len: usize,
@@ -145,20 +145,20 @@ impl<T> Clone for Snapshot<T> {
 }
 
 impl<T> Snapshot<T> {
-    /// The objects, but for those that lie in memory which another snapshot or the store shares: for who drops what it has
-    /// the last handle of one by one. Of several who do so with snapshots of one instant, one gets each object.
+    /// Yields the objects in chunks that are not shared with the store or another snapshot, so that they can be dropped
+    /// separately. If several snapshots share a chunk, the last one yields it.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         // Never to be the last that drops a chunk: its objects would go in one.
         let chunks = self.chunks.into_iter().filter_map(Arc::into_unique);
         chunks.flat_map(|chunk| UniqueArc::into_inner(chunk).0.into_iter().flatten())
     }
 
-    /// How many objects there are.
+    /// The number of objects.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// True if there are none.
+    /// True if there are no objects.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
@@ -181,7 +181,7 @@ impl<T> Snapshot<T> {
         Part::new(self.chunks.into_iter().map(only), 0)
     }
 
-    /// The objects, in no order that a user may rely on.
+    /// Iterates over the objects in unspecified order.
     pub fn iter(&self) -> impl Iterator<Item = &Obj<T>> {
         self.chunks.iter().flat_map(|chunk| chunk.0.iter().flatten())
     }
@@ -193,8 +193,8 @@ impl<T> Snapshot<T> {
         first.iter().flatten().chain(others.iter().flat_map(|chunk| chunk.0.iter().flatten()))
     }
 
-    /// The first object at or after the place `at`, which moves behind it; `None` at the end. Lets a walk be kept
-    /// beside the snapshot without a borrow.
+    /// Returns the first object at or after position `at` and advances `at` past it, or returns `None` at the end.
+    /// Unlike an iterator, the position does not borrow the snapshot.
     pub fn next(&self, at: &mut usize) -> Option<&Obj<T>> {
         while let Some(chunk) = self.chunks.get(*at / CHUNK) {
             let place = *at % CHUNK;

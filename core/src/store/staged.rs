@@ -1,4 +1,4 @@
-//! [`Staged`]: a list that is being read, beside the store that it will replace.
+//! Collects a list outside the store until it is complete.
 //!
 //! Nothing of it shows before the commit (I5). It holds the slots of the store's objects that the list still has, and
 //! the objects that are new or changed; what stands in neither is gone.

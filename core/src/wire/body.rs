@@ -1,4 +1,4 @@
-//! [`Body`]: what the bytes of an answer mean, behind its content encoding.
+//! Decodes the content encoding of a response body.
 //!
 //! ```
 //! use informer_core::wire::Body;

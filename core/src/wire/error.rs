@@ -13,7 +13,7 @@ use core::fmt;
 /// use informer_core::wire::{Limits, ListDecoder, RawBatch};
 ///
 /// let error = ListDecoder::new(Limits::default()).feed(b"<html>502</html>", &mut RawBatch::new()).unwrap_err();
-/// assert_eq!(error.to_string(), "the body is not JSON of the API; it begins with \"<html>502</html>\"");
+/// assert_eq!(error.to_string(), "the body is not JSON from the Kubernetes API; it begins with \"<html>502</html>\"");
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -69,7 +69,7 @@ impl fmt::Display for WireError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             WireError::NotJson { prefix } => {
-                write!(f, "the body is not JSON of the API; it begins with \"{prefix}\"")
+                write!(f, "the body is not JSON from the Kubernetes API; it begins with \"{prefix}\"")
             }
             WireError::ByteOrderMark => f.write_str(
                 "the body begins with a byte order mark, which JSON must not have; a proxy may have added it",
@@ -78,20 +78,20 @@ impl fmt::Display for WireError {
                 write!(f, "the body is damaged: expected {expected} at byte {at}")
             }
             WireError::NotAnEvent { prefix } => {
-                write!(f, "a frame is no watch event (no \"type\" with an \"object\"); it begins with \"{prefix}\"")
+                write!(f, "a frame is not a watch event (no \"type\" with an \"object\"); it begins with \"{prefix}\"")
             }
             WireError::Truncated => f.write_str("the body ended in the middle; the connection may have been cut"),
             WireError::TooLarge { limit } => {
                 write!(f, "one object is larger than {limit} bytes; raise Limits::frame_bytes if that is legal here")
             }
             WireError::TooDeep { limit } => write!(f, "one object is nested deeper than {limit} brackets"),
-            WireError::Status(status) => write!(f, "the server answered a list with a Status: {status}"),
+            WireError::Status(status) => write!(f, "the list response is a Status: {status}"),
             WireError::NotAList { kind } if kind == "Table" => f.write_str(
-                "the server answered with a Table, which is made for printing; ask for \"application/json\" without \
+                "the response is a Table, which is meant for display; request \"application/json\" without \
                  \"as=Table\"",
             ),
             WireError::NotAList { kind } if kind.is_empty() => {
-                f.write_str("the body is an object without \"kind\" and \"items\", so it is no list")
+                f.write_str("the body is an object without \"kind\" and \"items\", so it is not a list")
             }
             WireError::NotAList { kind } => {
                 write!(f, "the body is a {kind:?}, not a list; does the path name one object?")

@@ -1,4 +1,4 @@
-//! [`excerpt`]: the beginning of a foreign body, fit for a log line.
+//! Truncates and escapes server text for log lines.
 
 use alloc::string::String;
 use core::fmt::Write;

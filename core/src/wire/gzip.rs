@@ -1,4 +1,4 @@
-//! [`Gunzip`]: gzip, piece by piece.
+//! Incremental gzip decompression.
 //!
 //! Servers that compress a watch write one gzip member per flush (C20), so each byte must come out as soon as its
 //! input is there, and one member may follow another. Checksums and sizes are verified: a damaged list must not

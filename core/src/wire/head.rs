@@ -1,4 +1,4 @@
-//! [`Head`]: status code and headers of an answer, as far as the core wants to know them.
+//! The response status and the headers that the core uses.
 //!
 //! ```
 //! use core::time::Duration;

@@ -1,4 +1,4 @@
-//! [`Limits`]: how much of a hostile body is read before it is refused.
+//! Size and depth limits for response bodies.
 
 use super::error::WireError;
 
@@ -20,11 +20,11 @@ pub(crate) const DEPTH: usize = 128;
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Bytes of one frame or item; 16 MiB by default. Values above 1 GiB count as 1 GiB. A decoder holds no more than
-    /// this and an eighth more while its buffer grows, and refuses a frame as soon as it is longer.
+    /// The maximum size of one frame or item in bytes. The default is 16 MiB, and values above 1 GiB count as 1 GiB. A
+    /// longer frame is rejected immediately. The decoder may use an eighth more while its buffer grows.
     pub frame_bytes: usize,
-    /// Nesting of one object, or of another member of a list; 128 by default, and at most. A deeper object is quarantined,
-    /// and the others go on.
+    /// The maximum nesting depth of an object or other list member. The default and upper bound is 128. A deeper object
+    /// is quarantined without affecting the others.
     pub depth: usize,
 }
 

@@ -1,7 +1,7 @@
-//! Everything that crosses the wire: requests out; status codes, lists and watch streams in.
+//! Builds requests and parses list and watch responses.
 //!
-//! All readers are incremental: bytes go in as they arrive, cut anywhere, and what is complete comes out at once. None
-//! panics on any input, and each has a bound on what it holds ([`Limits`]).
+//! All parsers are incremental: they accept chunks split anywhere and emit each item as soon as it is complete. They do
+//! not panic on any input, and their memory is bounded by [`Limits`].
 //!
 //! ```text
 //!                 ┌ Head ── status, Retry-After ──► Status (of a failure)

@@ -1,4 +1,4 @@
-//! [`Request`]: what the core asks an adapter to send, and [`RequestId`], by which the answer is known.
+//! Requests that the core asks a driver to send.
 //!
 //! The adapter adds the address, the credentials and the connection; it decides nothing about the request itself.
 //!
@@ -27,7 +27,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-/// Names one request within its machine; answers quote it. Never used twice.
+/// Matches a response to its request. A state machine never reuses an id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct RequestId(pub u64);
 
@@ -88,11 +88,11 @@ impl fmt::Display for Verb {
 /// One request to the API server.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Request {
-    /// Its name, for the answer.
+    /// The id to pass back with the response.
     pub id: RequestId,
-    /// What it does.
+    /// The API verb.
     pub verb: Verb,
-    /// Path from the root of the server; it is sent as it is.
+    /// The path from the server root, sent unchanged.
     pub path: String,
     /// Parameters in the order of sending, not yet encoded.
     pub query: Vec<(&'static str, String)>,
@@ -100,16 +100,16 @@ pub struct Request {
     pub accept: &'static str,
     /// The `accept-encoding` header.
     pub accept_encoding: &'static str,
-    /// True if no connection from a pool may be used, because the last one is suspected dead.
+    /// True if a new connection is required, because the last one may be dead.
     pub fresh_connection: bool,
-    /// True if the credentials are to be read anew before sending, because the last ones were refused.
+    /// True if the credentials must be reloaded first, because the server rejected them.
     pub refresh_credentials: bool,
-    /// How long name resolution, connect and TLS may take together.
+    /// The timeout for name resolution, connecting and the TLS handshake together.
     pub connect_within: Duration,
 }
 
 impl Request {
-    /// Path and encoded query, as they stand in the request line.
+    /// The path and the percent-encoded query, for the request line.
     pub fn target(&self) -> String {
         let mut target = self.path.clone();
         for (index, (name, value)) in self.query.iter().enumerate() {

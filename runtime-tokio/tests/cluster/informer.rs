@@ -126,7 +126,7 @@ async fn one_informer_serves_all_who_ask_and_other_options_are_a_conflict() {
     let error = factory.try_informer(InformerSpec::<ConfigMap>::new().page_size(7)).unwrap_err();
     assert!(
         matches!(error, Error::Conflict(_))
-            && error.to_string().contains("with another \"page size\": it has 500, and 7 is asked for"),
+            && error.to_string().contains("with another \"page size\": it has 500, but 7 was requested"),
         "{error}"
     );
 }

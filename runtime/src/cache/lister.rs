@@ -1,8 +1,7 @@
-//! [`Lister`]: reading one informer's cache, from any thread or task.
+//! Reads an informer's cache from any thread or task.
 //!
-//! The rules are those of [`informer_core::lister`]; here is the lock around them, taken for the look-up alone: what runs
-//! code of the user's type (labels) looks at counted pointers afterwards, and of a large answer no pointer is cloned under
-//! the lock.
+//! This wraps [`informer_core::lister`] in a lock that is held only for the lookup. User code, such as reading labels,
+//! runs after the lock is released, and the handles of a large result are not cloned under it.
 
 use crate::cache::page_views::Part;
 use crate::cache::pages::{Page, Pages};
@@ -15,8 +14,9 @@ use informer_core::{Key, Obj, Object};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Reads a cache. Cheap to clone; it never waits for the network or for handlers, and it goes on serving the last
-/// known state while the server is away.
+/// Reads an informer's cache. Cheap to clone. It never waits for the network or for handlers, and serves the last known
+/// state while the server is unreachable.
+#[doc(alias = "GenericLister", alias = "Store")]
 pub struct Lister<T> {
     store: Arc<SharedStore<T>>,
     namespace: Option<String>,
@@ -33,10 +33,10 @@ impl<T> Lister<T> {
         Lister { store, namespace: None }
     }
 
-    /// A lister of these objects and of no informer, to test what reads a cache: a function that takes a lister, or a
-    /// reconciler by its [`Context`](crate::controller::Context). Of a key that comes twice the last object counts; the
-    /// [`version`](Self::version) is empty. If none has a namespace, it is the lister of a cluster-scoped collection. For a
-    /// cache that changes, or has indexes, feed an informer: see [`crate::informer::manual`].
+    /// Creates a lister over fixed objects, for testing code that takes a lister or a
+    /// [`Context`](crate::controller::Context). If a key repeats, the last object wins. The [`version`](Self::version)
+    /// is empty. If no object has a namespace, the collection is cluster-scoped. For a cache that changes or has
+    /// indexes, see [`crate::informer::manual`].
     ///
     /// ```
     /// use informer_core::{Key, Obj, Uid, Version};
@@ -51,7 +51,12 @@ impl<T> Lister<T> {
         Lister::new(Arc::new(SharedStore::given(objects)))
     }
 
-    /// The object of a key. Of a cluster-scoped collection the name alone counts, whatever namespace the key has.
+    /// The last decoded version of the object with this key. For a cluster-scoped resource, the key's namespace is
+    /// ignored.
+    ///
+    /// `None` does not prove that the object was deleted, because it may have failed to decode. See
+    /// [`lookup`](Self::lookup).
+    #[doc(alias = "GetByKey")]
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         let scope = self.scope();
         self.store.get(key).filter(|object| scope.is_empty() || object.key().namespace() == scope)
@@ -93,9 +98,9 @@ impl<T> Lister<T> {
         self.store.read(|store| CoreLister::new(store).namespace(self.scope()).get(name).cloned())
     }
 
-    /// A lister of one namespace; `""` means all of them, as in client-go. A cluster-scoped collection has no part that is in
-    /// a namespace, and is read whole: as the API and [`InformerSpec::namespace`](crate::informer::InformerSpec::namespace)
-    /// do it, and because nobody is to be told that a node is gone who only looked in the wrong place.
+    /// Restricts the lister to one namespace; `""` means all, as in client-go. Like
+    /// [`InformerSpec::namespace`](crate::informer::InformerSpec::namespace), it has no effect on a cluster-scoped
+    /// resource, so that an existing node never appears to be deleted.
     pub fn namespace(&self, namespace: &str) -> Self {
         let namespace = self.store.namespace(namespace).to_string();
         Lister { store: Arc::clone(&self.store), namespace: Some(namespace) }
@@ -105,27 +110,27 @@ impl<T> Lister<T> {
         self.namespace.as_deref().unwrap_or_default()
     }
 
-    /// All objects of the lister's scope, as they are at one instant, in no fixed order.
+    /// An unordered snapshot of all objects in the lister's scope.
+    #[doc(alias = "state")]
     pub fn list(&self) -> Objects<T> {
         self.store.read(|store| self.whole(store)).into_objects()
     }
 
-    /// The objects of the lister's scope as they are at one instant, sorted by key, in pages of at most `limit` (0: one
-    /// page with all).
+    /// A snapshot of the lister's scope, sorted by key, in pages of at most `limit` objects (0 for a single page).
     ///
-    /// Sorting is done by the calling thread and holds up nobody. As long as anyone has the [`Pages`], who asks for the
-    /// same while nothing changed shares it.
+    /// The calling thread sorts without holding the cache's lock. While the [`Pages`] is alive and the cache is
+    /// unchanged, identical calls share it.
     pub fn pages(&self, limit: usize) -> Pages<T> {
         let all = LabelSelector::everything();
         Pages::new(self.present(&self.part(&all), |store| self.whole(store)), limit)
     }
 
-    /// The page of at most `limit` objects that follows the one that `token` came with: of the same instant if anyone
-    /// still has its [`Pages`], else of the present state, and [`Page::moved`] says so.
+    /// Returns up to `limit` objects after the page that `token` came with. They come from the same snapshot if its
+    /// [`Pages`] is still alive. Otherwise they come from the current state, and [`Page::moved`] is true.
     ///
     /// # Errors
     ///
-    /// If the token cannot be read, or is of another list: it came from outside.
+    /// If the token is malformed or belongs to a different list.
     pub fn page_after(&self, token: &str, limit: usize) -> Result<Page<T>, TokenError> {
         let all = LabelSelector::everything();
         self.page(&self.part(&all), token, limit, |store| self.whole(store))
@@ -156,46 +161,47 @@ impl<T> Lister<T> {
         view.unwrap_or_else(|| self.present(part, select)).page(limit, Some(&token))
     }
 
-    /// How many objects there are in the lister's scope.
+    /// The number of objects in the lister's scope.
     pub fn len(&self) -> usize {
         self.store.read(|store| CoreLister::new(store).select_namespace(self.scope()).count())
     }
 
-    /// True if there is none in the lister's scope.
+    /// True if the lister's scope has no objects.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The whole cache at this instant, whatever the lister's scope, without copying it.
+    /// A snapshot of the whole cache, regardless of the lister's scope. No object is copied.
     pub fn snapshot(&self) -> Snapshot<T> {
         self.store.snapshot()
     }
 
-    /// The version that the cache stands for; empty before the first list.
+    /// The resource version that the cache is synced to. Empty before the first list.
     pub fn version(&self) -> String {
         self.store.read(|store| store.version().to_string())
     }
 }
 
 impl<T: Object> Lister<T> {
-    /// The objects of the lister's scope that `selector` selects, as they are at one instant, in no fixed order.
+    /// An unordered snapshot of the objects in the lister's scope that match `selector`.
     ///
-    /// With a [label index](crate::informer::InformerHandle::label_index) on a label that it asks for (`k=v`, `k in (a,b)`,
-    /// `k`, `k>5`, `k<5`), this costs the size of the answer; beyond 4,096 such numbers, a look at every object.
+    /// With a [label index](crate::informer::InformerHandle::label_index) on a required label (`k=v`, `k in (a,b)`,
+    /// `k`, `k>5`, `k<5`), this takes time proportional to the result. A comparison that matches more than 4,096
+    /// distinct numbers scans every object.
     pub fn matching(&self, selector: &LabelSelector) -> Objects<T> {
         self.store.read(|store| self.selected(store, selector)).into_objects()
     }
 
-    /// [`pages`](Self::pages) of what `selector` selects.
+    /// Like [`pages`](Self::pages), for the objects that match `selector`.
     pub fn pages_matching(&self, selector: &LabelSelector, limit: usize) -> Pages<T> {
         Pages::new(self.present(&self.part(selector), |store| self.selected(store, selector)), limit)
     }
 
-    /// [`page_after`](Self::page_after), of what `selector` selects.
+    /// Like [`page_after`](Self::page_after), for the objects that match `selector`.
     ///
     /// # Errors
     ///
-    /// As [`page_after`](Self::page_after); a token that was given for another selector is of another list.
+    /// If the token is malformed or was issued for a different list or selector.
     pub fn page_after_matching(
         &self,
         selector: &LabelSelector,
@@ -216,7 +222,8 @@ impl<T> fmt::Debug for Lister<T> {
     }
 }
 
-/// Reads one index, whose values are of type `V`. Text reads every index.
+/// Reads one index whose values have type `V`. Every index can be read as `String`.
+#[doc(alias = "ByIndex")]
 pub struct Index<T, V = String> {
     store: Arc<SharedStore<T>>,
     name: String,
@@ -239,8 +246,8 @@ impl<T, V: IndexValue> Index<T, V> {
         &self.name
     }
 
-    /// The objects that have `value`; none if nobody has it, and none if there is no such index, or not any more:
-    /// [`try_get`](Self::try_get) says so.
+    /// The objects indexed under `value`. The result is also empty if the index does not exist;
+    /// [`try_get`](Self::try_get) reports that as an error.
     pub fn get(&self, value: &V::Query) -> Objects<T> {
         self.try_get(value).unwrap_or_default()
     }
@@ -249,7 +256,7 @@ impl<T, V: IndexValue> Index<T, V> {
     ///
     /// # Errors
     ///
-    /// If the index was removed, or made anew with values of another type.
+    /// If the index was removed, or recreated with another value type.
     pub fn try_get(&self, value: &V::Query) -> Result<Objects<T>, IndexError> {
         let text = V::to_text(value); // perhaps user code, so before the lock
         let selected =
@@ -258,6 +265,7 @@ impl<T, V: IndexValue> Index<T, V> {
     }
 
     /// The keys of the objects that have `value`, sorted.
+    #[doc(alias = "IndexKeys")]
     pub fn keys(&self, value: &V::Query) -> Vec<Key> {
         let mut keys: Vec<Key> = self.get(value).iter().map(|object| object.key().to_key()).collect();
         keys.sort_unstable();
@@ -274,12 +282,14 @@ impl<T, V: IndexValue> Index<T, V> {
         self.store.read(count).unwrap_or(0)
     }
 
-    /// The values in use at one instant, sorted; none if the index was removed. Their texts are copied a few thousand at a time,
-    /// so that no change has to wait for all of them, and anew if a value came or went meanwhile; at the ninth time at once.
+    /// A sorted snapshot of the values in use, or nothing if the index was removed. Values are copied a few thousand at
+    /// a time to avoid blocking the informer. The copy restarts if the set of values changes, and the ninth attempt
+    /// copies all at once.
     ///
     /// # Panics
     ///
-    /// If `V` is a type of your own that does not read a text which it wrote.
+    /// If `V` is a custom type whose `from_text` rejects the output of its `to_text`.
+    #[doc(alias = "ListIndexFuncValues")]
     pub fn values(&self) -> Vec<V> {
         let mut walk = ValueWalk::default();
         let mut step = || {

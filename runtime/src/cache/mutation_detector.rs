@@ -1,14 +1,13 @@
-//! [`MutationCheck`]: finds who changes a cached object.
+//! Detects changes to cached objects through interior mutability.
 //!
-//! Objects in a cache are shared: with readers, with handlers, with the store's own indexes. A type without interior
-//! mutability cannot be changed there, and needs no check. One with cells, locks or atomics can be, silently, and then an
-//! index is wrong, `old` is not what was true before, and a selector finds what it should not. For such types: a hash of
-//! the content is taken before an object can be seen by anybody (of a preloaded one, when its informer starts), and
-//! compared again in each period, when the object is replaced and when it is deleted. What differs is told by its key.
+//! Readers, handlers and indexes share cached objects. Changing one through a cell, lock or atomic silently corrupts
+//! indexes, selector results and the `old` object of updates. Types without interior mutability need no check. The
+//! detector hashes each object before it becomes visible (a preloaded one, when the informer starts). It compares the
+//! hash periodically and when the object is replaced or deleted, and reports the key on a mismatch.
 //!
-//! It is for tests and for hunting a bug: each period costs a hash of every object. They are taken by the informer's
-//! driver, [`SLICE`] at a time, so that neither events nor what else has this driver or its thread wait long. A longer list
-//! shows when the last part of it is hashed, whole as ever. Off, which it is unless asked for, it costs nothing.
+//! Use it in tests and for debugging, since each period hashes every object. The driver hashes [`SLICE`] objects at a
+//! time, so that other work is not delayed for long. A longer list becomes visible, atomically, once all of it is
+//! hashed. The detector is off by default and then costs nothing.
 //!
 //! ```
 //! use informer_core::{DynamicObject, Resource};
@@ -40,11 +39,11 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 
-/// Objects that are hashed or compared before the driver looks for events again: a millisecond, with a hash of a microsecond
-/// each.
+/// The number of objects hashed before the driver checks for events again: about a millisecond, at a microsecond per
+/// hash.
 pub const SLICE: usize = 1_024;
 
-/// The period, unless another is asked for: as client-go's.
+/// The default check period, the same as client-go's.
 pub const DEFAULT_PERIOD: Duration = Duration::from_secs(1);
 
 /// The wait between two slices: other informers of the same driver have their turn.
@@ -52,7 +51,8 @@ pub(crate) const BETWEEN_SLICES: Duration = Duration::from_millis(1);
 
 type ContentHash<T> = dyn Fn(&T) -> u64 + Send + Sync;
 
-/// How cached objects are checked; see the [module](self).
+/// Settings for detecting changes to cached objects; see the [module](self).
+#[doc(alias = "CacheMutationDetector")]
 pub struct MutationCheck<T> {
     hashes: Vec<Arc<ContentHash<T>>>,
     period: Duration,
@@ -60,13 +60,13 @@ pub struct MutationCheck<T> {
 }
 
 impl<T> MutationCheck<T> {
-    /// With a function that gives the same number for the same content. One that panics on an object leaves it unchecked.
+    /// Checks objects with a custom hash function. An object on which it panics is not checked.
     pub fn new(hash: impl Fn(&T) -> u64 + Send + Sync + 'static) -> Self {
         let hash = Quiet::new(hash);
         MutationCheck { hashes: vec![Arc::new(move |value: &T| hash(value))], period: DEFAULT_PERIOD, panics: false }
     }
 
-    /// With the type's own `Hash`.
+    /// Checks objects with the type's `Hash` implementation.
     pub fn by_hash() -> Self
     where
         T: Hash,
@@ -78,14 +78,14 @@ impl<T> MutationCheck<T> {
         })
     }
 
-    /// Compares each object once in this period; at least a millisecond.
+    /// Sets how often each object is checked. The minimum is one millisecond.
     pub fn every(mut self, period: Duration) -> Self {
         self.period = period.max(BETWEEN_SLICES);
         self
     }
 
-    /// Panics in the informer's driver beside telling the observer: on tokio the informer ends, its handlers with it;
-    /// on threads, where all informers of a factory have one driver, the factory stops. For tests.
+    /// Panics in the informer's driver after reporting a mutation, for use in tests. On an async runtime this stops the
+    /// informer and its handlers. On the blocking runtime, where informers share a driver, it stops the factory.
     pub fn panicking(mut self) -> Self {
         self.panics = true;
         self

@@ -1,7 +1,7 @@
-//! [`OwnWrites`]: a cache with our own writes on top, until it has them.
+//! Shows a program's own writes on top of a cache until the cache catches up.
 //!
-//! The rules are those of [`informer_core::overlay`]; here is the lock around them. Each `OwnWrites` stands for itself:
-//! one per controller is the usual number, and clones share it.
+//! This wraps [`informer_core::lister::overlay`] in a lock. Each `OwnWrites` is independent and is shared by its
+//! clones. One per controller is typical.
 
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -17,7 +17,7 @@ use informer_core::store::Store;
 use informer_core::{Key, Obj, Object, Uid, Version};
 use std::fmt;
 
-/// Reads a cache, with the answers to our own writes in the place of what is older. Cheap to clone.
+/// Reads a cache, substituting the responses to your own writes for older cached objects. Cheap to clone.
 ///
 /// ```
 /// use informer_core::{DynamicObject, Obj, Object, Resource};
@@ -38,6 +38,7 @@ use std::fmt;
 /// assert!(own.get(&key).is_some() && informer.lister().get(&key).is_none());
 /// # Ok::<(), informer_runtime::Error>(())
 /// ```
+#[doc(alias = "MutationCache")]
 pub struct OwnWrites<T> {
     own: Arc<Own<T>>,
     store: Arc<SharedStore<T>>,
@@ -64,16 +65,16 @@ impl<T> OwnWrites<T> {
         OwnWrites { own: Arc::new(Own(Mutex::default())), store }
     }
 
-    /// Shows what the server answered to a create, update or patch; see [`Overlay::put`].
+    /// Records the response to a create, update or patch; see [`Overlay::put`].
     ///
     /// # Errors
     ///
-    /// If it cannot be shown before the cache has it: its version cannot be compared, or too many wait.
+    /// If the resource version cannot be compared, or too many writes are pending.
     pub fn put(&self, object: Obj<T>) -> Result<bool, OverlayError> {
         self.write(object.key().to_key(), |overlay, store| overlay.put(store, object.clone()))
     }
 
-    /// Hides what the server said it deleted; see [`Overlay::deleted`].
+    /// Hides an object whose deletion the server confirmed; see [`Overlay::deleted`].
     ///
     /// # Errors
     ///
@@ -83,7 +84,7 @@ impl<T> OwnWrites<T> {
         self.write(key.clone(), |overlay, store| overlay.deleted(store, key, uid, version))
     }
 
-    /// Takes back what was said of a key: the cache alone counts.
+    /// Discards the recorded write for a key, so that reads use the cache again.
     pub fn forget(&self, key: &Key) {
         let key = self.store.key(key.clone());
         self.write(key.clone(), |overlay, _| overlay.forget(key.as_str()));
@@ -100,21 +101,21 @@ impl<T> OwnWrites<T> {
         written
     }
 
-    /// The object of a key; of a cluster-scoped collection the name alone counts, as for a [`Lister`](crate::cache::lister::Lister).
+    /// The object with this key. For a cluster-scoped resource, the key's namespace is ignored.
     pub fn get(&self, key: &Key) -> Option<Obj<T>> {
         let key = self.store.key(key.clone());
         let overlay = self.own.0.lock();
         self.store.read(|store| overlay.get(store, key.as_str()).cloned())
     }
 
-    /// All objects, as they are at one instant, in no fixed order.
+    /// An unordered snapshot of all objects.
     pub fn list(&self) -> Vec<Obj<T>> {
         let (objects, own) = self.at_one_instant(|store| Lister::new(store).select_namespace("").detach());
         own.over(objects.into_objects(), |_| true)
     }
 
-    /// Lets go of the own writes that the cache has come past, and tells each of them, once: also what somebody else
-    /// deleted before the cache ever had it. Reads are right without it; it makes room.
+    /// Removes and returns the writes that the cache has caught up with, including objects that were deleted before
+    /// they reached the cache. Reads are correct without this call; it only frees room.
     pub fn settle(&self) -> Vec<Settled<T>> {
         let mut overlay = self.own.0.lock();
         self.store.read(|store| overlay.settle(store))
@@ -126,21 +127,21 @@ impl<T> OwnWrites<T> {
         self.store.read(|store| (select(store), overlay.standing(store)))
     }
 
-    /// Own writes that are held.
+    /// The number of recorded writes.
     pub fn len(&self) -> usize {
         self.own.0.lock().len()
     }
 
-    /// True if none is held.
+    /// True if no write is recorded.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
 impl<T: Object> OwnWrites<T> {
-    /// Shows what the server answered to the deletion of `seen`: hides it if it is gone, up to the version of the answer or
-    /// else that of `seen`, and shows the object of the answer if it waits for finalizers or a grace period. False if the
-    /// cache knows already, or the answer has nothing to show.
+    /// Records the response to deleting `seen`. A deleted object is hidden up to the response's version, or else that
+    /// of `seen`. An object that waits for finalizers or a grace period is shown as returned. Returns false if the
+    /// cache has already caught up or the response has nothing to record.
     ///
     /// # Errors
     ///
@@ -157,7 +158,7 @@ impl<T: Object> OwnWrites<T> {
         }
     }
 
-    /// The objects of a namespace (`""`: of all) that `selector` selects, as they are at one instant, in no fixed order.
+    /// An unordered snapshot of the objects in a namespace (`""` for all) that match `selector`.
     pub fn matching(&self, namespace: &str, selector: &LabelSelector) -> Vec<Obj<T>> {
         let namespace = self.store.namespace(namespace);
         let (objects, own) = self.at_one_instant(|store| Lister::new(store).select(namespace, selector).detach());

@@ -1,7 +1,7 @@
-//! [`Pages`]: a list at one instant in pieces, for clients that come back with a token.
+//! Pages through a snapshot of a cache with continuation tokens.
 //!
-//! Who holds a [`Pages`] decides how long its instant can be read: as long as it lives, its tokens lead to more of the
-//! same. Nothing else holds old objects in memory. Afterwards the tokens go on in the present state, and the page says so.
+//! Tokens continue in the same snapshot for as long as its [`Pages`] is alive; nothing else keeps old objects in
+//! memory. After that they continue in the current state, and the page reports it.
 //!
 //! ```
 //! use informer_core::{DynamicObject, Obj};
@@ -35,7 +35,7 @@ use std::fmt;
 
 pub use informer_core::lister::{Page, PageToken};
 
-/// A list at one instant, sorted by key, and how many objects make a page. Cheap to clone.
+/// A snapshot sorted by key and divided into pages. Cheap to clone.
 pub struct Pages<T> {
     view: Arc<View<T>>,
     limit: usize,
@@ -52,7 +52,7 @@ impl<T> Pages<T> {
         Pages { view, limit }
     }
 
-    /// How many objects there are on all pages together.
+    /// The total number of objects.
     pub fn len(&self) -> usize {
         self.view.len()
     }
@@ -72,16 +72,16 @@ impl<T> Pages<T> {
         self.view.page(self.limit, None).expect("no token, no fault of one")
     }
 
-    /// The page that a token leads to. If the token is of another instant, the page is what follows its key in this one.
+    /// The page after `token`. A token from another snapshot continues after its key in this one.
     ///
     /// # Errors
     ///
-    /// If the token is of another list.
+    /// If the token belongs to a different list.
     pub fn after(&self, token: &PageToken) -> Result<Page<T>, TokenError> {
         self.view.page(self.limit, Some(token))
     }
 
-    /// All pages, one at least.
+    /// Iterates over the pages. There is always at least one.
     pub fn iter(&self) -> impl Iterator<Item = Page<T>> {
         self.view.pages(self.limit)
     }

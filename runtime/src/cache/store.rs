@@ -1,11 +1,11 @@
-//! [`SharedStore`]: a core store behind its lock.
+//! The core store behind a lock.
 //!
-//! There is one writer at a time: the informer's driver, or whoever adds or removes an index. The lock that readers take
-//! is held for a few events at a time, never while user code runs and never while objects are dropped; a list with many
-//! changes is built aside and swapped in.
+//! There is one writer at a time: the informer's driver, or a caller that adds or removes an index. Readers are blocked
+//! for only a few events at a time, and never while user code runs or objects are dropped. A list with many changes is
+//! applied to a copy, which is then swapped in.
 //!
-//! The writer is held while index functions and comparisons of contents run. Such code may read, and is refused whatever
-//! waits for a writer, this one or another: each change is a section of its thread (`guard/section.rs`).
+//! Index functions and content comparisons run under the writer's mutex. They may read, but any call that would wait
+//! for a writer is rejected (`guard/lock_order.rs`).
 
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -115,8 +115,8 @@ impl<T> SharedStore<T> {
         Changing { _writer, _section: lock_order::enter(Held::Writer { of: Arc::clone(&self.of), doing }) }
     }
 
-    /// The object of a key. Where objects have no namespace the name alone counts: whoever looks for a node with a namespace
-    /// must not be told that it is gone.
+    /// The last decoded version of the object with this key. For a cluster-scoped resource, the key's namespace is
+    /// ignored.
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         let store = self.reading();
         let found = store.get(key.as_ref());
@@ -143,7 +143,7 @@ impl<T> SharedStore<T> {
         self.reading().undecodable().collect()
     }
 
-    /// All objects at this instant, for a walk that holds up nobody.
+    /// Takes a snapshot of all objects, which can be read without blocking the informer.
     pub fn snapshot(&self) -> Snapshot<T> {
         self.reading().snapshot()
     }

@@ -135,7 +135,7 @@ fn a_wait_for_what_cannot_be_compared_fails_at_once_and_names_both() {
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
     let text = behind(informer.wait_at_least(&version("7a"), PATIENCE)).to_string();
-    assert!(text.contains("\"7a\" cannot be compared with \"5\", for which the cache stands"), "{text}");
+    assert!(text.contains("\"7a\" cannot be compared with \"5\", the version of the cache"), "{text}");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn a_server_that_is_set_back_ends_every_wait_with_an_error() {
         hand.set_back("3", &[object("a", "3", "")]);
         assert_eq!(informer.lister().version(), "3");
         let error = behind(waiter.join().unwrap());
-        assert!(error.to_string().contains("set back to version 3, so version 9 may be lost"), "{error}");
+        assert!(error.to_string().contains("rolled back to version 3, so version 9 may be lost"), "{error}");
     });
 }
 

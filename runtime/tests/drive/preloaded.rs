@@ -152,9 +152,9 @@ fn the_state_of_one_run_is_written_as_lines_and_begins_the_next() {
     };
     let saved = read(&spec()).unwrap();
     let elsewhere = read(&spec().namespace("web")).unwrap_err().to_string();
-    assert!(elsewhere.starts_with("the saved state is that of pods, not of pods in namespace \"web\""), "{elsewhere}");
+    assert!(elsewhere.starts_with("the saved state belongs to pods, not to pods in namespace \"web\""), "{elsewhere}");
     let elsewhere = second.informer(spec().namespace("web").preloaded(saved.clone())).unwrap_err().to_string();
-    assert!(elsewhere.starts_with("the saved state is that of pods, not of pods in namespace \"web\""), "{elsewhere}");
+    assert!(elsewhere.starts_with("the saved state belongs to pods, not to pods in namespace \"web\""), "{elsewhere}");
     let again = second.informer(spec().preloaded(saved)).unwrap();
     assert_eq!((versions(&again), again.lister().version()), (versions(&informer), "6".to_string()));
     assert!(again.saved().is_some(), "a run that never reached its server can be saved as it began");
@@ -174,8 +174,7 @@ fn a_state_in_another_form_is_refused_where_it_is_read_and_where_the_informer_is
     assert!(read(spec().schema("pods v1")).is_ok());
     let by_type = std::any::type_name::<DynamicObject>();
     for (spec, wanted) in [(spec().schema("pods v2"), "pods v2"), (spec(), by_type)] {
-        let expected =
-            format!("the objects of the saved state are of the form pods v1, not {wanted}: begin without it");
+        let expected = format!("the saved state has schema pods v1, not {wanted}; start without it");
         assert_eq!(factory().informer(spec.preloaded(saved.clone())).unwrap_err().to_string(), expected);
     }
     assert!(read(spec().schema("pods v2")).is_err() && read(spec()).is_err());
@@ -183,5 +182,5 @@ fn a_state_in_another_form_is_refused_where_it_is_read_and_where_the_informer_is
         [r#"{"informerState":1,"of":"pods","schema":"mine::Pod","resourceVersion":"9","objects":0}"#],
         |json| DynamicObject::decode(json.as_bytes(), &pods()),
     );
-    assert!(of_a_type.unwrap_err().to_string().contains("are of the form mine::Pod, not informer_core::"));
+    assert!(of_a_type.unwrap_err().to_string().contains("has schema mine::Pod, not informer_core::"));
 }

@@ -1,20 +1,17 @@
-//! [`Saved`]: the state of a cache, to begin the next run with.
+//! Saves a cache, so that the next run can start from it.
 //!
-//! A program that starts has an empty cache until its first list is complete, and cannot know what was deleted while it
-//! was away. Given the state of an earlier run ([`Store::preload`], [`InformerConfig::preloaded`]):
+//! A program normally starts with an empty cache and cannot know what was deleted while it was down. With saved state
+//! ([`Store::preload`], [`InformerConfig::preloaded`]):
 //!
-//! - readers have it at once; nobody is synced before the first complete list of this run;
-//! - that list is asked for at the saved version or a later one, as a relist is, and nothing that is unchanged is decoded;
-//! - handlers are told nothing before it is complete. Then each one that was there is told of what was saved, as its
-//!   initial state (`initial` is true), then of the difference with cause [`Relist`](crate::listener::Cause::Relist):
-//!   added, updated, deleted with an unknown final state; then it is synced. So each object that is unchanged is told
-//!   once, and added → updated* → deleted holds for what is not (I11);
-//! - a handler that comes later is told of the present state, as ever (I19).
+//! - Readers see the saved objects immediately, but nothing is synced before the first complete list.
+//! - That list is requested at the saved version or later. Objects with an unchanged content hash are not decoded.
+//! - Once the list is complete, each handler receives the saved objects as initial adds, then the differences with
+//!   cause [`Relist`](crate::listener::Cause::Relist), and is then synced. Deletes have an unknown final state.
+//! - A handler added later receives the current state, as usual.
 //!
-//! As text it is lines of JSON: one that says of what and how many, then one per object. How an object becomes JSON and
-//! back is the caller's choice: identity and version stand beside it, whatever a transform left of it. The first line also
-//! names the type of the objects, or what the caller calls their form: what another program, or an earlier one, has
-//! written in another form is refused, and never half understood.
+//! The format is JSON Lines: a header, then one line per object. The caller converts values to and from JSON; the key,
+//! uid and version are stored separately, so a transform may drop them. The header names the collection and the schema,
+//! and a mismatch is an error. `docs/stored-formats.md` lists the fields.
 //!
 //! ```
 //! use informer_core::store::checkpoint::Saved;
@@ -35,7 +32,7 @@
 //! assert!(!store.is_populated() && store.version() == *"9");
 //! ```
 //!
-//! Of a type that serde writes and reads:
+//! With a type that implements serde's traits:
 //!
 //! ```
 //! use informer_core::store::checkpoint::{Saved, SavedError};
@@ -80,7 +77,7 @@ use xxhash_rust::xxh64::xxh64;
 /// The form of the lines.
 const FORM: u32 = 1;
 
-/// The objects of a collection at one version.
+/// The objects of a collection at one resource version, from which a later run can start.
 #[derive(Clone)]
 pub struct Saved<T> {
     of: String,
@@ -133,16 +130,15 @@ struct Read<'a> {
 }
 
 impl<T> Saved<T> {
-    /// The objects that a collection had at `version`. `of` says which collection, as an informer's
-    /// [`Scope`](crate::informer::registry::Scope) prints; empty if nobody is to check it.
+    /// Creates a state from the objects of a collection at `version`. `of` names the collection, as in `pods in
+    /// namespace "web"`; an empty string turns that check off.
     pub fn new(of: &str, objects: impl IntoIterator<Item = Obj<T>>, version: Version) -> Self {
         let schema = type_name::<T>().to_string();
         Saved { of: of.to_string(), origin: None, schema, objects: objects.into_iter().collect(), version }
     }
 
-    /// With a name of one's own for the form of the objects, in place of that of their type: to be changed whenever what an
-    /// earlier run has written is not to be read. The compiler's name does not change with the fields of a type or with what
-    /// a transform leaves of an object.
+    /// Sets the schema name, which defaults to the name of `T`. Change it whenever the type's fields or the transform
+    /// change, so that older files are rejected: the type name does not reflect such changes.
     #[must_use]
     pub fn with_schema(mut self, schema: &str) -> Self {
         self.schema = schema.to_string();
@@ -176,18 +172,19 @@ impl<T> Saved<T> {
         SavedError::check_schema(&self.schema, schema)
     }
 
-    /// What a store holds, if it stands for a version. What could not be decoded is left out: the next list has it.
+    /// Captures a store, or returns `None` if it has no resource version yet. Undecodable versions are omitted; the
+    /// next list finds them again.
     pub fn of_store(of: &str, store: &Store<T>) -> Option<Self> {
         let version = store.version().to_version();
         (!version.is_empty()).then(|| Saved::new(of, store.iter().cloned(), version))
     }
 
-    /// Of which collection; may be empty.
+    /// The name of the collection. May be empty.
     pub fn of(&self) -> &str {
         &self.of
     }
 
-    /// The form of the objects: the name of their type, unless [another](Self::with_schema) was given.
+    /// The schema name: the name of `T`, unless [overridden](Self::with_schema).
     pub fn schema(&self) -> &str {
         &self.schema
     }
@@ -197,17 +194,17 @@ impl<T> Saved<T> {
         &self.objects
     }
 
-    /// The version that they stand for together.
+    /// The resource version that the cache was synced to.
     pub fn version(&self) -> &Version {
         &self.version
     }
 
-    /// Takes it apart: objects and version.
+    /// Returns the objects and the resource version.
     pub fn into_parts(self) -> (Vec<Obj<T>>, Version) {
         (self.objects, self.version)
     }
 
-    /// The lines to write, without their line feeds. `json` gives the JSON of one value.
+    /// Serializes the state as lines without line feeds. `json` serializes one value.
     pub fn lines<'a>(
         &'a self,
         json: impl Fn(&T) -> Result<String, DecodeError> + 'a,
@@ -245,12 +242,13 @@ impl<T> Saved<T> {
         core::iter::once(header).chain(self.objects.iter().enumerate().map(line))
     }
 
-    /// Reads what [`lines`](Self::lines) wrote. `build` makes a value of its JSON; a transform is not run again by anyone.
+    /// Parses the output of [`lines`](Self::lines). `build` deserializes one value. Transforms are not applied again.
     ///
     /// # Errors
     ///
-    /// [`SavedError`] names the line: one that cannot be read or built, a state of another collection than `of` (if both
-    /// say of which) or of another type than `T`, lines that are missing or too many. Then begin without it.
+    /// If a line is invalid, missing or extra, or the state belongs to another collection than `of` (when both are
+    /// named) or another type than `T`. Module paths in type names are ignored. After an error, start without saved
+    /// state.
     pub fn read<'a>(
         of: &str,
         lines: impl IntoIterator<Item = &'a str>,
@@ -259,7 +257,7 @@ impl<T> Saved<T> {
         Saved::read_as(of, type_name::<T>(), lines, build)
     }
 
-    /// The same for a form with a name of [one's own](Self::with_schema).
+    /// Parses a state that was written with a [custom schema name](Self::with_schema).
     ///
     /// # Errors
     ///
@@ -292,11 +290,11 @@ impl<T> Saved<T> {
         mut build: impl FnMut(&str) -> Result<T, DecodeError>,
     ) -> Result<Self, SavedError> {
         let mut lines = lines.into_iter();
-        let header = lines.next().ok_or_else(|| SavedError::at(1, "there is none, not even the first"))?;
+        let header = lines.next().ok_or_else(|| SavedError::at(1, "the file is empty"))?;
         let header: Header<'_> = serde_json::from_str(header).map_err(|error| SavedError::at(1, error))?;
         if header.informer_state != FORM {
             let form = header.informer_state;
-            return Err(SavedError::at(1, format_args!("it is of form {form}, and form {FORM} is understood")));
+            return Err(SavedError::at(1, format_args!("unsupported format version {form}, expected {FORM}")));
         }
         let saved = Saved {
             of: header.of.into_owned(),
@@ -323,7 +321,7 @@ impl<T> Saved<T> {
         }
         if objects.len() != header.objects {
             let (has, said) = (objects.len(), header.objects);
-            return Err(SavedError::at(has + 1, format_args!("it is the last one, of {has} objects, not {said}")));
+            return Err(SavedError::at(has + 1, format_args!("the file ends after {has} objects, expected {said}")));
         }
         Ok(Saved { schema: schema.to_string(), objects, ..saved })
     }
@@ -345,25 +343,25 @@ impl<T> fmt::Debug for Saved<T> {
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SavedError {
-    /// A line is of no use.
+    /// A line is invalid.
     Line {
-        /// Which one, from 1.
+        /// The line number, starting at 1.
         line: usize,
         /// What is wrong with it.
         reason: String,
     },
-    /// It is the state of another collection: all of its objects would be told as deleted.
+    /// The state belongs to another resource, API version, namespace or selector.
     Other {
-        /// Whose state it is.
+        /// The collection that was saved.
         is: String,
-        /// Whose was wanted.
+        /// The expected collection.
         wanted: String,
     },
-    /// Its objects have another form.
+    /// The objects were saved with another schema name.
     OtherSchema {
-        /// Which one.
+        /// The saved schema name.
         is: String,
-        /// Which one was wanted.
+        /// The expected schema name.
         wanted: String,
     },
 }
@@ -373,11 +371,11 @@ impl SavedError {
         SavedError::Line { line, reason: reason.to_string() }
     }
 
-    /// That a state of `is` may begin an informer of `wanted`; what is empty says nothing.
+    /// Checks that two collection names match. An empty name matches any other.
     ///
     /// # Errors
     ///
-    /// [`SavedError::Other`] if not.
+    /// [`SavedError::Other`] if they differ.
     pub fn check_of(is: &str, wanted: &str) -> Result<(), Self> {
         if is == wanted || is.is_empty() || wanted.is_empty() {
             return Ok(());
@@ -385,11 +383,11 @@ impl SavedError {
         Err(SavedError::Other { is: is.to_string(), wanted: wanted.to_string() })
     }
 
-    /// The same of the form of the objects.
+    /// Checks that two schema names match. An empty name matches any other.
     ///
     /// # Errors
     ///
-    /// [`SavedError::OtherSchema`] if it is another one.
+    /// [`SavedError::OtherSchema`] if they differ.
     pub fn check_schema(is: &str, wanted: &str) -> Result<(), Self> {
         if is == wanted || is.is_empty() || wanted.is_empty() {
             return Ok(());
@@ -403,10 +401,10 @@ impl fmt::Display for SavedError {
         match self {
             SavedError::Line { line, reason } => write!(f, "line {line} of a saved state: {reason}"),
             SavedError::Other { is, wanted } => {
-                write!(f, "the saved state is that of {is}, not of {wanted}: begin without it, or with the right one")
+                write!(f, "the saved state belongs to {is}, not to {wanted}; start without it or use the matching file")
             }
             SavedError::OtherSchema { is, wanted } => {
-                write!(f, "the objects of the saved state are of the form {is}, not {wanted}: begin without it")
+                write!(f, "the saved state has schema {is}, not {wanted}; start without it")
             }
         }
     }
@@ -460,18 +458,18 @@ mod tests {
         let mut newer = whole.clone();
         newer[0] = newer[0].replace(":1,", ":2,");
         for (lines, wanted) in [
-            (&whole[..0], "line 1 of a saved state: there is none"),
+            (&whole[..0], "line 1 of a saved state: the file is empty"),
             (&whole[1..], "line 1 of a saved state: missing field"),
-            (&whole[..2], "line 2 of a saved state: it is the last one, of 1 objects, not 2"),
+            (&whole[..2], "line 2 of a saved state: the file ends after 1 objects, expected 2"),
             (&odd[..], "line 3 of a saved state: \"a/b/c\" is not a valid key"),
             (&unbuilt[..], "line 2 of a saved state: web/a at version 7 cannot be used"),
-            (&newer[..], "line 1 of a saved state: it is of form 2, and form 1 is understood"),
+            (&newer[..], "line 1 of a saved state: unsupported format version 2, expected 1"),
         ] {
             let error = read("numbers", lines).unwrap_err().to_string();
             assert!(error.starts_with(wanted), "{error}");
         }
         let error = read("letters", &whole).unwrap_err().to_string();
-        assert!(error.starts_with("the saved state is that of numbers, not of letters"), "{error}");
+        assert!(error.starts_with("the saved state belongs to numbers, not to letters"), "{error}");
         assert!(read("", &whole).is_ok());
     }
 
@@ -483,7 +481,7 @@ mod tests {
             Saved::<String>::read_as("numbers", schema, lines, |json| Ok(json.to_string())).map(|saved| saved.schema)
         };
         let error = as_text("text").unwrap_err().to_string();
-        assert_eq!(error, "the objects of the saved state are of the form u32, not text: begin without it");
+        assert_eq!(error, "the saved state has schema u32, not text; start without it");
         let own = saved().with_schema("numbers v2");
         let own: Vec<String> = own.lines(|value| Ok(value.to_string())).collect::<Result<_, _>>().unwrap();
         assert!(

@@ -10,8 +10,9 @@ use alloc::string::String;
 use foldhash::fast::SeedableRandomState;
 
 impl<T> Store<T> {
-    /// Adds an index and fills it with what is there. Runs the index function on every object; a runtime that wants no
-    /// user code under its lock takes the three steps one by one, the second of them under no lock.
+    /// Adds an index and runs its function on every object. To keep user code out of a lock, call
+    /// [`begin_index`](Self::begin_index), [`IndexBuild::build`] (unlocked) and [`install_index`](Self::install_index)
+    /// instead.
     ///
     /// # Errors
     ///
@@ -21,7 +22,7 @@ impl<T> Store<T> {
         self.install_index(prepared)
     }
 
-    /// The first step to a new index: what is there now.
+    /// Starts a new index by taking a snapshot of the store.
     ///
     /// # Errors
     ///
@@ -31,8 +32,7 @@ impl<T> Store<T> {
         Ok(IndexBuild { def, snapshot: self.snapshot(), hasher: self.hasher.clone() })
     }
 
-    /// The last step: the index is there. It costs a look at each chunk of objects; what changed since the first step is
-    /// computed here.
+    /// Installs a prepared index. Checks each chunk of objects and indexes those that changed since the snapshot.
     ///
     /// # Errors
     ///
@@ -57,12 +57,12 @@ impl<T> Store<T> {
         if self.has_index(def.name()) { Err(IndexError::Exists(String::from(def.name()))) } else { Ok(()) }
     }
 
-    /// Takes an index away, and gives it back: to drop a large one takes time, which no reader should wait for, and what its
-    /// function has captured is the user's.
+    /// Removes an index and returns it. Drop it outside any lock: that takes time and drops whatever its function
+    /// captured.
     ///
     /// # Errors
     ///
-    /// If there is none of this name.
+    /// If there is no such index.
     pub fn remove_index(&mut self, name: &str) -> Result<RemovedIndex<T>, IndexError> {
         let at = self.indexes.iter().position(|index| index.name() == name);
         let at = at.ok_or_else(|| IndexError::Unknown(String::from(name)))?;

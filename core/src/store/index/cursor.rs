@@ -1,4 +1,4 @@
-//! [`ValueWalk`]: the values of an index, taken a few at a time.
+//! Reads the values of an index incrementally.
 //!
 //! An index may have as many values as a store has objects. Whoever shares a store must not hold it until all of them are
 //! copied, and so takes a step each time it has it:

@@ -1,4 +1,4 @@
-//! [`IndexDef`]: a name and where the values of an index come from; [`IndexError`].
+//! Index definitions and their errors.
 
 use super::value::{IndexValues, ValueText, ValueType, Values};
 use crate::object::{Key, Meta, Obj, Object};
@@ -55,6 +55,7 @@ pub(crate) enum Source {
 }
 
 /// A named index function.
+#[doc(alias = "IndexFunc")]
 pub struct IndexDef<T> {
     name: Arc<str>,
     source: Source,
@@ -76,8 +77,8 @@ impl<T> Clone for IndexDef<T> {
 impl<T> IndexDef<T> {
     /// An index called `name` over what `function` returns.
     ///
-    /// The function is total (it cannot fail) and must depend on nothing but the object (B092): it runs once for each
-    /// version of it, when that is decoded.
+    /// The function cannot fail and must depend only on the object. It runs once per version, when that version is
+    /// decoded.
     pub fn new<V: IndexValues>(name: &str, function: impl Fn(&Obj<T>) -> V + Send + Sync + 'static) -> Self {
         IndexDef {
             name: name.into(),
@@ -142,11 +143,10 @@ impl<T> IndexDef<T> {
 }
 
 impl<T: Object> IndexDef<T> {
-    /// The index of one label, called `label:` and its name; an object without the label has no value. Selectors use it
-    /// by themselves: what requires this label, a value of it, or a number above or below another then costs the size of the
-    /// answer (where more than 4,096 different numbers match, a look at every object). What requires that it is not there, or
-    /// is something else, is asked of each object that else comes into question. It can speed up an answer, and never
-    /// changes one.
+    /// An index named `label:<name>` over one label. Objects without the label have no value. Selectors use it
+    /// automatically: existence, equality, `in`, `>` and `<` then take time proportional to the result (or a full scan,
+    /// if more than 4,096 distinct numbers match). Negative requirements are checked on each remaining candidate. The
+    /// index never changes a result.
     ///
     /// ```
     /// use informer_core::decode::Codec;
@@ -183,11 +183,11 @@ impl<T> fmt::Debug for IndexDef<T> {
     }
 }
 
-/// An index that cannot be made or used.
+/// Why an index could not be added or read.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum IndexError {
-    /// There is an index of this name already; it is unchanged.
+    /// An index with this name already exists. It is unchanged.
     Exists(String),
     /// There is no index of this name.
     Unknown(String),
@@ -197,16 +197,16 @@ pub enum IndexError {
         index: String,
         /// The type of its values.
         holds: &'static str,
-        /// The type that was asked for.
+        /// The requested type.
         asked: &'static str,
     },
-    /// The function of an index that was to be added panicked on an object that is there; nothing was added.
+    /// The new index's function panicked on a cached object. The index was not added.
     Panicked {
         /// The name of the index.
         index: String,
         /// The object.
         key: Key,
-        /// The text of the panic.
+        /// The panic message.
         reason: String,
     },
 }
@@ -222,10 +222,7 @@ impl fmt::Display for IndexError {
                  every index"
             ),
             IndexError::Panicked { index, key, reason } => {
-                write!(
-                    f,
-                    "the function of index {index:?} panicked on {key}: {reason}; it must answer for every object"
-                )
+                write!(f, "the function of index {index:?} panicked on {key}: {reason}; it must handle every object")
             }
         }
     }

@@ -1,7 +1,7 @@
 //! What an index function may return ([`IndexValues`]), and the types that its values may have ([`IndexValue`]).
 //!
-//! Inside, every value is a text; two different values never share one. So an index of numbers is as good as one of
-//! strings, and a type of one's own needs no more than two functions:
+//! Values are stored as strings, and different values never share a string. A custom type needs two conversion
+//! functions:
 //!
 //! ```
 //! use informer_core::store::{IndexDef, IndexValue, Store};
@@ -48,21 +48,21 @@ use core::borrow::Borrow;
 use core::fmt;
 use smallvec::SmallVec;
 
-/// One value of an index: text, a number, a [`Key`], or a type of one's own.
+/// One value of an index: a string, an integer, a [`Key`], or a custom type.
 ///
-/// The law: `from_text(to_text(v))` is `v`. Hence no two different values share a text. It is asserted in debug builds
-/// wherever an index function returned a value.
+/// `from_text(to_text(v))` must equal `v`, so that different values never share a string. Debug builds assert this for
+/// every value that an index function returns.
 ///
-/// Floating-point numbers are not among them: they have values that equal each other and print differently, and one
-/// that does not equal itself.
+/// Floating-point numbers do not qualify: `0.0` and `-0.0` are equal but print differently, and NaN does not equal
+/// itself.
 pub trait IndexValue: Ord + Borrow<Self::Query> + 'static {
-    /// What a look-up takes: `str` for text, otherwise the type itself.
+    /// The argument type of a lookup: `str` for strings, otherwise the type itself.
     type Query: ?Sized;
 
-    /// The text that stands for this value.
+    /// Converts a value to its string form.
     fn to_text(value: &Self::Query) -> Cow<'_, str>;
 
-    /// The value of a text; `None` for one that stands for none.
+    /// Parses the string form. Returns `None` if it is invalid.
     fn from_text(text: &str) -> Option<Self>
     where
         Self: Sized;
@@ -129,7 +129,7 @@ impl IndexValue for Key {
     }
 }
 
-/// What an index function may return: an [`IndexValue`], or an `Option` or `Vec` of what it may return.
+/// The return type of an index function: an [`IndexValue`], possibly nested in `Option` or `Vec`.
 ///
 /// ```
 /// use informer_core::store::IndexValues;
@@ -142,7 +142,7 @@ pub trait IndexValues {
     /// The type of one value.
     type Value: IndexValue;
 
-    /// The texts of the values; one that stands twice counts once.
+    /// Converts the values to strings. Duplicates count once.
     fn into_values(self) -> Values;
 }
 

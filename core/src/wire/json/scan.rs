@@ -1,5 +1,4 @@
-//! An incremental scanner of JSON structure: finds where a value ends, and notes on the way where the identity of the
-//! object in it stands.
+//! An incremental JSON scanner that finds the end of a value and the object's identity fields in one pass.
 //!
 //! One pass over the bytes, so that neither list items nor watch events are scanned a second time for their metadata.
 //! Most of an object (spec, status, managedFields) has nothing of interest: there only strings and brackets are

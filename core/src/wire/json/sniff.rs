@@ -1,4 +1,4 @@
-//! [`Opening`]: the first bytes of a body, which tell JSON from everything else.
+//! Detects from its first bytes that a body is not JSON.
 //!
 //! A proxy's HTML page or a plain "404 page not found" may come under any status code (W10, W15, W17). It is refused at
 //! its first byte, since nothing more may follow for hours; the error quotes what has arrived with that byte.

@@ -12,7 +12,7 @@ use informer_core::lister::{ListId, Lister, PageToken, View};
 use informer_core::object::Meta;
 use informer_core::selector::LabelSelector;
 use informer_core::store::{IndexDef, IndexError, IndexValue, Store};
-use informer_core::{Key, Obj, Object, ObjectMeta, Resource, Uid, Version};
+use informer_core::{Key, Metadata, Obj, Object, Resource, Uid, Version};
 use serde::Deserialize;
 use std::borrow::Cow;
 use std::error::Error;
@@ -20,18 +20,18 @@ use std::error::Error;
 /// As much of a pod as the tour needs.
 #[derive(Deserialize)]
 struct Pod {
-    metadata: ObjectMeta,
+    metadata: Metadata,
     priority: u8,
 }
 
 impl Object for Pod {
-    type Meta = ObjectMeta;
+    type Meta = Metadata;
 
     fn resource() -> Resource {
         Resource::namespaced("", "v1", "pods", "Pod")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &Metadata {
         &self.metadata
     }
 }

@@ -12,6 +12,8 @@
 
 #[path = "real_apiserver/certificate.rs"]
 mod certificate;
+#[path = "real_apiserver/client/mod.rs"]
+mod client;
 #[path = "real_apiserver/compare.rs"]
 mod compare;
 #[path = "real_apiserver/content.rs"]

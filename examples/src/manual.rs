@@ -9,3 +9,4 @@ macro_rules! page {
 page!(connecting, "connecting.md");
 page!(bare_core, "core.md");
 page!(stored_formats, "stored-formats.md");
+page!(client, "client.md");

@@ -7,7 +7,7 @@
 //! that was seen, deleted only in the incarnation that was seen, and a child of an earlier widget of the same name is
 //! never taken for one of this widget.
 
-use informer_core::{Key, Obj, Object, ObjectMeta, Resource};
+use informer_core::{Key, Metadata, Obj, Object, Resource};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "informer-
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Widget {
     /// Metadata.
-    pub metadata: ObjectMeta,
+    pub metadata: Metadata,
     /// What the widget shall be.
     pub spec: WidgetSpec,
 }
@@ -31,13 +31,13 @@ pub struct WidgetSpec {
 }
 
 impl Object for Widget {
-    type Meta = ObjectMeta;
+    type Meta = Metadata;
 
     fn resource() -> Resource {
         Resource::namespaced("example.com", "v1", "widgets", "Widget")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &Metadata {
         &self.metadata
     }
 }
@@ -46,20 +46,20 @@ impl Object for Widget {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConfigMap {
     /// Metadata.
-    pub metadata: ObjectMeta,
+    pub metadata: Metadata,
     /// Values by name.
     #[serde(default)]
     pub data: BTreeMap<String, String>,
 }
 
 impl Object for ConfigMap {
-    type Meta = ObjectMeta;
+    type Meta = Metadata;
 
     fn resource() -> Resource {
         Resource::namespaced("", "v1", "configmaps", "ConfigMap")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &Metadata {
         &self.metadata
     }
 }
@@ -129,12 +129,12 @@ pub fn desired(key: &Key, widget: &Widget) -> ConfigMap {
         block_owner_deletion: None,
     };
     ConfigMap {
-        metadata: ObjectMeta {
+        metadata: Metadata {
             name: key.name().into(),
             namespace: key.namespace().into(),
             labels: [MANAGED_BY].into(),
             owner_references: vec![owner],
-            ..ObjectMeta::default()
+            ..Metadata::default()
         },
         data: BTreeMap::from([("text".to_string(), widget.spec.text.clone())]),
     }
@@ -146,7 +146,7 @@ mod tests {
     use informer_core::{Uid, Version};
 
     fn widget(uid: &str, text: &str) -> Widget {
-        let metadata = ObjectMeta { name: "w".into(), uid: uid.into(), ..ObjectMeta::default() };
+        let metadata = Metadata { name: "w".into(), uid: uid.into(), ..Metadata::default() };
         Widget { metadata, spec: WidgetSpec { text: text.into() } }
     }
 

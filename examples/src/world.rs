@@ -8,7 +8,7 @@ use informer_blocking::{Api, Client, Config, DeleteOptions, Error, Factory, Info
 use informer_core::lister::Objects;
 use informer_core::object::Meta;
 use informer_core::rng::Rng;
-use informer_core::{DynamicObject, Key, Object, ObjectMeta, Resource};
+use informer_core::{DynamicObject, Key, Metadata, Object, Resource};
 use informer_sim::serve::Served;
 use informer_sim::{Config as SimConfig, Server};
 use serde_json::json;
@@ -138,7 +138,7 @@ impl World {
         // A definition takes a moment until its resource is served.
         let widgets = self.widgets();
         let probe = Key::new(&self.namespace, "probe");
-        let metadata = ObjectMeta { name: "probe".into(), ..ObjectMeta::default() };
+        let metadata = Metadata { name: "probe".into(), ..Metadata::default() };
         let widget = Widget { metadata, spec: WidgetSpec { text: String::new() } };
         patiently("make a first widget", || made(widgets.create(&self.namespace, &widget)))?;
         patiently("delete it again", || gone(widgets.delete(&probe, DeleteOptions::default())))
@@ -211,7 +211,7 @@ impl World {
 
     fn create(&mut self, name: &str) -> Result<(), Failure> {
         let text = format!("the text of {name}");
-        let metadata = ObjectMeta { name: name.into(), ..ObjectMeta::default() };
+        let metadata = Metadata { name: name.into(), ..Metadata::default() };
         let widget = Widget { metadata, spec: WidgetSpec { text: text.clone() } };
         let widgets = self.widgets();
         patiently("make a widget", || made(widgets.create(&self.namespace, &widget)))?;

@@ -168,6 +168,7 @@ async fn a_call_without_an_answer_ends_at_its_deadline() {
 #[tokio::test]
 async fn a_call_to_nobody_names_the_address() {
     let url = closed_port().await;
-    let error = client_of(&url).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err().to_string();
-    assert!(error.contains(&format!("cannot connect to {}", &url["http://".len()..])), "{error}");
+    let error = client_of(&url).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err();
+    assert!(error.is_not_sent() && !error.is_outcome_unknown(), "{error}");
+    assert!(error.to_string().contains(&format!("cannot connect to {}", &url["http://".len()..])), "{error}");
 }

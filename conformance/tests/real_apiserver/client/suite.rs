@@ -1,0 +1,338 @@
+//! The client tests for one runtime. `wait` completes a call, and `ready` wraps the result of a callback.
+
+use super::adapter::*;
+use super::{RUNTIME, in_runtime, ready, wait};
+use crate::client::fixtures::*;
+use crate::harness::{Cluster, PATIENCE, cluster, eventually, is_slow_wanted};
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, ServiceAccount};
+use k8s_openapi::api::{events::v1::Event, policy::v1::PodDisruptionBudget, rbac::v1::ClusterRole};
+use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use std::time::{Duration, Instant};
+
+/// A client, an empty namespace, and the key of "a" in it.
+fn setup(cluster: &Cluster, test: &str) -> (Client, String, Key) {
+    let namespace = cluster.namespace(&format!("client-{RUNTIME}-{test}"));
+    let key = Key::new(&namespace, "a");
+    (Client::connect(cluster.config("admin")).unwrap().with_field_manager("suite"), namespace, key)
+}
+
+#[test]
+fn get_then_update_changes_nothing() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, _) = setup(&cluster, "update");
+    define_gauges(&cluster);
+    let body = r#"{"apiVersion": "client.example.com/v1", "kind": "Gauge", "metadata": {"generateName": "g-"},
+        "spec": {"single": [0.1, 3, 1e-7], "double": [0.9420000000000001, 0, 2, 100000000000000000, 1e20, 1e300]}}"#;
+    let created = cluster.admin().must("POST", &Gauge::resource().path(Some(&namespace)), body);
+    let key = Key::new(&namespace, created["metadata"]["name"].as_str().unwrap());
+    let mut gauge: Gauge = wait(client.get(&key)).unwrap();
+    let before = gauge.metadata.clone();
+    assert_eq!(wait(client.update(&key, &gauge)).unwrap().metadata, before);
+    gauge.metadata.managed_fields = None;
+    assert_eq!(wait(client.update(&key, &gauge)).unwrap().metadata, before);
+    let dynamic = client.api_of::<DynamicObject>(Gauge::resource());
+    let object = Obj::of(wait(dynamic.get(&key)).unwrap()).unwrap();
+    assert_eq!(json!(wait(dynamic.update(&object.key(), &object)).unwrap()), created);
+
+    let error = wait(client.update_status(&key, &gauge)).unwrap_err();
+    assert!(error.is_not_found() && error.to_string().ends_with("lacks the subresource \"status\""), "{error}");
+    let error = wait(dynamic.create(&namespace, &named(key.name()))).unwrap_err();
+    assert!(error.is_already_exists() && !error.is_outcome_unknown(), "{error}");
+    let error = wait(client.merge_patch::<Gauge>(&key, &json!({"spec": 1}))).unwrap_err();
+    assert!(error.is_response_undecodable() && !error.is_outcome_unknown() && !error.is_not_sent(), "{error}");
+    assert_eq!(json!(wait(dynamic.get(&key)).unwrap())["spec"], 1);
+}
+
+#[test]
+fn dynamic_objects_from_a_paged_list_have_a_kind_and_can_be_written() {
+    let Some(cluster) = cluster() else { return };
+    let client = Client::connect(cluster.config("admin")).unwrap();
+    let resource = Resource::cluster("flowcontrol.apiserver.k8s.io", "v1", "flowschemas", "");
+    let api = client.api_of::<DynamicObject>(resource.clone());
+    assert_eq!(wait(api.list("", &ListOptions::default())).unwrap().items[0].kind(), "FlowSchema");
+    let factory = Factory::new(client);
+    let informer = factory.informer_with(InformerSpec::<DynamicObject>::of(resource).strategy(ListStrategy::Paged));
+    in_runtime(|| factory.start());
+    wait(factory.synced(PATIENCE)).unwrap();
+    let cached: Vec<_> = informer.lister().list().into_iter().collect();
+    assert!(cached.iter().all(|schema| schema.kind() == "FlowSchema"));
+    let written = wait(api.update(&cached[0].key(), &cached[0])).unwrap();
+    assert_eq!(written.metadata().resource_version, cached[0].version().as_str());
+    wait(factory.stop(PATIENCE)).unwrap();
+}
+
+#[test]
+fn warnings_are_reported_once_however_many_there_are() {
+    let Some(cluster) = cluster() else { return };
+    let (_, namespace, _) = setup(&cluster, "warnings");
+    define_gauges(&cluster);
+    let mut gauge = json!({"metadata": {"generateName": "w-"}});
+    (0..140).for_each(|index| gauge[format!("x{index}")] = 1.into());
+    for version in [HttpVersion::Http1, HttpVersion::Auto] {
+        let (sender, warnings) = mpsc::channel();
+        let config = cluster.config("admin").with_http_version(version);
+        let client =
+            Client::connect(config.with_warning_handler(move |text| sender.send(text.to_owned()).unwrap())).unwrap();
+        let factory = Factory::new(client.clone());
+        let _informer = factory.informer_with(InformerSpec::<DynamicObject>::of(Gauge::resource()));
+        in_runtime(|| factory.start());
+        wait(factory.synced(PATIENCE)).unwrap();
+        wait(factory.stop(PATIENCE)).unwrap();
+        assert_eq!(warnings.try_iter().collect::<Vec<_>>(), ["client.example.com/v1 Gauge is deprecated"]);
+        for expected in [140, 0] {
+            wait(client.api_of::<DynamicObject>(Gauge::resource()).create(&namespace, &gauge)).unwrap();
+            assert_eq!(warnings.try_iter().count(), expected);
+        }
+    }
+}
+
+#[test]
+fn apply_tracks_field_ownership() {
+    let Some(cluster) = cluster() else { return };
+    let (client, _, key) = setup(&cluster, "apply");
+    let maps = client.api::<ConfigMap>();
+    let data = json!({"data": {"a": "1", "text": "\u{7f} \u{85} \u{2028} \u{1f600}\n"}});
+    let first = wait(maps.apply(&key, &data)).unwrap();
+    assert_eq!(json!(first.data), data["data"]);
+    assert_eq!(wait(maps.apply(&key, &data)).unwrap(), first);
+    let (other, change) = (maps.field_manager("other"), json!({"data": {"a": "2"}}));
+    let conflict = wait(other.apply(&key, &change)).unwrap_err();
+    assert!(conflict.is_conflict() && conflict.to_string().contains("\"suite\""), "{conflict}");
+    wait(other.force().apply(&key, &change)).unwrap();
+    assert_eq!(json!(wait(maps.apply(&key, &ConfigMap::default())).unwrap().data), change["data"]);
+
+    let unnamed = Client::connect(cluster.config("admin").with_user_agent("agent/1")).unwrap().api::<ConfigMap>();
+    assert!(wait(unnamed.apply(&key, &change)).unwrap_err().is_not_sent());
+    let patched = wait(unnamed.force().merge_patch(&key, &json!({"data": {"b": "1"}}))).unwrap();
+    assert!(patched.metadata.managed_fields.unwrap().iter().any(|entry| entry.manager.as_deref() == Some("agent")));
+}
+
+#[test]
+fn patches_and_subresources() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "patch");
+    let (api, selector) = (client.api::<Deployment>(), json!({"matchLabels": {"app": "a"}}));
+    wait(api.apply(&key, &json!({"spec": {"selector": selector, "template": pod("one")}}))).unwrap();
+    let containers = |deployment: Deployment| deployment.spec.unwrap().template.spec.unwrap().containers.len();
+    assert_eq!(
+        containers(wait(api.strategic_merge_patch(&key, &json!({"spec": {"template": pod("two")}}))).unwrap()),
+        2
+    );
+    let remove = json!([{"op": "remove", "path": "/spec/template/spec/containers/1"}]);
+    assert_eq!(containers(wait(api.json_patch(&key, &remove)).unwrap()), 1);
+    assert_eq!(status_code(wait(api.json_patch(&key, &remove)).unwrap_err()), 422);
+
+    wait(api.apply_status(&key, &json!({"status": {"replicas": 2}}))).unwrap();
+    let scale = wait(api.scale(&key, 0)).unwrap();
+    assert_eq!((scale.desired, scale.current, &*scale.selector), (0, 2, "app=a"));
+    let mut scale: Value = wait(api.get_subresource(&key, "scale")).unwrap();
+    scale["spec"]["replicas"] = 5.into();
+    let _: Value = wait(api.update_subresource(&key, "scale", &scale)).unwrap();
+    assert_eq!(wait(api.get_scale(&key)).unwrap().desired, 5);
+    let accounts = client.api::<ServiceAccount>();
+    wait(accounts.create(&namespace, &named("default"))).unwrap();
+    let token: Value =
+        wait(accounts.create_subresource(&Key::new(&namespace, "default"), "token", &json!({}))).unwrap();
+    assert_eq!(token["kind"], "TokenRequest");
+    assert_eq!(wait(client.execute(Operation::raw(Verb::Get, "/livez/ping").unwrap())).unwrap(), b"ok");
+
+    let (pods, budgets) = (client.api::<Pod>(), client.api::<PodDisruptionBudget>());
+    wait(pods.apply(&key, &pod("one"))).unwrap();
+    wait(pods.dry_run().evict(&key, PropagationPolicy::Background)).unwrap();
+    let running = json!({"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}});
+    let _: Pod = wait(pods.patch_subresource(&key, "status", PatchType::StrategicMerge, &running)).unwrap();
+    wait(budgets.apply(&key, &json!({"spec": {"selector": selector, "minAvailable": 1}}))).unwrap();
+    // No controller processes the budget, so the server asks for a delay, which does not fit in this timeout.
+    let hurried = client.clone().timeout(Duration::from_secs(10)).api::<Pod>();
+    let refused = wait(hurried.evict(&key, DeleteOptions::default())).unwrap_err();
+    assert_eq!((refused.retry_after(), status_code(refused)), (Some(Duration::from_secs(10)), 429));
+    let mut conditions: Vec<k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition> = Vec::new();
+    let condition = Condition::new("Checked", true, "Test", "").observed_generation(1);
+    assert!(set_condition(&mut conditions, condition.clone()));
+    let status = json!({"status": {"observedGeneration": 1, "disruptionsAllowed": 1, "conditions": conditions}});
+    let stored = wait(budgets.merge_patch_status(&key, &status)).unwrap();
+    assert!(!set_condition(&mut stored.status.unwrap().conditions.unwrap(), condition));
+    wait(pods.evict(&key, DeleteOptions::default())).unwrap();
+    assert!(wait(pods.get(&key)).unwrap_err().is_not_found());
+}
+
+#[test]
+fn lists_collection_deletes_and_dry_runs() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "list");
+    let (maps, all) = (client.api::<ConfigMap>(), ListOptions::default().page_size(2));
+    for (name, tier) in [("a", "x"), ("b", "y"), ("c", "x"), ("d", "x"), ("e", "x")] {
+        wait(maps.create(&namespace, &json!({"metadata": {"name": name, "labels": {"tier": tier}}}))).unwrap();
+    }
+    let names =
+        |list: ObjectList<ConfigMap>| list.items.into_iter().flat_map(|map| map.metadata.name).collect::<String>();
+    assert_eq!(names(wait(maps.list_page(&namespace, &all, None)).unwrap()), "ab");
+    let before = wait(maps.list(&namespace, &all)).unwrap();
+    assert_eq!(names(before.clone()), "abcde");
+
+    let dry = maps.dry_run();
+    wait(dry.create(&namespace, &named("f"))).unwrap();
+    wait(dry.update(&key, &named("a"))).unwrap();
+    assert!(wait(dry.apply(&key, &json!({"data": {"a": "1"}}))).unwrap().data.is_some());
+    for options in [DeleteOptions::default(), PropagationPolicy::Background.into()] {
+        assert!(!wait(dry.delete(&key, &options)).unwrap().is_gone());
+        wait(dry.delete_collection(&namespace, &all, &options)).unwrap();
+    }
+    let misspelled = json!({"metadata": {"name": "f"}, "dta": 1});
+    let strict = maps.field_validation(FieldValidation::Strict);
+    assert_eq!(status_code(wait(strict.create(&namespace, &misspelled)).unwrap_err()), 400);
+    assert_eq!(wait(maps.list(&namespace, &all)).unwrap().items, before.items);
+
+    let some = all.clone().labels("tier in (x, z)".parse().unwrap()).fields("metadata.name!=c".parse().unwrap());
+    wait(maps.delete_collection(&namespace, &some, DeleteOptions::default())).unwrap();
+    let here = all.fields(FieldSelector::eq("metadata.namespace", &namespace).unwrap());
+    assert_eq!(names(wait(maps.list("", &here)).unwrap()), "bc");
+}
+
+#[test]
+fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
+    const OURS: &str = "example.com/ours";
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "finalizer");
+    let maps = client.api::<ConfigMap>();
+    let read = || Obj::of(wait(maps.get(&key)).unwrap()).unwrap();
+    let failing = || ready(Err(Error::Stopped));
+    let stale = Obj::of(wait(maps.create(&namespace, &named("a"))).unwrap()).unwrap();
+    let current = wait(maps.add_finalizer(&stale, "example.com/theirs")).unwrap();
+    assert!(wait(maps.finalizer(&stale, OURS, failing)).unwrap_err().is_conflict());
+    let live = wait(maps.finalizer(&current, OURS, failing)).unwrap().unwrap();
+    assert!(Obj::ptr_eq(&live, &wait(maps.finalizer(&live, OURS, failing)).unwrap().unwrap()));
+    for (conflicts, succeeds) in [(4, true), (5, false)] {
+        let mut versions = std::iter::repeat_n(&stale, conflicts);
+        let result = wait(maps.retry_on_conflict(|| maps.update(&key, versions.next().unwrap_or(&live))));
+        assert_eq!(result.is_ok(), succeeds, "{result:?}");
+    }
+
+    let mut child = ConfigMap::default();
+    child.metadata.namespace = Some(namespace.clone());
+    set_controller_reference(&live, &mut child.metadata).unwrap();
+    let child = wait(maps.apply(&Key::new(&namespace, "child"), &child)).unwrap();
+    assert_eq!(child.metadata.owner_references.unwrap(), [controller_reference(&*live).unwrap().into()]);
+
+    assert_eq!(wait(maps.delete(&key, DeleteOptions::default())).unwrap().finalizers(), ["example.com/theirs", OURS]);
+    assert!(matches!(wait(maps.finalizer(&read(), OURS, failing)), Err(Error::Stopped)));
+    let terminating = read();
+    assert_eq!(terminating.metadata.finalizers().count(), 2);
+    assert!(wait(maps.finalizer(&terminating, OURS, || ready(Ok::<_, Error>(())))).unwrap().is_none());
+    assert!(wait(maps.finalizer(&read(), OURS, failing)).unwrap().is_none());
+    wait(maps.remove_finalizer(&read(), "example.com/theirs")).unwrap();
+    assert!(wait(maps.get(&key)).unwrap_err().is_not_found());
+    wait(maps.remove_finalizer(&terminating, OURS)).unwrap();
+    assert!(wait(maps.finalizer(&stale, OURS, failing)).unwrap().is_none());
+}
+
+#[test]
+fn recorder_writes_series_and_counts_rejected_events() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, _) = setup(&cluster, "events");
+    let map = wait(client.api::<ConfigMap>().create(&namespace, &named("a"))).unwrap();
+    let role: ClusterRole = wait(client.get(&"system:basic-user".parse().unwrap())).unwrap();
+    let recorder = client.event_recorder("example.com/suite");
+    for repeats in [1, 1, 48] {
+        in_runtime(|| (0..repeats).for_each(|_| recorder.normal(&map, "Synced", "Sync", "€".repeat(1000))));
+        assert!(wait(recorder.flush(PATIENCE)));
+    }
+    (0..3).for_each(|_| recorder.warning(&role, RUNTIME, "Check", "cluster-scoped"));
+    recorder.warning(&map, "", "", "the server requires a reason");
+    assert!(wait(recorder.flush(PATIENCE)));
+    assert_eq!(recorder.dropped(), 1);
+    for (namespace, reason, uid, count) in
+        [(&*namespace, "Synced", map.metadata.uid, 50), ("default", RUNTIME, role.metadata.uid, 3)]
+    {
+        let select = ListOptions::default().fields(FieldSelector::eq("reason", reason).unwrap());
+        let events = wait(client.api::<Event>().list(namespace, &select)).unwrap().items.into_iter();
+        let events: Vec<_> = events.map(|event| (event.regarding.unwrap().uid, event.series.unwrap().count)).collect();
+        assert_eq!(events, [(uid, count)]);
+    }
+}
+
+#[test]
+fn hooks_report_writes_and_fences_stop_them() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "hooks");
+    // Closes between the check at the start of the call and the check on the connection.
+    let open = AtomicBool::new(true);
+    let fenced = client.with_write_fence(Arc::new(move || open.swap(false, Ordering::SeqCst))).api::<ConfigMap>();
+    assert!(wait(fenced.create(&namespace, &named("a"))).unwrap_err().is_not_sent());
+    assert!(wait(fenced.get(&key)).unwrap_err().is_not_found());
+
+    let (sender, reports) = mpsc::channel();
+    let maps =
+        client.with_request_hook(Arc::new(move |report| sender.send(report.clone()).unwrap())).api::<ConfigMap>();
+    let written = || reports.try_iter().last().unwrap().written;
+    for finalizers in [&[][..], &["example.com/f"]] {
+        let body = json!({"metadata": {"generateName": "h-", "finalizers": finalizers}});
+        wait(maps.dry_run().create(&namespace, &body)).unwrap();
+        assert!(written().is_none());
+        let map = Obj::of(wait(maps.create(&namespace, &body)).unwrap()).unwrap();
+        let create = written().unwrap();
+        assert!(create.key == map.key() && create.version.unwrap() == map.version() && !create.is_delete);
+        let deletion = wait(maps.delete(&map.key(), DeleteOptions::default())).unwrap();
+        assert!(written().is_some_and(|delete| delete.is_delete && delete.uid.unwrap() == map.uid()));
+        if let Some(terminating) = deletion.into_object().and_then(Obj::of) {
+            wait(maps.remove_finalizer(&terminating, finalizers[0])).unwrap();
+            assert!(written().unwrap().is_delete);
+        }
+    }
+
+    let limited = client.with_rate_limit(0.0001, 1);
+    let sent = |client: &Client| !wait(client.get::<ConfigMap>(&key)).unwrap_err().is_not_sent();
+    assert_eq!([&limited, &limited.clone(), &limited.without_rate_limit()].map(sent), [true, false, true]);
+}
+
+#[test]
+fn default_timeout_outlasts_a_fail_open_webhook() {
+    if !is_slow_wanted("a webhook that times out") {
+        return;
+    }
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, _) = setup(&cluster, "webhook");
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    silent.set_nonblocking(true).unwrap();
+    // The server gives each TLS handshake 10 s, and calls mutating webhooks one after another.
+    let webhooks = ["a", "b", "c"].map(|name| {
+        json!({
+            "name": format!("{name}.example.com"), "failurePolicy": "Ignore", "timeoutSeconds": 10, "sideEffects": "None",
+            "admissionReviewVersions": ["v1"], "clientConfig": {"url": format!("https://{}", silent.local_addr().unwrap())},
+            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
+            "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}],
+        })
+    });
+    let body = json!({"metadata": {"name": namespace}, "webhooks": webhooks}).to_string();
+    cluster.admin().must("POST", "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations", &body);
+    eventually("a create passes through the webhooks", || {
+        wait(client.api::<ConfigMap>().create(&namespace, &json!({"metadata": {"generateName": "w-"}}))).unwrap();
+        silent.accept().map_err(|error| error.to_string())
+    });
+}
+
+/// Needs no cluster.
+#[test]
+fn retry_after_is_awaited_and_a_lost_response_is_not_retried() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let client =
+        Client::connect(Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap()).unwrap();
+    let server = std::thread::spawn(move || {
+        ["HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\n\r\ntry later", ""].map(|response| {
+            let mut socket = listener.accept().unwrap().0;
+            BufReader::new(&socket).lines().find(|line| line.as_ref().unwrap().is_empty());
+            let received = Instant::now();
+            socket.write_all(response.as_bytes()).unwrap();
+            received
+        })
+    });
+    let error = wait(client.delete::<Pod>(&Key::new("web", "a"), DeleteOptions::default())).unwrap_err();
+    assert!(error.is_outcome_unknown() && !error.is_not_sent(), "{error}");
+    let [first, second] = server.join().unwrap();
+    assert!(second - first >= Duration::from_secs(1));
+}

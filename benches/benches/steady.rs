@@ -5,7 +5,7 @@
 //! than one frame at a time.
 
 use criterion::{Criterion, Throughput};
-use informer_benches::{Bench, Sample, frames, list_body};
+use informer_benches::{AFTER_LIST, Bench, Sample, frames, list_body};
 use informer_benches::{Pod, Widget};
 use informer_core::listener::Overflow;
 use informer_core::store::IndexDef;
@@ -25,9 +25,9 @@ fn synced<T: Sample>(body: &[u8], handlers: u64) -> Bench<T> {
 
 fn events<T: Sample>(c: &mut Criterion, name: &str) {
     let body = list_body::<T>(0..OBJECTS, |_| 1);
-    let one_by_one: Vec<_> = (0..CHANGING).map(|n| frames::<T>("MODIFIED", n..n + 1, |_| 2)).collect();
+    let one_by_one: Vec<_> = (0..CHANGING).map(|n| frames::<T>("MODIFIED", n..n + 1, |_| AFTER_LIST)).collect();
     let bursts: Vec<_> =
-        (0..CHANGING / BURST).map(|n| frames::<T>("MODIFIED", n * BURST..(n + 1) * BURST, |_| 2)).collect();
+        (0..CHANGING / BURST).map(|n| frames::<T>("MODIFIED", n * BURST..(n + 1) * BURST, |_| AFTER_LIST)).collect();
     let mut group = c.benchmark_group(format!("steady/{name}"));
     group.throughput(Throughput::Elements(1));
     for handlers in [0, 1, 10, 100] {

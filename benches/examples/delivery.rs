@@ -9,7 +9,7 @@
 //! The driver is saturated: its events are in memory. A handler that is late merges, unless it keeps everything; both are
 //! shown, with the share of the notifications that was delivered.
 
-use informer_benches::{CHUNK, Widget, frames, list_body};
+use informer_benches::{AFTER_LIST, CHUNK, Widget, frames, list_body};
 use informer_core::listener::{Notification, Overflow};
 use informer_core::reflector::{End, ListStrategy};
 use informer_core::wire::{Head, RequestId};
@@ -143,7 +143,7 @@ fn main() {
     let events: u64 = std::env::args().nth(1).map_or(500_000, |text| text.parse().expect("a number of events"));
     let rounds = events.div_ceil(OBJECTS);
     let events = rounds * OBJECTS;
-    let bodies: Vec<_> = [2, 3].map(|version| frames::<Widget>("MODIFIED", 0..OBJECTS, |_| version)).into();
+    let bodies = [frames::<Widget>("MODIFIED", 0..OBJECTS, |_| AFTER_LIST)];
     println!("{events} events; processor time beside that without handlers");
     println!("| handlers | policy | µs per event | ns per notification | delivered | waits per event | events/s |");
     println!("|---:|---|---:|---:|---:|---:|---:|");

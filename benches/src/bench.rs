@@ -226,7 +226,7 @@ mod tests {
         body.extend(end_of_initial_events::<Widget>());
         bench.sync_streaming(&body);
         assert_eq!((bench.store().len(), bench.drain()), (100, 2 * 101));
-        bench.event(&frames::<Widget>("DELETED", 5..7, |_| 2));
+        bench.event(&frames::<Widget>("DELETED", 5..7, |_| crate::AFTER_LIST));
         assert_eq!((bench.store().len(), bench.drain()), (98, 4));
     }
 

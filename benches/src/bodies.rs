@@ -8,6 +8,9 @@ use miniz_oxide::deflate::compress_to_vec;
 /// The version that every list and every end of initial events stands for: one that is later than any object's.
 const LIST_VERSION: u64 = 9_000_000;
 
+/// A sample version that is newer than every list. Watch events need it: an older version makes the informer relist.
+pub const AFTER_LIST: u64 = 8_000_001;
+
 /// The body of a complete list of the objects `numbers`, each at the version that `version` says. As in a real one,
 /// items do not repeat their kind.
 ///

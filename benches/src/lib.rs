@@ -6,7 +6,7 @@
 //! beside them says what each one measures.
 //!
 //! ```
-//! use informer_benches::{Bench, Pod, frames, list_body};
+//! use informer_benches::{AFTER_LIST, Bench, Pod, frames, list_body};
 //! use informer_core::listener::Overflow;
 //!
 //! let mut bench = Bench::<Pod>::new(1, Overflow::default());
@@ -14,7 +14,7 @@
 //! assert_eq!((bench.store().len(), bench.drain()), (20, 21)); // an `Added` each, and the word that this is all
 //!
 //! bench.open_watch();
-//! bench.event(&frames::<Pod>("MODIFIED", 3..4, |_| 2));
+//! bench.event(&frames::<Pod>("MODIFIED", 3..4, |_| AFTER_LIST));
 //! assert_eq!(bench.drain(), 1);
 //! ```
 
@@ -25,7 +25,7 @@ mod settings;
 mod widget;
 
 pub use bench::{Bench, CHUNK, walk};
-pub use bodies::{end_of_initial_events, frames, gzip, list_body};
+pub use bodies::{AFTER_LIST, end_of_initial_events, frames, gzip, list_body};
 pub use pod::Metadata as PodMetadata;
 pub use pod::Pod;
 pub use settings::{criterion, slow};

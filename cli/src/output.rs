@@ -6,7 +6,7 @@ use informer_core::informer::Notice;
 use informer_core::listener::{Cause, Notification};
 use informer_core::reflector::{Failure, Phase};
 use informer_core::wire::{Request, Verb};
-use informer_core::{DynamicObject, Obj};
+use informer_core::{DynamicObject, Escaped, Obj};
 use informer_runtime::lister::Lister;
 use informer_runtime::observe::Observed;
 use serde_json::{Map, Value, json};
@@ -69,7 +69,7 @@ impl Output {
         let at = self.at_ms();
         if self.form == Form::Table {
             let note = if known { "" } else { " (final state unknown)" };
-            let (key, version) = (object.key(), object.version());
+            let (key, version) = (Escaped(object.key()), Escaped(object.version()));
             self.line(&format!("{at:>9}  {handler:<4} {kind:<8} {key:<48} {version:>12}  {cause}{note}"));
             return;
         }
@@ -138,7 +138,7 @@ impl Output {
             let (at, count) = (self.at_ms(), snapshot.len());
             let text = match version.is_empty() {
                 true => format!("{at:>9}  store    empty: no list was complete"),
-                false => format!("{at:>9}  store    {count} objects at version {version}"),
+                false => format!("{at:>9}  store    {count} objects at version {}", Escaped(&version)),
             };
             self.line(&text);
             return;

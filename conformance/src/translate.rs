@@ -85,7 +85,7 @@ pub fn phase(phase: reflector::Phase) -> Phase {
         reflector::Phase::Streaming => Phase::Streaming,
         reflector::Phase::Opening => Phase::Opening,
         reflector::Phase::Watching => Phase::Watching,
-        reflector::Phase::Backoff => Phase::Backoff,
+        reflector::Phase::Backoff | reflector::Phase::Polling => Phase::Backoff,
         reflector::Phase::Stopped => Phase::Stopped,
         other => panic!("outcomes have no word for the phase {other}: give it one in outcome::Phase"),
     }

@@ -99,14 +99,13 @@ fn client_go_outcomes() -> PathBuf {
     }
 }
 
-/// The first column of the table in ARCHITECTURE.md that says where we differ from client-go.
+/// The first column of the tables of differences in docs/from-client-go.md.
 fn named_deviations() -> Vec<String> {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ARCHITECTURE.md");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/from-client-go.md");
     let text = std::fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    let (_, rest) = text.split_once("## Where we differ from client-go").expect("ARCHITECTURE.md has that heading");
+    let (_, rest) = text.split_once("## Differences").expect("the page has that heading");
     let rows = rest.lines().take_while(|line| !line.starts_with("## ")).filter_map(|line| line.strip_prefix("| "));
-    // The first column of the head is empty.
-    let names = rows.filter_map(|row| row.split_once(" |")).filter(|(name, _)| !name.starts_with('|'));
+    let names = rows.filter_map(|row| row.split_once(" |")).filter(|(name, _)| *name != "Situation");
     let names: Vec<_> = names.map(|(name, _)| name.to_owned()).collect();
     assert!(names.len() > 10, "the table has gone: {names:?}");
     names
@@ -136,7 +135,7 @@ fn what_client_go_did_is_what_every_file_says_of_it() {
 }
 
 #[test]
-fn every_difference_to_client_go_is_named_in_the_architecture() {
+fn every_difference_to_client_go_is_documented() {
     let named = named_deviations();
     let mut used = BTreeSet::new();
     for file in every_scenario() {
@@ -144,14 +143,14 @@ fn every_difference_to_client_go_is_named_in_the_architecture() {
         for deviation in why.split("; ") {
             assert!(
                 named.iter().any(|name| name == deviation),
-                "{}: {deviation:?} is no line of ARCHITECTURE.md's table \"Where we differ from client-go\"",
+                "{}: {deviation:?} is not a row in docs/from-client-go.md",
                 file.name()
             );
             used.insert(deviation.to_owned());
         }
     }
     let unused: Vec<_> = named.iter().filter(|name| !used.contains(*name)).collect();
-    assert!(unused.is_empty(), "no scenario shows these lines of ARCHITECTURE.md's table: {unused:?}");
+    assert!(unused.is_empty(), "no scenario shows these rows of docs/from-client-go.md: {unused:?}");
 }
 
 #[test]

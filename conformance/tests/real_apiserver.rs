@@ -40,6 +40,8 @@ mod outage;
 mod programs;
 #[path = "real_apiserver/proxy.rs"]
 mod proxy;
+#[path = "real_apiserver/recovery.rs"]
+mod recovery;
 #[path = "real_apiserver/refused.rs"]
 mod refused;
 #[path = "real_apiserver/restart.rs"]

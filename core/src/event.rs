@@ -1,5 +1,6 @@
 //! The add, update and delete notifications that handlers receive.
 
+use crate::escape::Escaped;
 use crate::object::{KeyRef, Obj, same_incarnation};
 use core::fmt;
 
@@ -173,7 +174,7 @@ impl<T> Clone for Notification<T> {
 
 impl<T> fmt::Display for Notification<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
+        Escaped::write(f, |f| match self {
             Notification::Added { object, .. } => write!(f, "added {object:?}"),
             Notification::Updated { old, new, cause: Cause::Resync } => {
                 debug_assert!(Obj::ptr_eq(old, new), "a resync repeats what was delivered last (I18)");
@@ -185,7 +186,7 @@ impl<T> fmt::Display for Notification<T> {
             }
             Notification::Deleted { object, final_state_known: true, .. } => write!(f, "deleted {object:?}"),
             Notification::Deleted { object, .. } => write!(f, "deleted {object:?} (final state unknown)"),
-        }
+        })
     }
 }
 

@@ -43,6 +43,7 @@ mod compat;
 pub mod controller;
 pub mod credentials;
 pub mod decode;
+mod escape;
 mod event;
 pub mod fifo;
 mod guard;
@@ -60,6 +61,7 @@ pub mod wire;
 
 #[doc(hidden)]
 pub use compat::{acknowledged, factory, fed, filter, overlay, saved, shown};
+pub use escape::Escaped;
 pub use object::{
     DynamicObject, Key, KeyRef, Metadata, Obj, Object, ObjectMeta, Resource, Uid, UidRef, Version, VersionRef,
 };

@@ -11,6 +11,7 @@ pub use behind::{Behind, Wanted, Why};
 pub use config::{ConfigError, ConfigErrorKind};
 pub use feed::Refusal;
 
+use informer_core::Escaped;
 use informer_core::factory::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
@@ -158,7 +159,7 @@ impl fmt::Display for Error {
             }
             Error::NotFed { informer, why } => write!(f, "{informer}: {why}"),
             Error::Api(refused) => refused.fmt(f),
-            Error::Transport { request, reason, .. } => write!(f, "{request}: {reason}"),
+            Error::Transport { request, reason, .. } => write!(f, "{request}: {}", Escaped(reason)),
         }
     }
 }

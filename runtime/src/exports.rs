@@ -21,6 +21,7 @@ pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec};
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
 pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
 pub use crate::{Behind, Config, Error, Lagging};
+pub use informer_core::Escaped;
 pub use informer_core::controller::{
     Counts, Finished, Itself, Keys, Mapped, Mapper, Outcome, Overdue, OwnerOf, OwnerScopeError, Predicate,
     ReconcileError, Verdict, Vote, When, annotations_changed, any, controller_of, finalizers_changed,
@@ -42,7 +43,7 @@ pub use informer_core::object::{
 };
 pub use informer_core::overlay::{OverlayError, Settled};
 pub use informer_core::queue::Limiter;
-pub use informer_core::reflector::{Failure, ListStrategy, Phase, Tuning};
+pub use informer_core::reflector::{Failure, ListProgress, ListStrategy, Phase, Tuning};
 pub use informer_core::saved::{Saved, SavedError};
 pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
 pub use informer_core::store::{IndexError, IndexValue, IndexValues, Lookup, Seen, Snapshot, Store, Undecodable};

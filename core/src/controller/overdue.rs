@@ -16,6 +16,7 @@
 //! Invariants: runs are numbered in the order of their start, which is that of their deadlines; those below `told` were
 //! told, so the first one that was not is the next one that will be.
 
+use crate::escape::Escaped;
 use crate::object::Key;
 use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
@@ -50,16 +51,18 @@ impl Overdue {
 
 impl fmt::Display for Overdue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{}: attempt {} has been running for {:?}, over its deadline of {:?}; it keeps its key and its worker until it \
+        Escaped::write(f, |f| {
+            write!(
+                f,
+                "{}: attempt {} has been running for {:?}, over its deadline of {:?}; it keeps its key and its worker until it \
              returns: {}",
-            self.key,
-            self.attempt,
-            self.running(),
-            self.deadline,
-            WAY_OUT
-        )
+                self.key,
+                self.attempt,
+                self.running(),
+                self.deadline,
+                WAY_OUT
+            )
+        })
     }
 }
 

@@ -26,6 +26,7 @@
 //! assert_eq!(keys.as_slice(), [Key::new("web", "c")]);
 //! ```
 
+use crate::escape::Escaped;
 use crate::listener::Notification;
 use crate::object::{Key, KeyRef, Meta, Obj, Object, Resource};
 use alloc::string::{String, ToString};
@@ -231,12 +232,14 @@ impl OwnerScopeError {
 
 impl fmt::Display for OwnerScopeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let OwnerScopeError { object, owner, kind } = self;
-        write!(
-            f,
-            "the cluster-scoped object {object} names {kind} {owner} as its owner, but a {kind} lives in a namespace: \
+        Escaped::write(f, |f| {
+            let OwnerScopeError { object, owner, kind } = self;
+            write!(
+                f,
+                "the cluster-scoped object {object} names {kind} {owner} as its owner, but a {kind} lives in a namespace: \
              let a cluster-scoped object own it, or name the owner's resource as cluster-scoped if it is"
-        )
+            )
+        })
     }
 }
 

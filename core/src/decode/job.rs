@@ -232,7 +232,8 @@ fn decode_item<T>(
     match (raw.kind, built) {
         (ItemKind::Deleted, Ok(fresh)) => Item::Gone { known, gone: Gone::Last(fresh.object) },
         (ItemKind::Deleted, Err(_)) => Item::Gone { known, gone: Gone::Named { key: key(), version: version() } },
-        (_, Ok(fresh)) if raw.version.is_empty() => {
+        // Whether an item of a list needs a version is known only once the list is complete.
+        (_, Ok(fresh)) if raw.version.is_empty() && !is_listed => {
             drop_guarded(guard, fresh);
             bad(&"it has no metadata.resourceVersion")
         }
@@ -407,6 +408,9 @@ mod tests {
         ] {
             for kind in [ItemKind::Listed, ItemKind::Added, ItemKind::Modified] {
                 let seen = decode::<DynamicObject>(kind, &[json]);
+                // A list checks for missing versions when it is complete.
+                let is_deferred = kind == ItemKind::Listed && expected.ends_with("no metadata.resourceVersion");
+                let expected = if is_deferred { "a@" } else { expected };
                 assert!(seen[0].starts_with(expected), "{json} as {kind:?}: {}", seen[0]);
             }
         }

@@ -3,7 +3,7 @@
 use super::manual::Fed;
 use crate::decode::{DecodeJob, Decoded};
 use crate::object::Obj;
-use crate::reflector::{End, Failure, Phase};
+use crate::reflector::{End, Failure, ListProgress, Phase};
 use crate::store::{Commit, Receipt};
 use crate::time::{Deadline, Duration};
 use crate::wire::{Head, Request, RequestId};
@@ -141,6 +141,8 @@ pub enum Notice {
         /// The requested period.
         asked: Duration,
     },
+    /// A long list is still arriving. Reported at most once a second.
+    Progress(ListProgress),
 }
 
 /// A line for a log.
@@ -149,6 +151,7 @@ impl fmt::Display for Notice {
         match self {
             Notice::Phase(phase) => write!(f, "{phase}"),
             Notice::Failure(failure) => write!(f, "{failure}"),
+            Notice::Progress(progress) => write!(f, "{progress}"),
             Notice::Synced => f.write_str("synced"),
             Notice::ResyncRaised { handler: HandlerId(id), asked } => {
                 write!(f, "handler {id} asked for a resync every {asked:?}, which was raised to the minimum period")

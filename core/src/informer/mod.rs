@@ -440,6 +440,7 @@ impl<T> Informer<T> {
                 _ => self.work.push_back(Work::Bookmark(version)),
             },
             Effect::Failure(failure) => self.failure(failure),
+            Effect::Progress(progress) => self.outputs.push_back(Output::Notice(Notice::Progress(progress))),
             Effect::Phase(phase) => self.outputs.push_back(Output::Notice(Notice::Phase(phase))),
         }
     }
@@ -523,6 +524,9 @@ impl<T> Informer<T> {
                 true
             }
             Some(Work::Finish { attempt, phase, version, set_back }) => {
+                if !version.is_empty() {
+                    self.staged.require_versions();
+                }
                 let staged = core::mem::take(&mut self.staged).complete(set_back);
                 match staged.first_bad().filter(|_| self.strict) {
                     Some(bad) => {

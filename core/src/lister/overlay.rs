@@ -40,6 +40,7 @@
 //! assert!(overlay.is_empty());
 //! ```
 
+use crate::escape::Escaped;
 use crate::lister::Lister;
 use crate::object::{Key, Obj, Object, Uid, Version, VersionRef};
 use crate::selector::LabelSelector;
@@ -115,7 +116,7 @@ pub enum OverlayError {
 
 impl fmt::Display for OverlayError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
+        Escaped::write(f, |f| match self {
             OverlayError::Incomparable { key, version } => write!(
                 f,
                 "the write of {key} at version {:?} cannot be shown before the cache has it: its version cannot be compared \
@@ -127,7 +128,7 @@ impl fmt::Display for OverlayError {
                 "the write of {key} cannot be shown before the cache has it: {MAX_ENTRIES} writes are already pending; \
                  call settle(), or wait for the cache to catch up"
             ),
-        }
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 //! Each is generic over its storage. The plain name owns its string. `KeyRef`, `UidRef` and `VersionRef` borrow it,
 //! usually from an [`Obj`](super::Obj), and are `Copy`. Both forms compare, order and hash alike.
 
+use crate::escape::Escaped;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -188,7 +189,7 @@ impl<S: AsRef<str>> Serialize for Key<S> {
 
 impl<S: AsRef<str>> fmt::Debug for Key<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.as_ref())
+        write!(f, "{}", Escaped(self))
     }
 }
 
@@ -342,7 +343,7 @@ impl<S: AsRef<str>> Serialize for Uid<S> {
 
 impl<S: AsRef<str>> fmt::Debug for Uid<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
+        write!(f, "{}", Escaped(self))
     }
 }
 
@@ -490,7 +491,7 @@ impl<S: AsRef<str>> Serialize for Version<S> {
 
 impl<S: AsRef<str>> fmt::Debug for Version<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.as_ref())
+        write!(f, "{}", Escaped(self))
     }
 }
 

@@ -61,6 +61,7 @@ pub use owner::{OwnerError, OwnersMut, controller_reference, set_controller_refe
 pub use resource::{ParseResourceError, Resource};
 pub use string_map::StringMap;
 
+use crate::escape::Escaped;
 use alloc::string::{String, ToString};
 use core::fmt;
 use core::ops::Deref;
@@ -157,7 +158,7 @@ impl DecodeError {
 
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        write!(f, "{}", Escaped(&self.0))
     }
 }
 
@@ -323,7 +324,7 @@ impl<T> Deref for Obj<T> {
 impl<T> fmt::Debug for Obj<T> {
     /// Identity only: a value may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.key(), self.version())
+        write!(f, "{:?}@{:?}", self.key(), self.version())
     }
 }
 

@@ -2,6 +2,9 @@
 //!
 //! There is one generator per machine. A wait is step × (1 + u) with u uniform in [0, 1), so that a fleet spreads; the
 //! step doubles up to its cap. Refused connections count steps of their own, with a lower cap.
+//!
+//! A server that restarts fails requests in several ways and then expires our version. Those failures must delay
+//! neither the list that follows nor the recovery from the next restart: see `watch_opened` and `Wait::Expired`.
 
 use super::tuning::{Tuning, why};
 use super::{Phase, Reflector, State};
@@ -15,6 +18,8 @@ pub(super) enum Wait {
     Step,
     /// One step of those that count refused connections.
     Refused,
+    /// One step, or the first step again if this is the first expired watch after an outage.
+    Expired,
     /// What the server asked for.
     Asked(Duration),
     /// Nothing: this failure has another way out that was not tried yet.
@@ -25,15 +30,34 @@ pub(super) enum Wait {
 pub(super) struct Backoff {
     step: Duration,
     refused: Duration,
+    /// The server was unreachable, and no watch has opened since.
+    was_unreachable: bool,
+    /// The last failure was followed by a watch from the same version, not by a list.
+    pub(super) is_resuming: bool,
+    /// A watch has expired since the server was last healthy or unreachable.
+    has_expired: bool,
 }
 
 impl Backoff {
     pub(super) fn new(tuning: &Tuning) -> Self {
-        Backoff { step: tuning.backoff, refused: tuning.backoff }
+        Backoff {
+            step: tuning.backoff,
+            refused: tuning.backoff,
+            was_unreachable: false,
+            is_resuming: false,
+            has_expired: false,
+        }
     }
 
     pub(super) fn reset(&mut self, tuning: &Tuning) {
         *self = Backoff::new(tuning);
+    }
+
+    /// Forgets the errors of a restart. The step for refused connections stays, and paces a server that keeps crashing.
+    pub(super) fn watch_opened(&mut self, tuning: &Tuning) {
+        if core::mem::take(&mut self.was_unreachable) {
+            self.step = tuning.backoff;
+        }
     }
 
     pub(super) fn next(&mut self, wait: Wait, tuning: &Tuning, rng: &mut Rng) -> Duration {
@@ -45,7 +69,16 @@ impl Backoff {
         match wait {
             Wait::None => Duration::ZERO,
             Wait::Step => draw(&mut self.step, tuning.backoff_cap, rng),
-            Wait::Refused => draw(&mut self.refused, tuning.refused_cap, rng),
+            Wait::Refused => {
+                (self.was_unreachable, self.has_expired) = (true, false);
+                draw(&mut self.refused, tuning.refused_cap, rng)
+            }
+            Wait::Expired => {
+                if self.is_resuming && !core::mem::replace(&mut self.has_expired, true) {
+                    self.step = tuning.backoff;
+                }
+                draw(&mut self.step, tuning.backoff_cap, rng)
+            }
             Wait::Asked(asked) => {
                 // The step moves on too, so that a server which stops asking finds us patient.
                 draw(&mut self.step, tuning.backoff_cap, rng);

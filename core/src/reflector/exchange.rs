@@ -5,6 +5,7 @@
 //!                                          └─else─► failing (the body is read, bounded) ──end──►
 //! ```
 
+use super::backoff::Wait;
 use super::tuning::{Tuning, why};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Body, Head, RequestId, Status, WireError};
@@ -19,6 +20,8 @@ pub(super) struct Exchange {
     /// When the head came.
     pub(super) opened_at: Time,
     last_byte: Time,
+    /// When a streaming list last delivered an initial object; at first, when the head came.
+    pub(super) last_object: Time,
     stage: Stage,
     head_within: Duration,
     /// When the server should end an open body, if it was told to.
@@ -48,6 +51,7 @@ impl Exchange {
             sent_at: now,
             opened_at: now,
             last_byte: now,
+            last_object: now,
             stage: Stage::Connecting,
             head_within,
             ends_at: None,
@@ -76,6 +80,7 @@ impl Exchange {
     /// Takes the head. `Some` if the answer is good: its decoder.
     pub(super) fn head(&mut self, now: Time, head: &Head) -> Option<Result<Body, WireError>> {
         self.opened_at = now;
+        self.last_object = now;
         self.last_byte = now;
         if head.status == 200 {
             self.stage = Stage::Open;
@@ -108,6 +113,18 @@ impl Exchange {
         Some((status, asked))
     }
 
+    /// The backoff for a connection that broke or timed out at `now`.
+    ///
+    /// A proxy without a backend accepts a connection and closes it, and a host that is down does not respond at all.
+    /// Both cost the server as little as a refused connection. A request that was pending for longer may have reached it.
+    pub(super) fn wait_after_loss(&self, now: Time, tuning: &Tuning) -> Wait {
+        match self.stage {
+            Stage::Connecting => Wait::Refused,
+            Stage::AwaitingHead if now.since(self.sent_at) < tuning.short_watch => Wait::Refused,
+            Stage::AwaitingHead | Stage::Open | Stage::Failing { .. } => Wait::Step,
+        }
+    }
+
     pub(super) fn is_open(&self) -> bool {
         matches!(self.stage, Stage::Open)
     }
@@ -131,6 +148,7 @@ impl Exchange {
     pub(super) fn resume(&mut self, now: Time) -> Option<Time> {
         let from = self.paused_at.take()?;
         self.last_byte = self.last_byte + now.since(self.last_byte.max(from));
+        self.last_object = self.last_object + now.since(self.last_object.max(from));
         self.opened_at = self.opened_at + now.since(from);
         self.ends_at = self.ends_at.map(|at| at + now.since(from));
         Some(from)

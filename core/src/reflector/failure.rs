@@ -1,6 +1,7 @@
-//! [`Failure`]: what went wrong, as data and as a sentence.
+//! [`Failure`]: an error that an informer reports and recovers from.
 
 use super::Phase;
+use crate::escape::Escaped;
 use crate::object::Resource;
 use crate::time::Duration;
 use crate::wire::{Status, WireError, standard_reason};
@@ -8,31 +9,36 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt;
 
-/// Reasons of failures that no Status names.
+/// Values of [`Failure::reason`] for failures that the client detects.
 pub mod reason {
-    /// Nobody listens at the address, or it cannot be reached.
+    /// The connection was refused, or the address is unreachable.
     pub const REFUSED: &str = "ConnectionRefused";
     /// The connection broke.
     pub const RESET: &str = "ConnectionReset";
-    /// Something did not come in time.
+    /// A timeout expired.
     pub const DEADLINE: &str = "DeadlineExceeded";
-    /// What came cannot be read.
+    /// A response or an object cannot be decoded.
     pub const UNDECODABLE: &str = "Undecodable";
-    /// One frame or item is over the bound.
+    /// A watch frame or list item exceeds the size limit.
     pub const TOO_LARGE: &str = "FrameTooLarge";
     /// A watch ended at once.
     pub const SHORT_WATCH: &str = "ShortWatch";
-    /// A cache answered with a state that is older than ours.
+    /// The server returned a list that is older than the cache.
     pub const STALE_LIST: &str = "StaleList";
-    /// The newest state of the server is older than ours: it was restored from a backup.
+    /// The server's newest state, or a watch event, is older than the cache, as after a restore from a backup.
     pub const WENT_BACKWARDS: &str = "VersionWentBackwards";
     /// A streaming list did not end with its marker.
     pub const NO_END_MARKER: &str = "StreamingListUnsupported";
+    /// A TLS certificate was rejected.
+    pub const CERTIFICATE: &str = "CertificateError";
+    /// Credentials could not be obtained, for example because a credential plugin failed.
+    pub const CREDENTIALS: &str = "CredentialError";
 }
 
 /// One failed request, ERROR event, deadline, refused list, or object that could not be decoded.
 ///
-/// The informer has dealt with it already; it is told so that someone can see why a cache lags.
+/// The informer recovers by itself. It reports the failure so that you can see why a cache is out of date. `Display`
+/// escapes control characters; the fields hold the text as it was received.
 ///
 /// ```text
 /// pods in namespace "web": the watch failed (403 Forbidden: user "ci" cannot watch pods); retrying in 3.2 s; grant the
@@ -42,8 +48,9 @@ pub mod reason {
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "WatchErrorHandler")]
 pub struct Failure {
-    /// What the informer reads, and where.
+    /// The resource and namespace that the informer reads.
     pub subject: String,
     /// What it was doing: `Listing`, `Streaming` or `Watching`.
     pub phase: Phase,
@@ -51,15 +58,15 @@ pub struct Failure {
     pub code: u16,
     /// The Status's reason, or the standard one of the code, or one of [`reason`]; may be empty.
     pub reason: String,
-    /// What the server or the transport said.
+    /// The error message of the server or the transport.
     pub message: String,
-    /// How often the same came just before: the same request failed with the same code and reason, and nothing of its
-    /// kind worked since. A log may leave repeats out (B053).
+    /// How many times in a row this kind of request had already failed with the same code and reason. Use it to
+    /// suppress repeated log lines.
     pub repeats: u32,
-    /// After which time the next request goes out; `None` if this failure costs no new request.
+    /// The delay before the next request; `None` if this failure causes no new request.
     pub retry_in: Option<Duration>,
-    /// True if no request failed: one object of its answer, or of what was fed, cannot be used, as `message` says, and
-    /// does not come into the cache. An older version of it that the cache has stays. Told once for each version.
+    /// True if the request succeeded but one object could not be decoded and was left out. The cache keeps an older
+    /// version of it, if it has one. Reported once per version.
     pub quarantined: bool,
 }
 
@@ -69,7 +76,9 @@ impl Failure {
         match self.phase {
             Phase::Listing => "list",
             Phase::Streaming => "streaming",
-            Phase::Idle | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped => "watch",
+            Phase::Idle | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped | Phase::Polling => {
+                "watch"
+            }
         }
     }
 
@@ -94,6 +103,12 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Escaped::write(f, |f| self.describe(f))
+    }
+}
+
+impl Failure {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.quarantined {
             return write!(
                 f,
@@ -132,7 +147,7 @@ crate::debug_is_display!(Failure);
 
 impl core::error::Error for Failure {}
 
-/// What to do about a path that the server does not serve, for people.
+/// Returns advice for an error message about a path that the server does not serve.
 pub fn check_installed(plural: &str) -> String {
     format!(
         "check that the resource is installed, and that its group, version and plural name (here: {plural}) are right"
@@ -176,7 +191,7 @@ impl Repeats {
         let at = match phase {
             Phase::Listing => 0,
             Phase::Streaming => 1,
-            Phase::Idle | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped => 2,
+            Phase::Idle | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped | Phase::Polling => 2,
         };
         &mut self.0[at]
     }

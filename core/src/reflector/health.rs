@@ -11,16 +11,16 @@
 
 use crate::time::Time;
 
-/// How an informer stands with its server, as of its last input. Times are those that the driver gave.
+/// The state of an informer's connection to the server, as of its last input. Times are on the driver's clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Health {
-    /// When the server sent anything at all: a head or a part of a body, whatever it said.
+    /// When the server last sent any headers or body bytes, including errors.
     pub last_contact: Option<Time>,
-    /// When an event of a watch came; a bookmark is none. In a quiet collection that was days ago: no sign of a fault.
+    /// When the last watch event arrived, not counting bookmarks. In a quiet collection this can be days ago.
     pub last_event: Option<Time>,
-    /// Since when the cache is not kept up to date: the first failure since a watch was last open. What is cached can be
-    /// read all the same. An object that cannot be decoded is no such failure.
+    /// When the cache stopped being updated: the first failure since the last open watch or successful poll. The cache
+    /// stays readable. An undecodable object does not count.
     pub degraded_since: Option<Time>,
 }
 

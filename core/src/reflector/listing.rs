@@ -10,6 +10,7 @@
 use super::backoff::{Next, Wait};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::progress::Meter;
 use super::stream::AT_A_TIME;
 use super::tuning::Tuning;
 use super::{Ask, Effect, End, Phase, Reflector, State};
@@ -36,6 +37,9 @@ pub(super) struct Listing {
     tokens: BTreeSet<u64>,
     /// That of the first page (C5).
     version: Option<Version>,
+    /// Whether any item so far had a resource version; `None` before the first item.
+    item_has_version: Option<bool>,
+    meter: Meter,
 }
 
 /// Reads the body of one page.
@@ -92,7 +96,7 @@ impl Reflector {
     pub(super) fn begin_pages(&mut self, now: Time) {
         let ask = self.memory.ask();
         // At our own version a cache can answer, whole and without a limit; pages would go to its disk.
-        let limit = if matches!(ask, Ask::NotOlder(_)) { 0 } else { self.config.page_size };
+        let limit = if matches!(ask, Ask::NotOlder(_)) && !self.memory.uncached { 0 } else { self.config.page_size };
         self.begin_pages_at(now, ask, limit);
     }
 
@@ -103,15 +107,31 @@ impl Reflector {
             query.push(("limit", limit.to_string()));
         }
         query.extend(ask.query());
+        if limit > 0 && matches!(ask, Ask::NotOlder(_)) {
+            // Without this, a version together with a limit means exactly that version.
+            query.push(("resourceVersionMatch", "NotOlderThan".into()));
+        }
         let id = self.send(now, Verb::List, query);
         let exchange = Some(Exchange::new(id, now, self.config.tuning.list_head));
         let (reader, pages, tokens, version) = (None, 1, BTreeSet::new(), None);
-        let listing = Listing { exchange, attempt, ask, limit, reader, pages, tokens, version };
+        let listing = Listing {
+            exchange,
+            attempt,
+            ask,
+            limit,
+            reader,
+            pages,
+            tokens,
+            version,
+            item_has_version: None,
+            meter: Meter::new(now),
+        };
         self.enter(Phase::Listing, State::Listing(listing));
     }
 
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
+        self.memory.uncached |= listing.ask == Ask::Any;
         let mut query = Vec::new();
         if listing.limit > 0 {
             query.push(("limit", listing.limit.to_string()));
@@ -141,6 +161,10 @@ impl Reflector {
         let outcome = listing.reader.as_mut().map_or(Ok(false), |reader| reader.feed(bytes, &mut batch));
         match outcome {
             Ok(more) => {
+                if listing.item_has_version != Some(true) && !batch.is_empty() {
+                    listing.item_has_version = Some(batch.iter().any(|item| !item.version.is_empty()));
+                }
+                self.effects.extend(listing.meter.count(now, &batch).map(Effect::Progress));
                 self.items(listing.attempt, batch);
                 self.state = State::Listing(listing);
                 more
@@ -166,16 +190,19 @@ impl Reflector {
             self.listing_refused(now, &listing, &status, wait);
             return;
         }
+        let tuning = &self.config.tuning;
+        let wait = listing.exchange.as_ref().map_or(Wait::Step, |exchange| exchange.wait_after_loss(now, tuning));
         match end {
+            End::Unsent { reason, message } => self.listing_failed(now, Fault::new(reason, message), Wait::Step),
             End::Refused(text) => {
                 self.listing_failed(now, Fault::new(reason::REFUSED, text), Wait::Refused);
             }
-            End::Broken(text) => self.listing_failed(now, Fault::new(reason::RESET, text), Wait::Step),
+            End::Broken(text) => self.listing_failed(now, Fault::new(reason::RESET, text), wait),
             End::Closed => {
                 listing.exchange = None;
                 let Some(reader) = listing.reader.take() else {
                     let fault = Fault::new(reason::RESET, "the connection ended before the head of the answer");
-                    self.listing_failed(now, fault, Wait::Step);
+                    self.listing_failed(now, fault, wait);
                     return;
                 };
                 match reader.finish() {
@@ -192,7 +219,7 @@ impl Reflector {
             self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Wait::Step);
             return;
         }
-        if end.version.is_unset() {
+        if end.version.is_unset() && !self.is_unversioned(&end, listing.item_has_version) {
             let text = format!("the list has no metadata.resourceVersion to watch from (it says {:?})", end.version);
             self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Wait::Step);
             return;
@@ -206,6 +233,7 @@ impl Reflector {
                 self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Wait::Step);
                 return;
             }
+            listing.meter.expect(end.remaining);
             self.next_page(now, listing, end.continue_token);
             return;
         }
@@ -257,7 +285,12 @@ impl Reflector {
                 self.memory.latest = false;
                 self.memory.heard(now);
                 self.memory.repeats.forget(Phase::Listing);
-                self.begin_watch(now);
+                self.memory.unversioned = self.memory.version.is_empty();
+                if self.memory.unversioned {
+                    self.wait_for_poll(now);
+                } else {
+                    self.begin_watch(now);
+                }
             }
         }
         self.check(now);
@@ -295,7 +328,7 @@ impl Reflector {
             return;
         }
         let what = if exchange.is_open() { "the rest of a list" } else { "the answer to a list" };
-        self.listing_failed(now, Fault::late(what), Wait::Step);
+        self.listing_failed(now, Fault::late(what), exchange.wait_after_loss(now, &self.config.tuning));
     }
 
     fn listing_broken(&mut self, now: Time, listing: Listing, error: &WireError) {

@@ -1,4 +1,4 @@
-//! List and watch: the machine that keeps one collection's events coming, whatever the server and the network do.
+//! The reflector: lists and watches one collection, and recovers from server and network failures.
 //!
 //! ```text
 //!            start
@@ -24,18 +24,19 @@
 //!   │ (list of one object)     │ failure ────► Backoff, then Opening
 //!   └──────────────────────────┘
 //!
+//!   Listing ── cannot be watched ──► Polling ──► Listing
 //!   any state ── stop ──► Stopped
 //! ```
 //!
-//! One file per state: `listing`, `streaming`, `opening`, `watching`, `probing`, `backoff`. `exchange` is the request
-//! in flight, `failure` the words for what went wrong. Timers come from one place: `Reflector::deadline` asks the
-//! state.
+//! Each state has its own file. `exchange` tracks the request in flight, and `failure` describes errors. All timers come
+//! from `Reflector::deadline`.
 //!
-//! Invariants. Every state but `Idle`, `Stopped` and a list that waits for its commit has a deadline, unless its body is
-//! paused: asserted after every step in debug builds. At most one request is in flight (I27): only a state holds an
-//! exchange, and there is one state; the informer asserts what follows from it. The version to resume from never comes from
-//! an ERROR, a foreign object or one without a version (I28): `watching.rs` (`events`) is where it moves, and the tests
-//! beside it show each case.
+//! Invariants:
+//!
+//! - Every state has a deadline, except `Idle`, `Stopped`, a list that waits for its commit, and a paused body. Debug
+//!   builds assert this after every step.
+//! - At most one request is in flight.
+//! - The version to resume from never comes from an ERROR event, an object of another kind, or one without a version.
 
 mod backoff;
 mod exchange;
@@ -43,7 +44,9 @@ pub(crate) mod failure;
 mod health;
 mod listing;
 mod opening;
+mod polling;
 mod probing;
+mod progress;
 mod stream;
 mod streaming;
 #[cfg(test)]
@@ -53,6 +56,7 @@ mod watching;
 
 pub use failure::{Failure, check_installed, reason};
 pub use health::Health;
+pub use progress::ListProgress;
 pub use tuning::{Tuning, why};
 
 use crate::object::{Resource, Version};
@@ -77,16 +81,16 @@ use watching::Watching;
 /// The most that `min_watch_timeout` is taken for: a day, far over any server's own limit.
 const MAX_WATCH_TIMEOUT: Duration = Duration::from_secs(86_400);
 
-/// How the state is read before the watch.
+/// How an informer reads the current state before it watches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum ListStrategy {
-    /// A streaming list first; pages where the server refuses it.
+    /// Tries a streaming list, and falls back to a paged list if the server rejects it or never completes it.
     #[default]
     Auto,
-    /// Only streaming lists.
+    /// Uses only streaming lists (client-go's `WatchList`).
     Streaming,
-    /// Only pages.
+    /// Uses only paged lists.
     Paged,
 }
 
@@ -104,13 +108,14 @@ pub struct ReflectorConfig {
     pub field_selector: Option<String>,
     /// How the state is read.
     pub strategy: ListStrategy,
-    /// Objects per page of a list; 0 asks for all at once.
+    /// Objects per page of a list; 0 disables paging.
     pub page_size: u32,
-    /// `timeoutSeconds` of a watch lies in [this, twice this]. At least a second and at most a day count.
+    /// The `timeoutSeconds` of each watch is random, between this and twice this. Clamped to between a second and a
+    /// day.
     pub min_watch_timeout: Duration,
-    /// Bounds of frames and items.
+    /// Size and depth limits for watch frames and list items.
     pub limits: Limits,
-    /// Waits and bounds.
+    /// Timeouts, delays and retry counts.
     pub tuning: Tuning,
 }
 
@@ -131,25 +136,27 @@ impl ReflectorConfig {
     }
 }
 
-/// Where a reflector stands.
+/// What a reflector is doing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Hash)]
 #[non_exhaustive]
 pub enum Phase {
     /// Not started.
     Idle,
-    /// Reading pages, or waiting until the list is in the cache; or asking a server whose watch has long been silent for
-    /// its newest version, with a list of one object.
+    /// Reading a paged list or committing it to the cache. Also covers the one-object list that checks the server's
+    /// version after a long silence.
     Listing,
     /// Reading a streaming list up to its end marker.
     Streaming,
-    /// A watch was sent and has no head yet.
+    /// A watch request was sent and has no response yet.
     Opening,
-    /// A watch was answered and is open.
+    /// A watch is open.
     Watching,
     /// Waiting before the next request.
     Backoff,
-    /// Stopped for good.
+    /// Stopped permanently.
     Stopped,
+    /// The resource cannot be watched. The cache is synced, and the next list follows after [`Tuning::poll_interval`].
+    Polling,
 }
 
 impl fmt::Display for Phase {
@@ -162,20 +169,28 @@ impl fmt::Display for Phase {
             Phase::Watching => "watching",
             Phase::Backoff => "backoff",
             Phase::Stopped => "stopped",
+            Phase::Polling => "polling",
         })
     }
 }
 
-/// How an answer ended.
+/// How a response ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum End {
     /// The body is complete.
     Closed,
-    /// No connection came about: refused, unreachable, no such name. The server had no work with it.
+    /// No connection was established: it was refused, the host is unreachable, or its name did not resolve.
     Refused(String),
-    /// The connection broke, or was never any good (TLS); before or inside the body.
+    /// The TLS handshake failed, or the connection broke before the body was complete.
     Broken(String),
+    /// The request was not sent, for example because the server's certificate is not trusted. It is retried with backoff.
+    Unsent {
+        /// One of [`reason`], for [`Failure::reason`].
+        reason: &'static str,
+        /// What went wrong.
+        message: String,
+    },
 }
 
 /// What the informer must do next, in order.
@@ -204,6 +219,7 @@ pub(crate) enum Effect {
     Bookmark(Version),
     Failure(Failure),
     Phase(Phase),
+    Progress(ListProgress),
 }
 
 // One per informer, moved on every transition: a box would cost an allocation each time and save a kilobyte in all.
@@ -232,6 +248,14 @@ struct Memory {
     echoed: bool,
     /// Streaming lists are given up for the life of this machine.
     streaming_refused: bool,
+    /// The server paged a list that a watch cache would have sent whole, so it reads this resource from storage.
+    uncached: bool,
+    /// The last list had no resource version.
+    unversioned: bool,
+    /// Watches and streaming lists rejected with 405 since a watch last opened.
+    rejected_watches: u32,
+    /// Version probes carry the selectors, because one without them was forbidden.
+    probe_with_selectors: bool,
     streaming_tries: u32,
     short_watches: u32,
     internal_errors: u32,
@@ -275,6 +299,10 @@ impl Reflector {
                 set_back: None,
                 echoed: false,
                 streaming_refused: false,
+                uncached: false,
+                unversioned: false,
+                rejected_watches: 0,
+                probe_with_selectors: false,
                 streaming_tries: 0,
                 short_watches: 0,
                 internal_errors: 0,
@@ -556,9 +584,6 @@ impl Reflector {
     }
 
     fn send(&mut self, now: Time, verb: Verb, mut query: Vec<(&'static str, String)>) -> RequestId {
-        self.requests += 1;
-        self.memory.last_sent = now;
-        let id = RequestId(self.requests);
         let config = &self.config;
         if let Some(selector) = &config.label_selector {
             query.push(("labelSelector", selector.clone()));
@@ -566,6 +591,14 @@ impl Reflector {
         if let Some(selector) = &config.field_selector {
             query.push(("fieldSelector", selector.clone()));
         }
+        self.send_without_selectors(now, verb, query)
+    }
+
+    fn send_without_selectors(&mut self, now: Time, verb: Verb, query: Vec<(&'static str, String)>) -> RequestId {
+        self.requests += 1;
+        self.memory.last_sent = now;
+        let id = RequestId(self.requests);
+        let config = &self.config;
         self.effects.push_back(Effect::Send(Request {
             id,
             verb,
@@ -621,8 +654,22 @@ impl Reflector {
     /// Reports a fault and goes on after the wait that it costs.
     fn fail(&mut self, now: Time, phase: Phase, fault: Fault, wait: Wait, next: Next) {
         let wait = self.wait(wait);
+        self.backoff.is_resuming = next == Next::Watch;
         self.report(now, phase, fault, Some(wait));
         self.go_on(now, now + wait, next);
+    }
+
+    /// A watch was accepted, or a streaming list reached its end marker.
+    fn watch_opened(&mut self) {
+        self.memory.record.opened();
+        self.memory.rejected_watches = 0;
+        self.backoff.watch_opened(&self.config.tuning);
+    }
+
+    /// The server's versions went backwards: the next list reads the newest state and trusts no cached version.
+    fn distrust_versions(&mut self) {
+        self.memory.latest = true;
+        self.memory.set_back = Some(self.attempts + 1);
     }
 
     /// An event or a bookmark came.

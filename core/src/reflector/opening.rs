@@ -10,6 +10,7 @@
 use super::backoff::{Next, Wait};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::polling::REPORTED_REJECTIONS;
 use super::stream::StreamReader;
 use super::tuning::Tuning;
 use super::watching::Watching;
@@ -51,7 +52,7 @@ impl Reflector {
                     self.memory.not_silent(now, since);
                 }
                 let reader = StreamReader::new(body, self.config.limits);
-                self.memory.record.opened();
+                self.watch_opened();
                 let attempt = self.next_attempt();
                 let watching = Watching::new(opening.exchange, attempt, reader);
                 self.enter(Phase::Watching, State::Watching(watching));
@@ -70,16 +71,20 @@ impl Reflector {
             self.watch_refused(now, &status, asked);
             return;
         }
+        let wait = opening.exchange.wait_after_loss(now, &self.config.tuning);
         match end {
+            End::Unsent { reason, message } => {
+                self.fail(now, Phase::Watching, Fault::new(reason, message), Wait::Step, Next::Watch);
+            }
             End::Refused(text) => {
                 self.fail(now, Phase::Watching, Fault::new(reason::REFUSED, text), Wait::Refused, Next::Watch);
             }
             End::Broken(text) => {
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), Wait::Step, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
             }
             End::Closed => {
                 let text = "the connection ended before the head of the answer";
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), Wait::Step, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
             }
         }
     }
@@ -89,13 +94,23 @@ impl Reflector {
         self.memory.unanswered_since.get_or_insert(opening.exchange.sent_at);
         match opening.exchange.failure() {
             Some((status, asked)) => self.watch_refused(now, &status, asked),
-            None => self.fail(now, Phase::Watching, Fault::late("the answer to a watch"), Wait::Step, Next::Watch),
+            None => {
+                let wait = opening.exchange.wait_after_loss(now, &self.config.tuning);
+                self.fail(now, Phase::Watching, Fault::late("the answer to a watch"), wait, Next::Watch);
+            }
         }
     }
 
     /// The server said no to a watch, with a status code or inside the stream: the decision table of C18.
     pub(super) fn watch_refused(&mut self, now: Time, status: &Status, asked: Option<Duration>) {
-        let wait = asked.map_or(Wait::Step, Wait::Asked);
+        if status.code == 405 {
+            if self.memory.rejected_watches >= REPORTED_REJECTIONS {
+                self.wait_for_poll(now);
+                return;
+            }
+            self.memory.rejected_watches += 1;
+        }
+        let wait = asked.map_or(if status.is_expired() { Wait::Expired } else { Wait::Step }, Wait::Asked);
         let next = if status.is_expired() {
             // A list that echoed our version came from a cache which is as far behind as its watch.
             self.memory.latest |= self.memory.echoed;

@@ -59,7 +59,12 @@ impl Reflector {
         self.memory.heard(now);
         let mut query = vec![("limit", "1".to_string())];
         query.extend(Ask::Latest.query());
-        let id = self.send(now, Verb::List, query);
+        // With a selector, the server scans until it finds a match, which may be the whole collection.
+        let id = if self.memory.probe_with_selectors {
+            self.send(now, Verb::List, query)
+        } else {
+            self.send_without_selectors(now, Verb::List, query)
+        };
         let exchange = Exchange::new(id, now, self.config.tuning.list_head);
         self.enter(Phase::Listing, State::Probing(Probing { exchange, reader: None }));
     }
@@ -96,6 +101,7 @@ impl Reflector {
             return;
         }
         let fault = match end {
+            End::Unsent { reason, message } => Fault::new(reason, message),
             End::Refused(text) => {
                 self.probing_failed(now, Fault::new(reason::REFUSED, text), Wait::Refused);
                 return;
@@ -139,8 +145,7 @@ impl Reflector {
         self.report(now, Phase::Listing, Fault::new(reason::WENT_BACKWARDS, text), Some(Duration::ZERO));
         // It is announced: what is listed next is measured against this. No watch starts from here before it is listed.
         self.memory.version = newest;
-        self.memory.latest = true;
-        self.memory.set_back = Some(self.attempts + 1);
+        self.distrust_versions();
         self.begin_list(now);
     }
 
@@ -159,6 +164,13 @@ impl Reflector {
     }
 
     fn probing_refused(&mut self, now: Time, status: &Status, asked: Option<Duration>) {
+        // Permission can depend on a selector, as with `resourceNames` in a role or a node's access to its own pods.
+        let has_selectors = self.config.label_selector.is_some() || self.config.field_selector.is_some();
+        if status.code == 403 && has_selectors && !self.memory.probe_with_selectors {
+            self.memory.probe_with_selectors = true;
+            self.begin_probe(now);
+            return;
+        }
         self.probing_failed(now, Fault::status(status), asked.map_or(Wait::Step, Wait::Asked));
     }
 

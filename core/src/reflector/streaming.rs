@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! sent ──200──► initial events ──end marker──► Watching (the same stream goes on)
-//!   │ refused, 429, Retry-After: Backoff, again   │ ended or silent without the marker: Backoff, then again;
-//!   │ 410, too large: at once for the newest      │ after three tries pages for good
+//!   │ refused, 429, Retry-After: Backoff, again   │ no new object for 15 s: pages, at once and for good
+//!   │ 410, too large: at once for the newest      │ ended early: Backoff, again; after three tries pages for good
 //!   │ 400, 405, 406, 415, 422: pages, at once and for good
 //!   └ anything else: pages, at once; the next list streams again
 //! ```
@@ -13,13 +13,14 @@
 use super::backoff::{Next, Wait};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::progress::Meter;
 use super::stream::{Piece, StreamReader};
-use super::tuning::Tuning;
+use super::tuning::{Tuning, why};
 use super::watching::Watching;
 use super::{Ask, Effect, End, ListStrategy, Phase, Reflector, State, unreadable};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Control, Head, Status, Verb};
+use crate::wire::{Control, Head, ItemKind, RawBatch, Status, Verb};
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
@@ -29,11 +30,37 @@ pub(super) struct Streaming {
     attempt: u64,
     ask: Ask,
     reader: Option<StreamReader>,
+    /// A paged list may take over.
+    may_fall_back: bool,
+    /// An object was modified or deleted. Initial objects come first, so further additions are live events too.
+    is_live: bool,
+    meter: Meter,
 }
 
 impl Streaming {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Option<Deadline> {
-        self.exchange.deadline(tuning, Some(tuning.list_silence))
+        let exchange = self.exchange.deadline(tuning, Some(tuning.list_silence))?;
+        let stall = Deadline { at: self.exchange.last_object + tuning.streaming_stall, why: why::SILENCE };
+        Deadline::sooner(Some(exchange), self.can_stall().then_some(stall))
+    }
+
+    fn can_stall(&self) -> bool {
+        self.may_fall_back && self.exchange.is_open()
+    }
+
+    /// Whether a stream that ends at `now` had already run out of objects. Retrying it would take longer than the stall
+    /// timeout allows.
+    fn ended_idle(&self, now: Time, tuning: &Tuning) -> bool {
+        self.can_stall() && now.since(self.exchange.last_object) >= tuning.streaming_stall / 5
+    }
+
+    fn note_objects(&mut self, now: Time, batch: &RawBatch) {
+        for kind in batch.kinds() {
+            self.is_live |= kind != ItemKind::Added;
+            if !self.is_live {
+                self.exchange.last_object = now;
+            }
+        }
     }
 }
 
@@ -41,7 +68,7 @@ impl Reflector {
     /// True if the next list is a streaming one.
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
-            ListStrategy::Auto => !self.memory.streaming_refused,
+            ListStrategy::Auto => !self.memory.streaming_refused && !self.memory.unversioned,
             ListStrategy::Streaming => true,
             ListStrategy::Paged => false,
         }
@@ -68,7 +95,9 @@ impl Reflector {
         // The head may take as long as that of a list: the server waits until its cache is new enough.
         let ends_at = now + Duration::from_secs(timeout);
         let exchange = Exchange::new(id, now, self.config.tuning.list_head).ending(ends_at);
-        let streaming = Streaming { exchange, attempt, ask, reader: None };
+        let may_fall_back = self.config.strategy == ListStrategy::Auto;
+        let streaming =
+            Streaming { exchange, attempt, ask, reader: None, may_fall_back, is_live: false, meter: Meter::new(now) };
         self.enter(Phase::Streaming, State::Streaming(streaming));
     }
 
@@ -96,7 +125,7 @@ impl Reflector {
         more
     }
 
-    fn streaming_pieces(&mut self, now: Time, streaming: Streaming, mut pieces: impl Iterator<Item = Piece>) {
+    fn streaming_pieces(&mut self, now: Time, mut streaming: Streaming, mut pieces: impl Iterator<Item = Piece>) {
         while let Some(piece) = pieces.next() {
             match piece {
                 Piece::Events(batch) => {
@@ -104,6 +133,8 @@ impl Reflector {
                         self.streaming_cut(now, &streaming, fault);
                         return;
                     }
+                    streaming.note_objects(now, &batch);
+                    self.effects.extend(streaming.meter.count(now, &batch).map(Effect::Progress));
                     self.effects.push_back(Effect::Items { attempt: streaming.attempt, staged: true, batch });
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
@@ -150,7 +181,7 @@ impl Reflector {
         self.memory.echoed = matches!(&streaming.ask, Ask::NotOlder(asked) if *asked == version);
         self.memory.heard(now);
         self.memory.repeats.forget(Phase::Streaming);
-        self.memory.record.opened();
+        self.watch_opened();
         self.memory.streaming_tries = 0;
         self.memory.latest = false;
         self.memory.version = version.clone();
@@ -165,8 +196,9 @@ impl Reflector {
             set_back,
         });
         let Streaming { exchange, attempt, reader, .. } = streaming;
+        let listed_for = now.since(exchange.opened_at);
         let reader = reader.expect("an end marker came out of it");
-        Some(Watching::new(exchange, attempt, reader))
+        Some(Watching::new(exchange, attempt, reader).after_list(listed_for))
     }
 
     pub(super) fn streaming_end(&mut self, now: Time, streaming: Streaming, end: &End) {
@@ -175,24 +207,30 @@ impl Reflector {
             return;
         }
         let open = streaming.exchange.is_open();
+        let wait = streaming.exchange.wait_after_loss(now, &self.config.tuning);
         match end {
+            End::Closed if streaming.ended_idle(now, &self.config.tuning) => self.stalled(now),
+            End::Unsent { reason, message } => {
+                self.discard();
+                self.fail(now, Phase::Streaming, Fault::new(reason, message), Wait::Step, Next::List);
+            }
             End::Refused(text) => {
                 self.discard();
                 self.fail(now, Phase::Streaming, Fault::new(reason::REFUSED, text), Wait::Refused, Next::List);
             }
-            End::Broken(text) if open => self.unmarked(now, Fault::new(reason::RESET, text)),
-            End::Broken(text) => self.fall_back(now, Fault::new(reason::RESET, text), Wait::Step),
+            End::Broken(text) if open => self.unmarked(now, Fault::new(reason::RESET, text), wait),
+            End::Broken(text) => self.fall_back(now, Fault::new(reason::RESET, text), wait),
             End::Closed if open => {
                 let text = format!(
                     "the streaming list ended without its end marker (try {} of {})",
                     self.memory.streaming_tries + 1,
                     self.config.tuning.streaming_tries
                 );
-                self.unmarked(now, Fault::new(reason::NO_END_MARKER, text));
+                self.unmarked(now, Fault::new(reason::NO_END_MARKER, text), wait);
             }
             End::Closed => {
                 let text = "the connection ended before the head of the answer";
-                self.fall_back(now, Fault::new(reason::RESET, text), Wait::Step);
+                self.fall_back(now, Fault::new(reason::RESET, text), wait);
             }
         }
     }
@@ -201,10 +239,14 @@ impl Reflector {
         self.effects.push_back(Effect::Cancel(streaming.exchange.id));
         if let Some((status, asked)) = streaming.exchange.failure() {
             self.streaming_refused(now, &streaming, &status, asked.map_or(Wait::Step, Wait::Asked));
+        } else if streaming.can_stall() {
+            // The cause may also be a dead connection.
+            self.memory.fresh_connection = true;
+            self.stalled(now);
         } else {
             let open = streaming.exchange.is_open();
             let what = if open { "the end marker of a streaming list" } else { "the answer to a streaming list" };
-            self.unmarked(now, Fault::late(what));
+            self.unmarked(now, Fault::late(what), streaming.exchange.wait_after_loss(now, &self.config.tuning));
         }
     }
 
@@ -221,6 +263,9 @@ impl Reflector {
         // What no retry will change: this server does not know the request (B041).
         if matches!(status.code, 400 | 405 | 406 | 415 | 422) {
             self.memory.streaming_refused = true;
+        }
+        if status.code == 405 {
+            self.memory.rejected_watches = self.memory.rejected_watches.saturating_add(1);
         }
         // A server that is busy, or names a wait, is not asked for pages at once.
         if status.code == 429 || matches!(wait, Wait::Asked(_)) {
@@ -248,13 +293,20 @@ impl Reflector {
         self.begin_pages(now);
     }
 
+    /// The server treats the request as an ordinary watch, as some aggregated API servers do.
+    fn stalled(&mut self, now: Time) {
+        self.memory.streaming_refused = true;
+        let text = "the server sent no end marker after the initial objects";
+        self.fall_back(now, Fault::new(reason::NO_END_MARKER, text), Wait::Step);
+    }
+
     /// The stream ended or fell silent before its marker.
-    fn unmarked(&mut self, now: Time, fault: Fault) {
+    fn unmarked(&mut self, now: Time, fault: Fault, wait: Wait) {
         self.discard();
         self.memory.streaming_tries += 1;
         if self.memory.streaming_tries >= self.config.tuning.streaming_tries {
             self.memory.streaming_refused = true;
         }
-        self.fail(now, Phase::Streaming, fault, Wait::Step, Next::List);
+        self.fail(now, Phase::Streaming, fault, wait, Next::List);
     }
 }

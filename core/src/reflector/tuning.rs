@@ -1,28 +1,29 @@
-//! The reflector's constants: each with its reason, each can be changed.
+//! The reflector's timeouts, delays and retry counts.
 
 use crate::time::Duration;
 
-/// What an informer's [`Deadline`](crate::time::Deadline) is for: its `why`. Every state but an idle and a stopped one, a
-/// list on its way into the store and a body that we do not read ourselves waits for one of these at all times.
+/// The values of [`Deadline::why`](crate::time::Deadline). An informer always has one of these deadlines, unless it is
+/// idle, stopped, committing a list, or paused by backpressure.
 pub mod why {
-    /// The connection of a request must stand: [`connect`](super::Tuning::connect) after the sending.
+    /// The connection must be established within [`connect`](super::Tuning::connect).
     pub const CONNECTING: &str = "connecting";
-    /// The head of an answer must be there: [`list_head`](super::Tuning::list_head) or
-    /// [`watch_head`](super::Tuning::watch_head) after the sending.
+    /// The response headers must arrive within [`list_head`](super::Tuning::list_head) or
+    /// [`watch_head`](super::Tuning::watch_head).
     pub const HEAD: &str = "head of an answer";
-    /// A byte of an open body must come: [`list_silence`](super::Tuning::list_silence) or
-    /// [`watch_silence`](super::Tuning::watch_silence) after the last one.
+    /// More of the body must arrive within [`list_silence`](super::Tuning::list_silence) or
+    /// [`watch_silence`](super::Tuning::watch_silence), or another object of a streaming list within
+    /// [`streaming_stall`](super::Tuning::streaming_stall).
     pub const SILENCE: &str = "silence of a body";
-    /// The server should have ended a watch by itself: [`watch_grace`](super::Tuning::watch_grace) after the time that it
-    /// was asked for. A streaming list that was not complete by then has failed.
+    /// The server must end a watch within [`watch_grace`](super::Tuning::watch_grace) after its `timeoutSeconds`. A
+    /// streaming list that is incomplete by then has failed.
     pub const END_OF_WATCH: &str = "end of a watch";
-    /// The body of a failed request counts as read: [`error_body`](super::Tuning::error_body) after its head.
+    /// The body of an error response is read for at most [`error_body`](super::Tuning::error_body).
     pub const ERROR_BODY: &str = "body of a failure";
-    /// The wait before the next request is over.
+    /// The delay before the next retry or poll ends.
     pub const BACKOFF: &str = "backoff";
-    /// A watch was without news for [`version_probe`](super::Tuning::version_probe).
+    /// A watch has had no event or bookmark for [`version_probe`](super::Tuning::version_probe).
     pub const PROBE: &str = "version probe";
-    /// The answer to a version probe must be complete: `list_head` and `list_silence` after the sending, together.
+    /// A version probe must complete within `list_head` plus `list_silence`.
     pub const END_OF_PROBE: &str = "end of a version probe";
     /// A handler's resync period is over.
     pub const RESYNC: &str = "resync";
@@ -32,56 +33,67 @@ pub mod why {
         [CONNECTING, HEAD, SILENCE, END_OF_WATCH, ERROR_BODY, BACKOFF, PROBE, END_OF_PROBE, RESYNC];
 }
 
-/// Waits and bounds of a reflector. The defaults are right for a real cluster; a test may shorten them.
+/// Timeouts, delays and retry counts of a reflector. The defaults suit a real cluster; tests may shorten them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Tuning {
-    /// First step of the backoff: client-go's.
+    /// The first backoff step. Steps double, and each delay is between one and two steps. Default: 800 ms, as in
+    /// client-go.
     pub backoff: Duration,
-    /// Largest step: an outage of the server costs it two requests a minute from each informer.
+    /// The largest backoff step. Default: 30 s, so a failing server gets at most two attempts a minute from each
+    /// informer.
     pub backoff_cap: Duration,
-    /// Largest step after refused connections: they cost the server nothing, so we are back soon after it is.
+    /// The largest step while connections are refused, time out, or are closed at once. Such attempts cost the server
+    /// nothing. Default: 3 s.
     pub refused_cap: Duration,
-    /// The most that a `Retry-After` can ask for: a server that says "in a year" is mistaken.
+    /// The longest `Retry-After` that is obeyed. Default: 60 s.
     pub retry_after_cap: Duration,
-    /// Until a connection stands.
+    /// The timeout for establishing a connection. Default: 10 s.
     pub connect: Duration,
-    /// Until the head of a list: a busy server computes it first.
+    /// The timeout for the response headers of a list, which a busy server computes first. Default: 60 s.
     pub list_head: Duration,
-    /// Until the head of a watch: servers send it before the first event, proxies may hold it back (B008).
+    /// The timeout for the response headers of a watch, which a proxy may hold back. Default: 30 s.
     pub watch_head: Duration,
-    /// Silence inside a list, a streaming list or its head.
+    /// The longest gap between two bytes of a list or streaming list. Default: 60 s.
     pub list_silence: Duration,
-    /// Silence of a watch before it is opened again: bookmarks come about once a minute, two may be missed.
+    /// A watch that is silent for this long is reopened. Default: 150 s, which allows two missed bookmarks.
     pub watch_silence: Duration,
-    /// How long a watch may be without an event or bookmark, over however many streams, before the server is asked for
-    /// its newest version (C25). One that was set back to an older backup accepts a watch from the future and is silent
-    /// until it has got there again; a list of one object every 10 minutes is little to find that out. A stream
-    /// that was just opened has `short_watch` before it is given up for this; `Duration::MAX` is never.
+    /// After this long without an event or bookmark, across reconnects, a one-object list checks the server's version.
+    /// This detects a server restored from a backup, which accepts a watch from a future version and stays silent. A
+    /// newly opened watch first gets `short_watch` to deliver something. `Duration::MAX` disables the probe. Default:
+    /// 10 minutes.
     pub version_probe: Duration,
-    /// How far the wall clock must run ahead of ours for a suspend of the machine, in which ours stood still: longer than
-    /// a clock that is set right is wrong, as a rule, and than any peer waits. An open watch is opened anew.
+    /// If the wall clock gains this much on the monotonic clock, the machine was suspended and the watch is reopened.
+    /// Default: 5 s, more than a usual clock correction.
     pub suspend: Duration,
-    /// What the body of a failed request may take; the status code alone says enough.
+    /// The timeout for the body of an error response. After it, the status code alone is used. Default: 5 s.
     pub error_body: Duration,
-    /// How long after its `timeoutSeconds` a watch is closed from our side.
+    /// How long after its `timeoutSeconds` the client closes a watch. Default: 10 s.
     pub watch_grace: Duration,
-    /// A watch that ends sooner, without an event, was refused in fact.
+    /// A watch that ends sooner than this without an event has failed. A connection that closes this soon without a
+    /// response counts as refused. Default: 1 s.
     pub short_watch: Duration,
-    /// The least time between two requests of which the first ended well and soon.
+    /// The minimum interval between a request that ended normally and the next one. Default: 800 ms.
     pub pace: Duration,
-    /// A watch that was open this long was healthy: the backoff begins anew.
+    /// A watch that stays open this long resets the backoff, even without events. Default: 10 s.
     pub healthy_watch: Duration,
-    /// Short watches in a row after which the state is listed again.
+    /// The number of short watches in a row that causes a relist. Default: 3.
     pub short_watches: u32,
-    /// Internal errors in a row after which the state is listed again.
+    /// The number of 5xx watch errors in a row that causes a relist. Default: 5.
     pub internal_errors: u32,
-    /// Streaming lists without an end marker after which lists are paged for good.
+    /// After this many interrupted streaming lists in a row, all further lists are paged. Default: 3.
     pub streaming_tries: u32,
-    /// Silent streams without any bookmark after which a server is believed to send none.
+    /// After this many silent watches without a bookmark, the server is assumed to send none and `watch_silence` no
+    /// longer applies. Default: 2.
     pub unbookmarked_streams: u32,
-    /// Pages of one list, against a server that never ends.
+    /// The maximum number of pages in one list. Default: 100,000.
     pub pages: u32,
+    /// If a streaming list delivers neither an initial object nor its end marker for this long, all further lists are
+    /// paged. Applies only to [`ListStrategy::Auto`](super::ListStrategy::Auto). Default: 15 s.
+    pub streaming_stall: Duration,
+    /// The delay between two lists of a resource that cannot be watched, plus up to a quarter of jitter. Never less
+    /// than `pace`. Default: 30 s.
+    pub poll_interval: Duration,
 }
 
 impl Default for Tuning {
@@ -103,12 +115,14 @@ impl Default for Tuning {
             watch_grace: s(10),
             short_watch: s(1),
             pace: ms(800),
-            healthy_watch: s(60),
+            healthy_watch: s(10),
             short_watches: 3,
             internal_errors: 5,
             streaming_tries: 3,
             unbookmarked_streams: 2,
             pages: 100_000,
+            streaming_stall: s(15),
+            poll_interval: s(30),
         }
     }
 }

@@ -8,6 +8,7 @@
 //!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
 //!   │ suspended: Opening on a fresh connection, at once or 800 ms after the last request
 //!   │ no event or bookmark for 10 min, over however many streams: Probing
+//!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
 //!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)
 //! ```
 
@@ -17,8 +18,8 @@ use super::failure::{Fault, reason};
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
 use super::{Effect, End, Memory, Phase, Reflector, State, unreadable};
-use crate::object::Version;
-use crate::time::{Deadline, Time};
+use crate::object::VersionRef;
+use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Control, RawBatch};
 use alloc::format;
 
@@ -29,11 +30,17 @@ pub(super) struct Watching {
     /// Events and bookmarks that came.
     seen: u64,
     bookmarked: bool,
+    /// How long the stream was a streaming list. A slow list does not make the watch after it a healthy one.
+    listed_for: Duration,
 }
 
 impl Watching {
     pub(super) fn new(exchange: Exchange, attempt: u64, reader: StreamReader) -> Self {
-        Watching { exchange, attempt, reader, seen: 0, bookmarked: false }
+        Watching { exchange, attempt, reader, seen: 0, bookmarked: false, listed_for: Duration::ZERO }
+    }
+
+    pub(super) fn after_list(self, listed_for: Duration) -> Self {
+        Watching { listed_for, ..self }
     }
 
     pub(super) fn deadline(&self, tuning: &Tuning, memory: &Memory) -> Option<Deadline> {
@@ -60,6 +67,13 @@ impl Reflector {
                         self.watching_cut(now, &watching, fault);
                         return;
                     }
+                }
+                Piece::Control(Control::Bookmark { version, .. }) if self.memory.is_older(&version) => {
+                    let fault = went_backwards(version.borrowed(), self.memory.version.borrowed());
+                    self.memory.version = version.clone();
+                    self.effects.push_back(Effect::Bookmark(version));
+                    self.watching_cut(now, &watching, fault);
+                    return;
                 }
                 Piece::Control(Control::Bookmark { version, .. }) => {
                     watching.seen += 1;
@@ -92,28 +106,38 @@ impl Reflector {
         self.enter(Phase::Watching, State::Watching(watching));
     }
 
-    /// Takes events up to the first that is unreadable, whose fault it returns.
+    /// Takes events until one ends the stream, and returns that one's fault. An unreadable event is dropped; one whose
+    /// version is below the cursor is still applied.
     fn events(&mut self, now: Time, watching: &mut Watching, mut batch: RawBatch) -> Option<Fault> {
-        let resource = &self.config.resource;
-        let broken = batch.iter().enumerate().find_map(|(at, item)| Some((at, unreadable(&item, resource)?)));
-        let fault = broken.map(|(good, fault)| {
-            let mut rest = RawBatch::new();
-            for item in batch.iter().take(good) {
-                rest.push(item.kind, item.json);
+        let (mut taken, mut in_order, mut cursor, mut fault) = (0, 0, None, None);
+        for item in batch.iter() {
+            fault = unreadable(&item, &self.config.resource);
+            if fault.is_some() {
+                break;
             }
-            batch = rest;
-            fault
-        });
-        if !batch.is_empty() {
-            watching.seen += batch.len() as u64;
-            self.memory.record.event(now);
+            taken += 1;
+            // An object without a version does not move the cursor.
+            if !item.version.is_empty() {
+                let version = VersionRef::of(item.version);
+                let previous = cursor.replace(version).unwrap_or_else(|| self.memory.version.borrowed());
+                if version.is_before(&previous) {
+                    fault = Some(went_backwards(version, previous));
+                    break;
+                }
+            }
+            in_order += 1;
+        }
+        if let Some(cursor) = cursor {
+            self.memory.version = cursor.to_version();
+            self.memory.echoed = false;
+        }
+        if in_order > 0 {
             self.news(now);
-            // I28: an object without a version moves nothing.
-            let last = batch.iter().filter(|item| !item.version.is_empty()).last();
-            if let Some(item) = last {
-                self.memory.version = Version::new(item.version);
-                self.memory.echoed = false;
-            }
+        }
+        if taken > 0 {
+            batch.truncate(taken);
+            watching.seen += taken as u64;
+            self.memory.record.event(now);
             self.effects.push_back(Effect::Items { attempt: watching.attempt, staged: false, batch });
         }
         fault
@@ -123,7 +147,7 @@ impl Reflector {
         self.note_health(now, &watching);
         match end {
             End::Closed => self.watching_closed(now, &watching),
-            End::Broken(text) | End::Refused(text) => {
+            End::Broken(text) | End::Refused(text) | End::Unsent { message: text, .. } => {
                 self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), Wait::Step, Next::Watch);
             }
         }
@@ -162,7 +186,7 @@ impl Reflector {
         let tuning = &self.config.tuning;
         if watching.exchange.is_overdue(due, tuning) {
             let fault = Fault::late("the end of a watch that the server should have closed");
-            self.report(now, Phase::Watching, fault, Some(crate::time::Duration::ZERO));
+            self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
             self.begin_watch(now);
             return;
         }
@@ -176,7 +200,7 @@ impl Reflector {
         }
         if core::mem::replace(&mut self.memory.was_silent, true) {
             let fault = Fault::late("any event or bookmark of a watch, twice in a row");
-            self.report(now, Phase::Watching, fault, Some(crate::time::Duration::ZERO));
+            self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
         }
         self.begin_watch(now);
     }
@@ -196,7 +220,7 @@ impl Reflector {
         if open_for >= tuning.short_watch {
             self.memory.record.good();
         }
-        if open_for >= tuning.healthy_watch {
+        if open_for.saturating_sub(watching.listed_for) >= tuning.healthy_watch {
             self.alive_for_long();
         }
     }
@@ -211,6 +235,14 @@ impl Reflector {
     fn watching_cut(&mut self, now: Time, watching: &Watching, fault: Fault) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, watching);
+        if fault.reason == reason::WENT_BACKWARDS {
+            self.distrust_versions();
+        }
         self.fail(now, Phase::Watching, fault, Wait::Step, Next::List);
     }
+}
+
+fn went_backwards(version: VersionRef<'_>, cursor: VersionRef<'_>) -> Fault {
+    let text = format!("received version {version} after {cursor}: the server may have been restored from a backup");
+    Fault::new(reason::WENT_BACKWARDS, text)
 }

@@ -217,7 +217,7 @@ impl<T> Store<T> {
             }
             Change::Replace(staged) => {
                 let set_back = matches!(&commit.version, Moves::To(version) if version.is_before(&self.version));
-                self.set_backs += u64::from(set_back);
+                self.set_backs += u64::from(set_back || staged.set_back);
                 self.replace(staged, &mut done);
             }
         }

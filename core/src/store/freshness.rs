@@ -25,6 +25,7 @@
 //! ```
 
 use super::Store;
+use crate::escape::Escaped;
 use crate::object::{Key, Obj, Version};
 use core::cmp::Ordering;
 use core::fmt;
@@ -90,7 +91,7 @@ pub enum Unreachable {
 
 impl fmt::Display for Unreachable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
+        Escaped::write(f, |f| match self {
             Unreachable::Incomparable { asked, stands_for } if stands_for.is_empty() => {
                 write!(f, "{:?} is not a comparable resource version: it must be a decimal number", asked.as_str())
             }
@@ -104,7 +105,7 @@ impl fmt::Display for Unreachable {
                 f,
                 "the server was rolled back to version {stands_for}, so version {asked} may be lost: read the object again"
             ),
-        }
+        })
     }
 }
 

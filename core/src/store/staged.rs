@@ -23,7 +23,9 @@ pub struct Staged<T> {
     /// Nobody has looked yet which of its objects the store has.
     unprobed: bool,
     /// The server was set back to this list: versions that the store knows may stand for other contents now.
-    set_back: bool,
+    pub(super) set_back: bool,
+    /// An object in `fresh` has no resource version.
+    has_unversioned: bool,
     /// In the list's order; `None` where a streaming list took an object back.
     pub(super) fresh: Vec<Option<Fresh<T>>>,
     pub(super) bad: Vec<Rejected>,
@@ -42,6 +44,7 @@ impl<T> Default for Staged<T> {
             survivors: SlotSet::default(),
             unprobed: false,
             set_back: false,
+            has_unversioned: false,
             fresh: Vec::new(),
             bad: Vec::new(),
             bad_keys: BTreeSet::new(),
@@ -64,6 +67,7 @@ impl<T> Staged<T> {
             Item::Fresh { known, fresh } => {
                 self.survive(known);
                 self.forgive(fresh.object.key().as_str());
+                self.has_unversioned |= fresh.object.version().is_empty();
                 self.put(fresh);
             }
             Item::Gone { known, gone } => {
@@ -100,6 +104,20 @@ impl<T> Staged<T> {
     pub(crate) fn complete(mut self, set_back: bool) -> Self {
         self.set_back = set_back;
         self
+    }
+
+    /// Quarantines the objects without a resource version. Only a list that has none itself may contain such objects.
+    pub(crate) fn require_versions(&mut self) {
+        if !self.has_unversioned {
+            return;
+        }
+        for place in &mut self.fresh {
+            let Some(fresh) = place.take_if(|fresh| fresh.object.version().is_empty()) else { continue };
+            let reason = "it has no metadata.resourceVersion";
+            self.bad_keys.insert(fresh.object.key().to_key());
+            self.bad.push(Rejected::of_object(&fresh.object, reason));
+            self.passed_over.push(fresh.object);
+        }
     }
 
     /// See [`Commit::settle`](super::Commit::settle).

@@ -82,6 +82,24 @@ impl RawBatch {
         self.bytes.len() + self.items.len() * size_of::<Entry>()
     }
 
+    /// The size of the items alone.
+    pub(crate) fn content_len(&self) -> usize {
+        self.items.iter().map(|entry| entry.length as usize).sum()
+    }
+
+    /// The kind of each item. Cheaper than [`iter`](Self::iter), which validates every identity field.
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = ItemKind> {
+        self.items.iter().map(|entry| entry.kind)
+    }
+
+    /// Drops the items after the first `len`.
+    pub(crate) fn truncate(&mut self, len: usize) {
+        if let Some(first_dropped) = self.items.get(len) {
+            self.bytes.truncate(first_dropped.start);
+            self.items.truncate(len);
+        }
+    }
+
     /// The item at `index`.
     ///
     /// # Panics

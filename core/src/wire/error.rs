@@ -2,6 +2,7 @@
 
 use super::gzip::GzipError;
 use super::status::Status;
+use crate::escape::Escaped;
 use alloc::string::String;
 use core::fmt;
 
@@ -67,6 +68,12 @@ pub enum WireError {
 
 impl fmt::Display for WireError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Escaped::write(f, |f| self.describe(f))
+    }
+}
+
+impl WireError {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             WireError::NotJson { prefix } => {
                 write!(f, "the body is not JSON from the Kubernetes API; it begins with \"{prefix}\"")

@@ -1,7 +1,7 @@
-//! [`Status`]: how the API server says no.
+//! [`Status`]: an error response of the API server.
 //!
-//! It comes as the body of a failed request, or inside an ERROR frame of a watch that began well (C18). Proxies, load
-//! balancers and overloaded servers answer without one; then it is made from the status code (W10, W15, W17).
+//! It is the body of a failed request or the object of an ERROR watch event. Proxies and overloaded servers respond
+//! without one; it is then built from the HTTP status code.
 //!
 //! ```
 //! use informer_core::wire::Status;
@@ -15,6 +15,7 @@
 //! ```
 
 use super::excerpt::{clip, excerpt};
+use crate::escape::Escaped;
 use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
@@ -29,16 +30,26 @@ const REASON_BYTES: usize = 200;
 /// What old servers say in place of the cause `ResourceVersionTooLarge` (W5).
 const TOO_LARGE_VERSION: &str = "Too large resource version";
 
-/// Why the server refused, in its own words.
+/// Messages of the watch cache, the storage layer and etcd for an expired version. Aggregated servers and proxies can
+/// pass them on under another code.
+const EXPIRED_MESSAGES: [&str; 5] = [
+    "too old resource version",
+    "the provided list is too old",
+    "the provided watch is too old",
+    "continue parameter is too old",
+    "required revision has been compacted",
+];
+
+/// An error as the server describes it. `Display` escapes control characters; the fields hold the original text.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Status {
     /// The status code; 0 if the server did not say.
     pub code: u16,
     /// One word for programs, as in `Expired`; empty if the server did not say.
     pub reason: String,
-    /// A sentence for people; at most 4 KiB.
+    /// A human-readable description, truncated to 4 KiB.
     pub message: String,
-    /// `details.retryAfterSeconds`, if it is more than 0. The server's wish, without a cap.
+    /// `details.retryAfterSeconds`, if it is positive. Not capped.
     pub retry_after: Option<Duration>,
     /// True if one of `details.causes` says that the requested version lies in the future.
     pub too_large_version: bool,
@@ -47,8 +58,8 @@ pub struct Status {
 }
 
 impl Status {
-    /// Reads a Status. Each missing, null or odd field counts as absent; `code` may be a text. `None` if this is no
-    /// JSON object, is of another kind, or has neither kind nor any field of a Status (B032).
+    /// Parses a Status. Null and malformed fields count as absent, and `code` may be a string. Returns `None` if the
+    /// input is not a JSON object, is of another kind, or has nothing that identifies a Status.
     pub fn from_json(json: &[u8]) -> Option<Status> {
         let value: Value = serde_json::from_slice(json).ok()?;
         let object = value.as_object()?;
@@ -57,7 +68,10 @@ impl Status {
         let known = match object.get("kind") {
             Some(Value::String(kind)) => kind == "Status",
             None | Some(_) => {
-                code != 0 || !text("reason").is_empty() || matches!(text("status"), "Failure" | "Success")
+                code != 0
+                    || !text("reason").is_empty()
+                    || matches!(text("status"), "Failure" | "Success")
+                    || says_expired(text("message"))
             }
         };
         if !known {
@@ -85,8 +99,8 @@ impl Status {
         Some(status)
     }
 
-    /// What an answer with a failing status code says. If the body is no Status, the message is the beginning of the
-    /// body and the reason is the [standard one](standard_reason) of the code; the body may be cut.
+    /// Builds the Status of an error response, whose body may be truncated. If the body is not a Status, the message is
+    /// its beginning and the reason is the [standard one](standard_reason) for the code.
     pub fn from_response(http_code: u16, body: &[u8]) -> Status {
         let mut status =
             Status::from_json(body).unwrap_or_else(|| Status { message: excerpt(body), ..Status::default() });
@@ -100,24 +114,27 @@ impl Status {
         status
     }
 
-    /// True if the version or token that was asked for is no longer there: code 410, or reason `Expired` or `Gone` (W2
-    /// to W4).
+    /// True if the requested resource version or continue token has expired: code 410, reason `Expired` or `Gone`, or a
+    /// message such as "too old resource version".
     pub fn is_expired(&self) -> bool {
-        self.code == 410 || self.reason == "Expired" || self.reason == "Gone"
+        self.code == 410 || self.reason == "Expired" || self.reason == "Gone" || says_expired(&self.message)
     }
 
-    /// True if there is no object `name`: code 404, reason `NotFound`, and [`object`](Self::object) is that name. A path that
-    /// the server does not serve, as that of a resource that is not installed, is answered with the code alone, a text, or
-    /// a Status that names nothing (W15); what is missing can be another object, too, as the namespace of a new one.
+    /// True if the object `name` does not exist: code 404, reason `NotFound`, and [`object`](Self::object) is `name`.
+    /// False for any other 404, such as a resource that is not installed or a missing namespace.
     pub fn is_missing(&self, name: &str) -> bool {
         self.code == 404 && self.reason == "NotFound" && !name.is_empty() && self.object == name
     }
 
-    /// True if the version that was asked for lies in the future of this server, in each of the forms that servers
-    /// use (W5). Another timeout (W12) is none.
+    /// True if the requested resource version is newer than the server's. False for other timeouts.
     pub fn is_too_large_version(&self) -> bool {
         self.too_large_version || self.message.contains(TOO_LARGE_VERSION)
     }
+}
+
+fn says_expired(message: &str) -> bool {
+    let message = message.to_ascii_lowercase();
+    EXPIRED_MESSAGES.iter().any(|known| message.contains(known))
 }
 
 /// A whole number, or a text that is one.
@@ -132,13 +149,15 @@ pub(crate) fn seconds(seconds: u64) -> Duration {
 
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.code, self.reason.as_str()) {
-            (0, "") => f.write_str("an error without code and reason")?,
-            (0, reason) => f.write_str(reason)?,
-            (code, "") => write!(f, "{code}")?,
-            (code, reason) => write!(f, "{code} {reason}")?,
-        }
-        if self.message.is_empty() { Ok(()) } else { write!(f, ": {}", self.message) }
+        Escaped::write(f, |f| {
+            match (self.code, self.reason.as_str()) {
+                (0, "") => f.write_str("an error without code and reason")?,
+                (0, reason) => f.write_str(reason)?,
+                (code, "") => write!(f, "{code}")?,
+                (code, reason) => write!(f, "{code} {reason}")?,
+            }
+            if self.message.is_empty() { Ok(()) } else { write!(f, ": {}", self.message) }
+        })
     }
 }
 

@@ -276,7 +276,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         match notice {
             Notice::Phase(phase) => {
                 *status.phase.lock() = *phase;
-                if *phase == Phase::Watching {
+                if matches!(phase, Phase::Watching | Phase::Polling) {
                     *status.failure.lock() = None;
                 }
             }

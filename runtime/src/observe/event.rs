@@ -1,6 +1,7 @@
 //! [`Observed`]: the events that an observer receives.
 
 use crate::error::Lagging;
+use informer_core::Escaped;
 use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
 use informer_core::informer::Notice;
 use informer_core::listener::Notification;
@@ -164,12 +165,12 @@ impl<'a> HandlerCall<'a> {
 
 impl fmt::Display for HandlerCall<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
+        Escaped::write(f, |f| match self {
             HandlerCall::Added(key) => write!(f, "the addition of {key}"),
             HandlerCall::Updated(key) => write!(f, "an update of {key}"),
             HandlerCall::Deleted(key) => write!(f, "the deletion of {key}"),
             HandlerCall::Synced => f.write_str("its sync"),
-        }
+        })
     }
 }
 
@@ -199,6 +200,12 @@ impl Observed<'_> {
 
 impl fmt::Display for Observed<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Escaped::write(f, |f| self.describe(f))
+    }
+}
+
+impl Observed<'_> {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Observed::Request(request) => write!(f, "{} {}", request.verb, request.target()),
             Observed::Notice { notice: Notice::Failure(failure), .. } => write!(f, "{failure}"),

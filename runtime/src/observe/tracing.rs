@@ -6,6 +6,7 @@
 use crate::error::ConfigError;
 use crate::guard;
 use crate::observe::Observed;
+use informer_core::Escaped;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;
 use informer_core::reflector::Failure;
@@ -88,8 +89,10 @@ impl Span {
         quietly(|| {
             self.0.in_scope(|| match notice {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
+                Notice::Progress(progress) => tracing::debug!(target: TARGET, "{progress}"),
                 Notice::Synced => tracing::info!(target: TARGET, "synced"),
                 Notice::Failure(Failure { code, reason, message, repeats, retry_in, .. }) => {
+                    let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
                     tracing::warn!(target: TARGET, code, reason, message, repeats, ?retry_in, "failure");
                 }
                 other => tracing::info!(target: TARGET, notice = ?other),

@@ -433,7 +433,7 @@ impl World {
         assert!(self.paused.is_none() || self.has_kept(), "paused, with nothing left to decode");
         match self.phase() {
             Phase::Streaming | Phase::Opening | Phase::Watching => assert!(self.current.is_some()),
-            Phase::Backoff | Phase::Idle | Phase::Stopped => assert!(self.current.is_none()),
+            Phase::Backoff | Phase::Polling | Phase::Idle | Phase::Stopped => assert!(self.current.is_none()),
             // In flight, or finished and on its way into the store.
             Phase::Listing => {}
             #[allow(unreachable_patterns)] // from inside of the crate

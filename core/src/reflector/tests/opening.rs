@@ -31,7 +31,7 @@ fn a_connection_has_10_s_and_the_head_of_a_watch_30_s() {
     world.sleep(26_000, "head of an answer");
     assert_eq!(world.reasons(), ["watch 0 DeadlineExceeded", "watch 0 DeadlineExceeded"]);
     assert_eq!(world.cancelled, [2, 3]);
-    world.back_off(1_600);
+    world.back_off(800);
     assert_eq!(world.watch_version(), "5");
 }
 

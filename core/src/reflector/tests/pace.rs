@@ -99,6 +99,9 @@ impl World {
     /// Answers the request in flight as far as it gets.
     fn reply(&mut self, reply: &Reply) {
         let id = self.id();
+        if matches!(reply, Reply::Broken | Reply::Closed) {
+            self.connected();
+        }
         match reply {
             Reply::Refused => self.refused(),
             Reply::Broken => self.broken(),
@@ -208,7 +211,9 @@ proptest! {
     fn a_server_that_only_fails_is_asked_within_the_envelope_of_the_backoff_in_any_window(
         strategy in strategy(), seed: u64, pattern in prop::collection::vec(0usize..14, 1..5),
     ) {
-        let replies: Vec<_> = pattern.iter().map(|which| (0, failing()[*which].clone())).collect();
+        // A connection that closes at once counts as refused, and has its own steps.
+        let delayed = |reply| (if matches!(reply, Reply::Broken | Reply::Closed) { 1_000 } else { 0 }, reply);
+        let replies: Vec<_> = pattern.iter().map(|which| delayed(failing()[*which].clone())).collect();
         let mut world = World::with(config(strategy), seed);
         world.suffer(&replies, 120);
         let kept = within_the_backoff(&world.attempts, ROUND);

@@ -116,7 +116,7 @@ fn a_stream_that_was_just_opened_has_a_second_for_what_waited() {
 fn a_streaming_list_is_news_too() {
     let mut world = World::streaming();
     world.head(200);
-    world.pass(50_000);
+    world.pass(14_000);
     world.body(&(event("ADDED", "a", "4") + &end_marker("5")));
     world.quiet(595_000);
     assert_eq!(world.deadline.unwrap().why, "version probe");
@@ -422,4 +422,22 @@ fn a_tuning_without_a_probe_never_probes_and_one_without_a_wait_does_not_spin() 
         }
         assert_eq!(probes, want, "{probe:?}");
     }
+}
+
+#[test]
+fn probe_omits_selectors_unless_that_is_forbidden() {
+    let mut config = config(ListStrategy::Paged);
+    config.reflector.label_selector = Some("a".into());
+    config.reflector.field_selector = Some("b=c".into());
+    let mut world = World::with(config, 7);
+    world.input(Input::Start);
+    world.answer(200, &list("5", &[]));
+    world.head(200);
+    world.quiet(600_000);
+    world.reasons();
+    assert_eq!(world.request(), PROBE);
+    world.answer(403, "");
+    assert_eq!(world.request(), "/api/v1/pods?limit=1&labelSelector=a&fieldSelector=b%3Dc");
+    world.answer(403, "");
+    assert_eq!(world.reasons(), ["list 403 Forbidden"]);
 }

@@ -141,7 +141,13 @@ fn take(world: &mut World, step: &Step, bodies: &[String]) {
                     }
                 }
                 Phase::Opening if awaits_head => world.head(200),
-                Phase::Idle | Phase::Listing | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped => {}
+                Phase::Idle
+                | Phase::Listing
+                | Phase::Opening
+                | Phase::Watching
+                | Phase::Backoff
+                | Phase::Polling
+                | Phase::Stopped => {}
             }
         }
         // The others are answers to a request.

@@ -46,12 +46,13 @@ fn its_deadlines_are_those_of_a_list() {
     world.connected();
     world.sleep(60_000, "head of an answer");
     assert_eq!(world.reasons(), ["streaming 0 DeadlineExceeded", "streaming 0 DeadlineExceeded"]);
-    world.back_off(1_600);
+    world.back_off(800);
     assert!(world.sent().fresh_connection);
     world.sleep(10_000, "connecting");
-    world.back_off(3_200);
+    world.back_off(1_600);
     assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "three tries without an end marker");
-    let mut world = World::streaming();
+    let mut world = World::new(ListStrategy::Streaming);
+    world.input(Input::Start);
     world.head(200);
     world.pass(30_000);
     world.body(&event("ADDED", "a", "3"));
@@ -62,7 +63,7 @@ fn its_deadlines_are_those_of_a_list() {
 
 #[test]
 fn a_stream_that_goes_on_for_ever_without_its_marker_is_ended() {
-    let mut config = config(ListStrategy::Auto);
+    let mut config = config(ListStrategy::Streaming);
     config.reflector.min_watch_timeout = Duration::from_secs(100);
     let mut world = World::with(config, 3);
     world.input(Input::Start);

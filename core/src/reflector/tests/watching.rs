@@ -91,7 +91,7 @@ fn a_broken_watch_is_opened_again_from_the_last_event() {
 }
 
 #[test]
-fn an_event_or_bookmark_resets_the_backoff_and_so_does_a_minute() {
+fn an_event_or_bookmark_resets_the_backoff_and_so_do_ten_quiet_seconds() {
     type Fault = fn(&mut World);
     let faults: [Fault; 3] =
         [World::broken, |world| world.body(&error_event(410, "Expired")), |world| world.body("<html>")];
@@ -99,12 +99,13 @@ fn an_event_or_bookmark_resets_the_backoff_and_so_does_a_minute() {
         for (millis, body, step) in [
             (0, bookmark("6"), 800),
             (0, event("ADDED", "b", "6"), 800),
-            (60_000, String::new(), 800),
-            (59_999, String::new(), 1_600),
+            (10_000, String::new(), 800),
+            (9_999, String::new(), 1_600),
         ] {
             let mut world = World::opening();
-            world.answer(500, "");
+            world.answer(403, "");
             world.back_off(800);
+            world.answer(200, &list("5", &[("a", "4")]));
             world.head(200);
             world.pass(millis);
             if !body.is_empty() {

@@ -1,0 +1,39 @@
+//! Polls resources that cannot be watched, such as `componentstatuses` and the metrics API.
+//!
+//! ```text
+//! list without a resource version ──committed──► wait `poll_interval` ──► Listing
+//! watch rejected with 405, repeatedly ─────────► wait `poll_interval` ──► Listing ──► Opening
+//! ```
+//!
+//! Polling is never permanent: every list that has a resource version is followed by a watch request.
+
+use super::backoff::{BackingOff, Next};
+use super::{Phase, Reflector, State};
+use crate::time::Time;
+use crate::wire::ListEnd;
+
+/// How many watches in a row are reported as failed with 405 before that counts as normal for the resource.
+pub(super) const REPORTED_REJECTIONS: u32 = 3;
+
+impl Reflector {
+    /// Whether a page without a resource version comes from a resource that has none. Otherwise it is a broken
+    /// response, which must not replace the cache. `item_has_version` is `None` if the list is empty.
+    pub(super) fn is_unversioned(&self, page: &ListEnd, item_has_version: Option<bool>) -> bool {
+        let is_known = self.memory.unversioned || self.memory.rejected_watches > 0;
+        // An empty list proves nothing. It is accepted from groups that an aggregated server may serve.
+        let is_plausible = item_has_version.map_or(self.config.resource.group.contains('.'), |has| !has);
+        page.version.is_empty()
+            && page.kind.ends_with("List")
+            && self.memory.version.is_unset()
+            && (is_known || is_plausible)
+    }
+
+    /// Waits for the next poll. The cache is as current as this resource allows, so the informer is healthy.
+    pub(super) fn wait_for_poll(&mut self, now: Time) {
+        self.memory.record.good();
+        self.alive();
+        let interval = self.config.tuning.poll_interval.max(self.config.tuning.pace);
+        let until = now + interval + self.rng.span(interval / 4);
+        self.enter(Phase::Polling, State::Backoff(BackingOff { until, next: Next::List }));
+    }
+}

@@ -1,15 +1,18 @@
 //! `informer`: watch a cluster with informer semantics, serve a simulated one, play scenarios.
 #![forbid(unsafe_code)]
 
+mod diff;
 mod output;
 mod pipe;
+mod resolve;
 mod scenario;
 mod serve;
+mod terminal;
 mod watch;
 
 use clap::{Parser, Subcommand};
-use std::io::Write;
 use std::process::ExitCode;
+use terminal::tell;
 
 /// Kubernetes informers on the command line.
 #[derive(Parser)]
@@ -21,10 +24,10 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Keep a cache of one resource and print every notification
+    /// Watch a resource and print every add, update and delete
     ///
-    /// Failures go to standard error and are retried. Ctrl-C prints the size of the cache and ends; SIGUSR1 prints it
-    /// and goes on.
+    /// Failed requests are reported and retried. Ctrl-C prints a summary of the cache and exits; SIGUSR1 prints it and
+    /// continues.
     Watch(watch::Options),
     /// Serve a simulated API server on loopback, until Ctrl-C
     Serve(serve::Options),
@@ -32,7 +35,8 @@ enum Command {
     Scenario(scenario::Options),
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done, 1 a scenario's expectations do not hold, 2 bad input.";
+const EXIT_CODES: &str =
+    "Exit codes: 0 success, 1 a scenario failed or output was lost, 2 bad input or failed discovery.";
 
 /// Exit codes, the same for every command.
 mod exit {
@@ -42,7 +46,7 @@ mod exit {
     pub(crate) const DIFFERS: u8 = 1;
     /// Standard output could not be written, or nobody read it: what was printed is not all there was.
     pub(crate) const LOST: u8 = 1;
-    /// A bad argument, selector, kubeconfig or file; nothing was sent.
+    /// A bad argument, selector, kubeconfig or file, or a resource name that could not be resolved.
     pub(crate) const BAD_INPUT: u8 = 2;
 }
 
@@ -55,7 +59,8 @@ fn main() -> ExitCode {
     match outcome {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            tell(format_args!("informer: {error}"));
+            // A configuration error can have several lines, such as the install hint of a credential plugin.
+            format!("informer: {error}").lines().for_each(|line| tell(format_args!("{line}")));
             let mut source = error.source();
             while let Some(cause) = source {
                 // Most errors already say what their cause says.
@@ -69,11 +74,5 @@ fn main() -> ExitCode {
     }
 }
 
-/// A line on standard error. `eprintln!` panics if whoever read it has gone, in whatever thread had something to say.
-fn tell(line: std::fmt::Arguments<'_>) {
-    // There is nobody left to tell that nobody listens.
-    let _ = writeln!(std::io::stderr(), "{line}");
-}
-
-/// Whatever stands in the way before anything was sent.
+/// An error that prevents a command from starting.
 type Refusal = Box<dyn std::error::Error>;

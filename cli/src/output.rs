@@ -1,15 +1,17 @@
 //! Lines on standard output: JSON as scenarios have it, or a table. A closed pipe ends the program cleanly.
 
-use crate::tell;
-use clap::ValueEnum;
+use crate::diff::diff;
+use crate::terminal::{show_progress, tell};
+use clap::{Args, ValueEnum};
 use informer_core::informer::Notice;
 use informer_core::listener::{Cause, Notification};
 use informer_core::reflector::{Failure, Phase};
 use informer_core::wire::{Request, Verb};
-use informer_core::{DynamicObject, Escaped, Obj};
+use informer_core::{DynamicObject, Escaped, Obj, Resource};
 use informer_runtime::lister::Lister;
 use informer_runtime::observe::Observed;
 use serde_json::{Map, Value, json};
+use std::fmt::Display;
 use std::io::{self, BufWriter, Stdout, Write};
 use std::sync::mpsc::Sender;
 use std::sync::{Mutex, PoisonError};
@@ -18,14 +20,27 @@ use std::time::Instant;
 /// How lines look.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub(crate) enum Form {
-    /// Columns for people.
+    /// Aligned columns.
     Table,
     /// One JSON object per line.
     Json,
 }
 
+/// What is printed in addition to each event's key and version.
+#[derive(Args, Clone, Copy)]
+pub(crate) struct Details {
+    /// Print the whole object with each event, including the data of Secrets
+    #[arg(long)]
+    objects: bool,
+    /// Print the fields that each update changed, with their old and new values
+    #[arg(long)]
+    diff: bool,
+}
+
 /// Why the main thread wakes.
 pub(crate) enum Wake {
+    /// Discovery has finished.
+    Resolved(Result<Resource, String>),
     /// Print the store.
     Store,
     /// Stop.
@@ -36,14 +51,15 @@ pub(crate) enum Wake {
 
 pub(crate) struct Output {
     form: Form,
+    details: Details,
     started: Instant,
     out: Mutex<BufWriter<Stdout>>,
     wake: Sender<Wake>,
 }
 
 impl Output {
-    pub(crate) fn new(form: Form, wake: Sender<Wake>) -> Self {
-        Output { form, started: Instant::now(), out: Mutex::new(BufWriter::new(io::stdout())), wake }
+    pub(crate) fn new(form: Form, details: Details, wake: Sender<Wake>) -> Self {
+        Output { form, details, started: Instant::now(), out: Mutex::new(BufWriter::new(io::stdout())), wake }
     }
 
     pub(crate) fn header(&self) {
@@ -67,18 +83,35 @@ impl Output {
             _ => "other",
         };
         let at = self.at_ms();
+        let before = notification.old().filter(|_| self.details.diff && kind == "update").and_then(content);
+        let after = (self.details.objects || before.is_some()).then(|| content(object)).flatten();
+        let changes = before.as_ref().zip(after.as_ref()).map(|(before, after)| diff(before, after));
+        let whole = after.as_ref().filter(|_| self.details.objects);
         if self.form == Form::Table {
             let note = if known { "" } else { " (final state unknown)" };
             let (key, version) = (Escaped(object.key()), Escaped(object.version()));
-            self.line(&format!("{at:>9}  {handler:<4} {kind:<8} {key:<48} {version:>12}  {cause}{note}"));
+            let mut text = format!("{at:>9}  {handler:<4} {kind:<8} {key:<48} {version:>12}  {cause}{note}");
+            let mut indent = |line: &dyn Display| text += &format!("\n{:16}{}", "", Escaped(line));
+            changes.iter().flatten().for_each(|change| indent(change));
+            if let Some(whole) = whole {
+                format!("{whole:#}").lines().for_each(|line| indent(&escape_json(line.into())));
+            }
+            self.line(&text);
             return;
         }
         let old = notification.old().map(|old: &Obj<DynamicObject>| old.version().to_string());
-        self.json(json!({
+        let mut record = json!({
             "atMs": at, "type": kind, "handler": handler, "key": object.key().as_str(), "uid": object.uid().to_string(),
             "resourceVersion": object.version().as_str(), "oldResourceVersion": old, "initial": initial, "cause": cause,
             "finalStateKnown": known,
-        }));
+        });
+        if let Some(changes) = changes {
+            record["changes"] = json!(changes);
+        }
+        if let Some(whole) = whole {
+            record["object"] = whole.clone();
+        }
+        self.json(record);
     }
 
     pub(crate) fn synced(&self, handler: &str) {
@@ -95,6 +128,9 @@ impl Output {
             Observed::Request(request) => self.request(request),
             Observed::Notice { notice: Notice::Phase(phase), .. } => self.phase(*phase),
             Observed::Notice { notice: Notice::Failure(failure), .. } => self.failure(failure),
+            Observed::Notice { notice: Notice::Progress(progress), .. } => {
+                show_progress(&format!("syncing: {progress}"))
+            }
             Observed::HandlerPanic { .. } => tell(format_args!("informer: {observed}")),
             Observed::HandlerDisconnected { handler } => {
                 tell(format_args!("informer: handler {handler} fell behind"));
@@ -116,6 +152,7 @@ impl Output {
     }
 
     fn phase(&self, phase: Phase) {
+        show_progress("");
         if self.form == Form::Json {
             self.json(json!({"type": "phase", "atMs": self.at_ms(), "phase": phase.to_string()}));
         }
@@ -155,16 +192,33 @@ impl Output {
     }
 
     fn json(&self, value: Value) {
-        self.line(&value.to_string());
+        self.line(&escape_json(value.to_string()));
     }
 
     /// A reader that went away wants no more lines: that is a clean stop.
     fn line(&self, line: &str) {
         let mut out = self.out.lock().unwrap_or_else(PoisonError::into_inner);
+        show_progress("");
         if let Err(error) = writeln!(out, "{line}").and_then(|()| out.flush()) {
             let gone = error.kind() == io::ErrorKind::BrokenPipe;
             // The main thread may have gone already; then it is stopping.
             let _ = self.wake.send(if gone { Wake::Stop } else { Wake::Failed(error) });
         }
     }
+}
+
+/// The object as JSON, with `apiVersion` and `kind` even if it came from a list that omits them.
+fn content(object: &Obj<DynamicObject>) -> Option<Value> {
+    serde_json::to_value(&**object)
+        .inspect_err(|error| tell(format_args!("informer: cannot print {object:?}: {error}")))
+        .ok()
+}
+
+/// Escapes the control characters that JSON allows in strings. The line still decodes to the same value.
+fn escape_json(line: String) -> String {
+    if !line.contains(Escaped::applies_to) {
+        return line;
+    }
+    let escape = |c: char| if Escaped::applies_to(c) { format!("\\u{:04x}", u32::from(c)) } else { c.into() };
+    line.chars().map(escape).collect()
 }

@@ -1,6 +1,7 @@
 //! `informer watch`: one informer, printed.
 
-use crate::output::{Form, Output, Wake};
+use crate::output::{Details, Form, Output, Wake};
+use crate::resolve::resolve;
 use crate::{Refusal, exit, pipe, tell};
 use clap::{Args, ValueEnum};
 use informer_core::listener::Notification;
@@ -30,12 +31,12 @@ const LAST_LINE_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// What to watch: pods or deployments.apps; with its version what is not built in: widgets.v1.example.com
+    /// Resource to watch, named as in kubectl: pods, deploy, ConfigMap, widgets.example.com, widgets.v1.example.com
     resource: String,
     /// URL of the API server, as in http://127.0.0.1:8001 or unix:/run/api.sock
     #[arg(long, conflicts_with = "kubeconfig")]
     server: Option<String>,
-    /// Kubeconfig file; without it and --server: $KUBECONFIG, ~/.kube/config, or the Pod's own account
+    /// Kubeconfig file; defaults to $KUBECONFIG, then ~/.kube/config, then the Pod's service account
     #[arg(long)]
     kubeconfig: Option<PathBuf>,
     /// Context of the kubeconfig
@@ -47,31 +48,36 @@ pub(crate) struct Options {
     /// Do not check the server's certificate
     #[arg(long)]
     insecure: bool,
-    /// One namespace; all without it
+    /// Namespace to watch; defaults to all namespaces
     #[arg(long, short = 'n')]
     namespace: Option<String>,
+    /// Watch all namespaces, even if --namespace is given
+    #[arg(long, short = 'A')]
+    all_namespaces: bool,
     /// Label selector, as in 'app=web,tier notin (cache)'
     #[arg(long, short = 'l')]
     selector: Option<String>,
     /// Field selector, as in 'spec.nodeName=node-1'
     #[arg(long)]
     field_selector: Option<String>,
-    /// Which adapter does the work: tasks or threads
+    /// Runtime that runs the informer
     #[arg(long, value_enum, default_value = "tokio")]
     runtime: RuntimeName,
-    /// Which HTTP is spoken; auto is what an https server prefers, 2 needs --runtime tokio
+    /// HTTP version; 2 requires --runtime tokio
     #[arg(long, value_enum, default_value = "auto")]
     http: Http,
-    /// How many handlers print, called h0, h1, …
+    /// Number of handlers that print each event, named h0, h1, …
     #[arg(long, default_value_t = 1)]
     handlers: usize,
-    /// How lines look
+    /// Output format
     #[arg(long, short = 'o', value_enum, default_value = "table")]
     output: Form,
-    /// Repeat every object in this period, in seconds; 0 is never
+    #[command(flatten)]
+    details: Details,
+    /// Print every cached object again at this interval, in seconds; 0 disables it
     #[arg(long, default_value_t = 0)]
     resync: u64,
-    /// How the first state is read
+    /// How to read the initial state
     #[arg(long, value_enum, default_value = "auto")]
     list: Strategy,
 }
@@ -86,24 +92,31 @@ enum RuntimeName {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Http {
-    /// What the server chooses over TLS, else HTTP/1.1.
+    /// Negotiated with the server over TLS, otherwise HTTP/1.1.
     Auto,
     /// HTTP/1.1: a connection for each watch.
     #[value(name = "1")]
     One,
-    /// HTTP/2, over http without a question.
+    /// HTTP/2, also without TLS.
     #[value(name = "2")]
     Two,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Strategy {
-    /// As a streaming list, in pages if the server does not offer that.
+    /// A streaming list, or a paged list if the server does not support that.
     Auto,
-    /// As the first events of a watch.
+    /// Only streaming lists.
     Streaming,
-    /// As a list in pages.
+    /// Only paged lists.
     Paged,
+}
+
+/// The validated namespace and selectors.
+struct Selection<'a> {
+    namespace: Option<&'a str>,
+    labels: Option<LabelSelector>,
+    fields: Option<FieldSelector>,
 }
 
 impl Options {
@@ -126,29 +139,35 @@ impl Options {
         Ok(if self.insecure { config.insecure(true) } else { config })
     }
 
-    fn spec(&self) -> Result<InformerSpec<DynamicObject>, Refusal> {
-        let resource: Resource = self.resource.parse()?;
+    fn selection(&self) -> Result<Selection<'_>, Refusal> {
+        let namespace = self.namespace.as_deref().filter(|namespace| !namespace.is_empty() && !self.all_namespaces);
+        let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        if let Some(invalid) = namespace.filter(|namespace| !namespace.bytes().all(fits)) {
+            return Err(format!("invalid namespace {invalid:?}: use only lower-case letters, digits and '-'").into());
+        }
+        let labels = self.selector.as_deref().map(str::parse).transpose()?;
+        let fields = self.field_selector.as_deref().map(str::parse).transpose()?;
+        Ok(Selection { namespace, labels, fields })
+    }
+
+    fn spec(&self, resource: Resource, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, Refusal> {
         let mut spec = InformerSpec::of(resource.clone());
         spec = spec.resync(Duration::from_secs(self.resync)).strategy(match self.list {
             Strategy::Auto => ListStrategy::Auto,
             Strategy::Streaming => ListStrategy::Streaming,
             Strategy::Paged => ListStrategy::Paged,
         });
-        if let Some(namespace) = self.namespace.as_deref().filter(|namespace| !namespace.is_empty()) {
-            let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-            if !namespace.bytes().all(fits) {
-                return Err(format!("{namespace:?} is no namespace: lower-case letters, digits and '-' only").into());
-            }
+        if let Some(namespace) = selection.namespace {
             if !resource.namespaced {
-                return Err(format!("{resource} live in no namespace: leave --namespace away").into());
+                return Err(format!("{resource} are cluster-scoped: omit --namespace").into());
             }
             spec = spec.namespace(namespace);
         }
-        if let Some(text) = &self.selector {
-            spec = spec.labels(&text.parse::<LabelSelector>()?);
+        if let Some(labels) = &selection.labels {
+            spec = spec.labels(labels);
         }
-        if let Some(text) = &self.field_selector {
-            spec = spec.fields(&text.parse::<FieldSelector>()?);
+        if let Some(fields) = &selection.fields {
+            spec = spec.fields(fields);
         }
         Ok(spec)
     }
@@ -161,8 +180,12 @@ enum Running {
 }
 
 impl Running {
-    fn new(options: &Options, observed: FactoryOptions) -> Result<Self, Refusal> {
-        let (config, spec) = (options.config()?, options.spec()?);
+    fn new(
+        options: &Options,
+        config: Config,
+        spec: InformerSpec<DynamicObject>,
+        observed: FactoryOptions,
+    ) -> Result<Self, Refusal> {
         Ok(match options.runtime {
             RuntimeName::Tokio => {
                 let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -240,10 +263,17 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     });
     let on_gone = wake.clone();
     pipe::when_closed(move || drop(on_gone.send(Wake::Stop)));
-    let output = Arc::new(Output::new(options.output, wake));
+    let (config, selection) = (options.config()?, options.selection()?);
+    let Some(resource) = resolve(&options.resource, &config, wake.clone(), &woken)? else { return Ok(exit::DONE) };
+    let spec = options.spec(resource, &selection)?;
+    let output = Arc::new(Output::new(options.output, options.details, wake));
     let observer = Arc::clone(&output);
-    let running =
-        Running::new(&options, FactoryOptions::observed(Arc::new(move |observed| observer.observed(observed))))?;
+    let running = Running::new(
+        &options,
+        config,
+        spec,
+        FactoryOptions::observed(Arc::new(move |observed| observer.observed(observed))),
+    )?;
     output.header();
     for number in 0..options.handlers {
         running.handle(&format!("h{number}"), Arc::clone(&output));
@@ -267,6 +297,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     let failed = loop {
         match woken.recv() {
             Ok(Wake::Store) => drop(print()),
+            Ok(Wake::Resolved(_)) => {}
             Ok(Wake::Stop) | Err(_) => break None,
             Ok(Wake::Failed(error)) => break Some(error),
         }

@@ -4,6 +4,9 @@
 #[path = "command/kubectl.rs"]
 mod kubectl;
 
+#[path = "command/watch.rs"]
+mod watch;
+
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Lines};
 use std::path::PathBuf;

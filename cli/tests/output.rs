@@ -128,7 +128,7 @@ fn a_context_beside_a_server_address_is_refused_and_not_passed_over() {
 #[test]
 fn a_namespace_for_what_lives_in_none_is_refused_and_not_passed_over() {
     let text = refused(&["watch", "nodes", "--server", "http://127.0.0.1:1", "--namespace", "web"]);
-    assert!(text.contains("nodes live in no namespace: leave --namespace away"), "{text}");
+    assert!(text.contains("nodes are cluster-scoped: omit --namespace"), "{text}");
 }
 
 #[test]

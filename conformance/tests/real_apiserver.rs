@@ -22,6 +22,8 @@ mod content;
 mod definition;
 #[path = "real_apiserver/deletion.rs"]
 mod deletion;
+#[path = "real_apiserver/discovery.rs"]
+mod discovery;
 #[path = "real_apiserver/frozen.rs"]
 mod frozen;
 #[path = "real_apiserver/harness.rs"]

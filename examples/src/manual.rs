@@ -10,3 +10,5 @@ page!(connecting, "connecting.md");
 page!(bare_core, "core.md");
 page!(stored_formats, "stored-formats.md");
 page!(client, "client.md");
+page!(discovery, "discovery.md");
+page!(command, "command.md");

@@ -1,6 +1,7 @@
 //! The names that every adapter re-exports at its root.
 
 pub use crate::api::{ApiError, DEFAULT_TIMEOUT, DeleteOptions, Deletion, Preconditions, PropagationPolicy};
+pub use crate::api::{ApiResource, Discovery, DiscoveryFailure, ResolveError};
 pub use crate::api::{FieldValidation, ListOptions, ObjectList, Operation, PatchType, Scale, set_condition};
 pub use crate::cache::indexer::Indexer;
 pub use crate::cache::lister::{Index, Lister};

@@ -20,12 +20,13 @@ use core::fmt;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
+#[doc(alias = "GroupVersionResource", alias = "GroupVersionKind")]
 pub struct Resource {
     /// The API group, empty for the core group.
     pub group: Cow<'static, str>,
     /// The version within the group, as in `v1`.
     pub version: Cow<'static, str>,
-    /// The plural, lower-case name that stands in paths, as in `pods`.
+    /// The plural, lower-case name used in paths, as in `pods`.
     pub plural: Cow<'static, str>,
     /// The kind of one object, as in `Pod`; empty if it is not known, and then any kind is accepted.
     pub kind: Cow<'static, str>,
@@ -50,7 +51,7 @@ impl Resource {
         }
     }
 
-    /// A resource whose objects live in the cluster.
+    /// A resource whose objects are cluster-scoped.
     pub const fn cluster(group: &'static str, version: &'static str, plural: &'static str, kind: &'static str) -> Self {
         let mut resource = Resource::namespaced(group, version, plural, kind);
         resource.namespaced = false;
@@ -63,7 +64,7 @@ impl Resource {
         Resource { group: own(group), version: own(version), plural: own(plural), kind: own(kind), namespaced }
     }
 
-    /// `group/version`, or `version` alone in the core group: what stands in an object's `apiVersion`.
+    /// `group/version`, or `version` alone in the core group: an object's `apiVersion`.
     pub fn api_version(&self) -> String {
         if self.group.is_empty() {
             return self.version.to_string();
@@ -155,9 +156,10 @@ const BUILT_IN: &[(&str, &str, &str, &str, bool)] = &[
 impl core::str::FromStr for Resource {
     type Err = ParseResourceError;
 
-    /// Reads what kubectl reads, without asking a server: `pods`, `deployments.apps` for what every cluster has, and
-    /// `widgets.v1.example.com` for anything. The kind of a resource that is not built in stays empty (unknown: any
-    /// kind is accepted), and it is taken to live in namespaces.
+    /// Parses a name without contacting a server: `pods` or `deployments.apps` for a common built-in resource, and
+    /// `widgets.v1.example.com` for any resource. `Client::discover` resolves all other names.
+    ///
+    /// A resource that is not built in gets an empty kind, which accepts any kind, and is assumed to be namespaced.
     ///
     /// ```
     /// use informer_core::Resource;
@@ -166,7 +168,7 @@ impl core::str::FromStr for Resource {
     /// assert_eq!(deployments, Resource::namespaced("apps", "v1", "deployments", "Deployment"));
     /// let widgets: Resource = "widgets.v1.example.com".parse().unwrap();
     /// assert_eq!(widgets.path(None), "/apis/example.com/v1/widgets");
-    /// assert!("widgets.example.com".parse::<Resource>().is_err(), "without a version nobody knows it");
+    /// assert!("widgets.example.com".parse::<Resource>().is_err(), "the version is unknown");
     /// ```
     fn from_str(text: &str) -> Result<Self, ParseResourceError> {
         let error = || ParseResourceError(text.to_string());
@@ -195,18 +197,15 @@ impl core::str::FromStr for Resource {
     }
 }
 
-/// `v1`, `v1beta2`, `v2alpha1`.
+/// True for `v1`, `v1beta2` and `v1api20200601preview`, but not for the first label of a group such as `v2v.kubevirt.io`.
 fn is_version(text: &str) -> bool {
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let Some(rest) = text.strip_prefix('v') else { return false };
-    let (major, minor) = match rest.split_once("alpha").or_else(|| rest.split_once("beta")) {
-        Some((major, minor)) => (major, Some(minor)),
-        None => (rest, None),
-    };
-    digits(major) && minor.is_none_or(digits)
+    let is_digit = |character: char| character.is_ascii_digit();
+    let Some(number) = text.strip_prefix('v').filter(|rest| rest.starts_with(is_digit)) else { return false };
+    let suffix = number.trim_start_matches(is_digit);
+    suffix.is_empty() || suffix.contains(is_digit) && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
-/// A text that names no resource.
+/// A resource name is invalid, or cannot be resolved without discovery.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ParseResourceError(String);
 
@@ -215,7 +214,7 @@ impl fmt::Display for ParseResourceError {
         write!(
             f,
             "{:?} names no resource that is known: write \"pods\", \"deployments.apps\", or with its version \
-             \"widgets.v1.example.com\"",
+             \"widgets.v1.example.com\", or resolve it with Client::discover",
             self.0
         )
     }
@@ -244,10 +243,10 @@ mod tests {
 
     #[test]
     fn versions_are_told_from_groups() {
-        for good in ["v1", "v12", "v1beta1", "v2alpha10"] {
+        for good in ["v1", "v12", "v1beta1", "v2alpha10", "v1api20200601", "v1api20200601preview", "v1p1beta1"] {
             assert!(is_version(good), "{good}");
         }
-        for bad in ["", "v", "apps", "v1beta", "vbeta1", "v1.2", "1"] {
+        for bad in ["", "v", "apps", "v1beta", "vbeta1", "v1.2", "v2v", "1"] {
             assert!(!is_version(bad), "{bad}");
         }
     }

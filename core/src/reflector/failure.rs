@@ -89,7 +89,8 @@ impl Failure {
             (403, _) => format!("grant the verb \"{verb}\" on this resource, or narrow the namespace"),
             (404, _) => {
                 // A subject begins with the plural, whose characters end before a group or a namespace.
-                check_installed(self.subject.split(['.', ' ']).next().unwrap_or_default())
+                let check = check_installed(self.subject.split(['.', ' ']).next().unwrap_or_default());
+                format!("the server does not serve this resource, and the informer syncs when it appears; {check}")
             }
             (300..=399, _) => {
                 "redirects are not followed; check that the server's address is that of an API server".to_string()

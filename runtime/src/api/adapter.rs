@@ -26,6 +26,7 @@ pub use crate::transport::send_gate::WriteFence;
 /// The names that the macros use.
 pub mod imports {
     pub use super::{Verbs, WriteFence};
+    pub use crate::api::discovery::{Discovery, DiscoveryRequests};
     pub use crate::api::event::Event;
     pub use crate::api::event_queue::{EventJob, EventQueue, EventStep};
     pub use crate::api::execution::{Execution, Step, conflict_delay};

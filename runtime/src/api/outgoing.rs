@@ -12,7 +12,7 @@ impl Outgoing {
     ///
     /// As [`Config::authorization`]; if there [is no server](Config::offline).
     pub fn call(config: &Config, request: &ApiRequest, refresh: bool) -> Result<Self, Error> {
-        let accepts = ["application/json", "identity"];
+        let accepts = [request.accept, "identity"];
         let mut outgoing = Self::new(config, request.verb, &request.target, accepts, refresh)?;
         if !request.body.is_empty() {
             let content_type = HeaderValue::from_str(request.content_type)

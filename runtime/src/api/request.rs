@@ -29,6 +29,7 @@ pub struct ApiRequest {
     /// Empty for the object itself.
     pub(super) subresource: String,
     pub(super) dry_run: bool,
+    pub(super) accept: &'static str,
 }
 
 impl ApiRequest {
@@ -121,6 +122,7 @@ impl ApiRequest {
             name: String::new(),
             subresource: String::new(),
             dry_run: false,
+            accept: "application/json",
         }
     }
 

@@ -123,6 +123,22 @@ macro_rules! __client_methods {
                 }
             }
 
+            /// Asks the server which resources it has. Nothing is cached: keep the result to resolve several names.
+            ///
+            /// This takes two requests, plus one for each API version on a server without aggregated discovery.
+            ///
+            /// # Errors
+            ///
+            /// If the list of API groups cannot be read. A single broken group is only listed in [`Discovery::failures`].
+            #[doc(alias = "ServerGroupsAndResources")]
+            pub $($async)? fn discover(&self) -> Result<Discovery, Error> {
+                let mut requests = DiscoveryRequests::default();
+                while let Some(operation) = requests.operation() {
+                    requests.record(self.execute(operation)$(.$await)?)?;
+                }
+                Ok(requests.finish())
+            }
+
             /// Shorthand for [`Api::get`].
             pub $($async)? fn get<T: Object>(&self, key: &Key<impl AsRef<str>>) -> Result<T, Error> {
                 self.api().get(key)$(.$await)?

@@ -1,0 +1,83 @@
+//! Finds the fields that an update changed.
+
+use serde::Serialize;
+use serde_json::Value;
+use std::fmt;
+
+/// Fields that change with nearly every write.
+const IGNORED: [&str; 2] = ["metadata.resourceVersion", "metadata.managedFields"];
+
+/// One field that was added (no `old`), removed (no `new`) or changed.
+#[derive(Serialize)]
+pub(crate) struct Change<'a> {
+    path: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old: Option<&'a Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    new: Option<&'a Value>,
+}
+
+impl fmt::Display for Change<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.old, self.new) {
+            (Some(old), Some(new)) => write!(f, "~ {}: {old} -> {new}", self.path),
+            (Some(old), None) => write!(f, "- {}: {old}", self.path),
+            (None, Some(new)) => write!(f, "+ {}: {new}", self.path),
+            (None, None) => Ok(()),
+        }
+    }
+}
+
+/// Compares two states of an object. Array elements are compared by position.
+pub(crate) fn diff<'a>(old: &'a Value, new: &'a Value) -> Vec<Change<'a>> {
+    let mut changes = Vec::new();
+    compare(String::new(), Some(old), Some(new), &mut changes);
+    changes
+}
+
+fn compare<'a>(path: String, old: Option<&'a Value>, new: Option<&'a Value>, changes: &mut Vec<Change<'a>>) {
+    match (old, new) {
+        _ if old == new || IGNORED.contains(&path.as_str()) => {}
+        (Some(Value::Object(old)), Some(Value::Object(new))) => {
+            for name in old.keys().chain(new.keys().filter(|name| !old.contains_key(*name))) {
+                compare(field_path(&path, name), old.get(name), new.get(name), changes);
+            }
+        }
+        (Some(Value::Array(old)), Some(Value::Array(new))) => {
+            for index in 0..old.len().max(new.len()) {
+                compare(format!("{path}[{index}]"), old.get(index), new.get(index), changes);
+            }
+        }
+        _ => changes.push(Change { path, old, new }),
+    }
+}
+
+fn field_path(parent: &str, name: &str) -> String {
+    if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte)) {
+        format!("{parent}[{}]", Value::from(name))
+    } else if parent.is_empty() {
+        name.into()
+    } else {
+        format!("{parent}.{name}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn lists_added_removed_and_changed_fields() {
+        let old =
+            json!({"metadata": {"resourceVersion": "1", "labels": {"a.io/b": "x"}}, "ports": [{"n": 1}, 2], "same": 1});
+        let new = json!({
+            "same": 1, "metadata": {"resourceVersion": "2", "labels": {}, "managedFields": []}, "ports": [{"n": "1"}], "x": null,
+        });
+        let lines: Vec<_> = diff(&old, &new).iter().map(ToString::to_string).collect();
+        assert_eq!(
+            lines,
+            [r#"- metadata.labels["a.io/b"]: "x""#, r#"~ ports[0].n: 1 -> "1""#, "- ports[1]: 2", "+ x: null"]
+        );
+    }
+}

@@ -9,6 +9,7 @@ mod caches;
 mod context;
 mod failures;
 mod holds;
+mod inferred_owner;
 mod reconcile;
 mod running;
 #[cfg(all(test, shuttle))]

@@ -2,6 +2,7 @@
 
 use super::caches::SourceCache;
 use super::holds::Holds;
+use super::inferred_owner::InferredOwner;
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::Cancellation;
 use super::source::{self, Attached, Predicates, Sink};
@@ -14,7 +15,7 @@ use crate::informer::InformerHandle;
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex, Signal};
 use crate::workqueue::RateLimiter;
-use informer_core::controller::{Controller, ControllerConfig, Mapper, OwnerOf, Predicate, controller_of};
+use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, controller_of};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
 use informer_core::{Key, Object};
@@ -81,22 +82,25 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     /// When an object in `informer` changes, enqueues its controlling owner.
-    #[track_caller]
     pub fn owns<U: Object>(self, informer: &InformerHandle<U>) -> Self {
-        let owner = self.owner_mapper();
-        self.watches(informer, owner)
+        self.owned_source(informer, Vec::new())
     }
 
     /// Like [`owns`](Self::owns), for the changes that pass `predicate`.
-    #[track_caller]
     pub fn owns_when<U: Object>(self, informer: &InformerHandle<U>, predicate: impl Predicate<U>) -> Self {
-        let owner = self.owner_mapper();
-        self.watches_when(informer, predicate, owner)
+        self.owned_source(informer, vec![Quiet::new(Box::new(predicate))])
     }
 
-    #[track_caller]
-    fn owner_mapper(&self) -> OwnerOf {
-        controller_of(self.primary.resource())
+    fn owned_source<U: Object>(mut self, informer: &InformerHandle<U>, predicates: Predicates<U>) -> Self {
+        let (owner, owners) = (self.primary.resource().clone(), self.primary.lister());
+        self.sources.push(plan(informer, move |informer, sink| {
+            if owner.kind.is_empty() {
+                source::secondary(informer, sink, predicates, InferredOwner::new(owner, owners))
+            } else {
+                source::secondary(informer, sink, predicates, controller_of(&owner))
+            }
+        }));
+        self
     }
 
     /// When an object in `informer` changes, enqueues the keys that `mapper` returns.

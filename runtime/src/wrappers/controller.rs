@@ -31,11 +31,9 @@ macro_rules! controller_methods {
 
                 /// When an object in `informer` changes, enqueues its controlling owner if that is of this controller's kind.
                 ///
-                /// # Panics
-                ///
-                /// If the kind of the primary objects is unknown. See [`controller_of`](crate::controller_of).
+                /// If the primary resource was parsed from a name and has no kind, the kind is taken from the first owner
+                /// reference whose UID matches a cached object.
                 #[must_use]
-                #[track_caller]
                 pub fn owns<U: Object>(mut self, informer: &Informer<U>) -> Self {
                     self.builder = self.builder.owns(informer);
                     self

@@ -129,6 +129,28 @@ fn distinct(log: &Log) -> Vec<String> {
 }
 
 #[test]
+fn owns_infers_the_kind_of_a_parsed_resource() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        cluster.site("b", "10.0.0.2");
+        let spec = super::adapter::InformerSpec::<Site>::of("widgets.v1.example.com".parse().unwrap());
+        let sites = cluster.factory.try_informer(spec).unwrap();
+        let lister = sites.lister();
+        let (_, seen) = cluster.start(Controller::new(sites).workers(1).owns(&cluster.factory.informer::<ConfigMap>()));
+        let uid = lister.get(&Key::new("ns", "a")).unwrap().uid().to_string();
+        for (kind, name, uid) in
+            [("Gadget", "b", "other"), ("Widget", "a", &*uid), ("Gadget", "c", "other"), ("Widget", "d", "old")]
+        {
+            let owner =
+                json!({"apiVersion": "example.com/v1", "kind": kind, "name": name, "uid": uid, "controller": true});
+            cluster.put::<ConfigMap>(name, json!({"metadata": {"ownerReferences": [owner]}}));
+        }
+        until(|| seen.lines().len() >= 4);
+        assert_eq!(seen.lines()[2..], ["a 10.0.0.1", "d gone"]);
+    });
+}
+
+#[test]
 fn burst_of_short_lived_children_reconciles_every_owner() {
     with_cluster(|cluster| {
         let (children, released) = (cluster.factory.informer::<ConfigMap>(), Arc::new(AtomicBool::new(false)));

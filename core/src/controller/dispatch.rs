@@ -38,6 +38,7 @@
 
 use super::outcome::Verdict;
 use super::overdue::{CUT_PATIENCE, Overdue, Underway, WAY_OUT};
+use crate::escape::Escaped;
 use crate::object::Key;
 use crate::queue::{KeyState, Limiter, Priority, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Clock, Deadline, Duration, Time};
@@ -177,35 +178,37 @@ pub struct Finished {
 
 impl fmt::Display for Finished {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: attempt {} ", self.key, self.attempt)?;
-        let next = match &self.verdict {
-            Verdict::Done => return f.write_str("done"),
-            Verdict::GiveUp(message) => return write!(f, "failed: {message}; not retried until something changes"),
-            Verdict::RequeueAfter(_) => {
-                f.write_str("done")?;
-                "again"
+        Escaped::write(f, |f| {
+            write!(f, "{}: attempt {} ", self.key, self.attempt)?;
+            let next = match &self.verdict {
+                Verdict::Done => return f.write_str("done"),
+                Verdict::GiveUp(message) => return write!(f, "failed: {message}; not retried until something changes"),
+                Verdict::RequeueAfter(_) => {
+                    f.write_str("done")?;
+                    "again"
+                }
+                Verdict::Retry(message) | Verdict::RetryAfter(message, _) => {
+                    write!(f, "failed: {message}")?;
+                    "retrying"
+                }
+                Verdict::Panicked(message) => {
+                    write!(f, "panicked: {message}")?;
+                    "retrying"
+                }
+                Verdict::Unanswered => {
+                    f.write_str("was dropped without an answer")?;
+                    "retrying"
+                }
+                Verdict::CutShort(deadline) => {
+                    write!(f, "was cut short at its deadline of {deadline:?} ({WAY_OUT})")?;
+                    "retrying"
+                }
+            };
+            match self.due {
+                Some(due) => write!(f, "; {next} in {:?}", due.since(self.at)),
+                None => write!(f, "; not {next}, as the controller is stopping"),
             }
-            Verdict::Retry(message) | Verdict::RetryAfter(message, _) => {
-                write!(f, "failed: {message}")?;
-                "retrying"
-            }
-            Verdict::Panicked(message) => {
-                write!(f, "panicked: {message}")?;
-                "retrying"
-            }
-            Verdict::Unanswered => {
-                f.write_str("was dropped without an answer")?;
-                "retrying"
-            }
-            Verdict::CutShort(deadline) => {
-                write!(f, "was cut short at its deadline of {deadline:?} ({WAY_OUT})")?;
-                "retrying"
-            }
-        };
-        match self.due {
-            Some(due) => write!(f, "; {next} in {:?}", due.since(self.at)),
-            None => write!(f, "; not {next}, as the controller is stopping"),
-        }
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Builds and sets owner references, for this crate's metadata types and those of `k8s-openapi` and `kube`.
 
 use super::{AsObject, Meta, Metadata, Object, ObjectMeta, OwnerRef, OwnerReference};
+use crate::escape::Escaped;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -37,7 +38,7 @@ pub struct OwnerError(String);
 
 impl fmt::Display for OwnerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        write!(f, "{}", Escaped(&self.0))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Objects that exist on the server but could not be decoded, transformed or indexed.
 
+use crate::escape::Escaped;
 use crate::object::{Key, Obj, ObjectMeta, UidRef, Version, same_incarnation};
 use crate::wire::{clip, excerpt};
 use alloc::string::{String, ToString};
@@ -203,7 +204,7 @@ impl BadItem {
         let text = reason.to_string();
         let mut reason = String::new();
         for character in text.chars().take(REASON_BYTES + 1) {
-            if character.is_control() {
+            if Escaped::applies_to(character) {
                 reason.extend(character.escape_default());
             } else {
                 reason.push(character);

@@ -1,5 +1,6 @@
 //! Truncates and escapes server text for log lines.
 
+use crate::escape::Escaped;
 use alloc::string::String;
 use core::fmt::Write;
 
@@ -16,7 +17,7 @@ pub(crate) fn excerpt(body: &[u8]) -> String {
     let mut chunks = head.utf8_chunks().peekable();
     while let Some(chunk) = chunks.next() {
         for character in chunk.valid().chars() {
-            if character.is_control() {
+            if Escaped::applies_to(character) {
                 let _ = write!(text, "{}", character.escape_default()); // a String takes everything
             } else {
                 text.push(character);

@@ -1,6 +1,7 @@
 //! Parses the server's `Warning` headers, and reports each distinct warning once.
 
 use crate::guard;
+use informer_core::Escaped;
 use std::collections::HashSet;
 use std::fmt;
 use std::hash::BuildHasher;
@@ -63,7 +64,7 @@ fn parse(mut header: &str) -> Vec<String> {
         let (mut text, mut characters) = (String::new(), quoted.chars());
         while let Some(character) = characters.next().filter(|character| *character != '"') {
             let character = if character == '\\' { characters.next().unwrap_or('\\') } else { character };
-            if character.is_control() { text.extend(character.escape_default()) } else { text.push(character) }
+            if Escaped::applies_to(character) { text.extend(character.escape_default()) } else { text.push(character) }
         }
         if before.trim_start_matches([',', ' ']).starts_with("299 ") && !text.is_empty() {
             texts.push(text);

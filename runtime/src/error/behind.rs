@@ -1,5 +1,6 @@
 //! [`Behind`]: a cache did not reach a resource version.
 
+use informer_core::Escaped;
 use informer_core::reflector::Failure;
 use informer_core::store::Unreachable;
 use informer_core::{Key, Version};
@@ -50,34 +51,36 @@ pub enum Why {
 
 impl fmt::Display for Wanted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.key {
+        Escaped::write(f, |f| match &self.key {
             Some(key) => write!(f, "{key} at version {}", self.version),
             None => write!(f, "version {}", self.version),
-        }
+        })
     }
 }
 
 impl fmt::Display for Behind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the cache of {} has not come to {}: ", self.subject, self.wanted)?;
-        match &self.why {
-            Why::Late => f.write_str("the time is over")?,
-            Why::NotStarted => f.write_str("it is not started; call start() after asking for an informer")?,
-            Why::Stopped => f.write_str("it was stopped")?,
-            Why::Unreachable(why) => why.fmt(f)?,
-        }
-        match (self.stands_for.is_empty(), self.populated) {
-            (false, _) => write!(f, "; it stands for version {}", self.stands_for)?,
-            (true, true) => f.write_str("; it stands for no version")?,
-            (true, false) => f.write_str("; it has no complete list yet")?,
-        }
-        for handler in &self.held_up_by {
-            write!(f, "; it waits for handler {handler}, which is full")?;
-        }
-        match &self.failure {
-            Some(failure) => write!(f, "; last failure: {failure}"),
-            None => Ok(()),
-        }
+        Escaped::write(f, |f| {
+            write!(f, "the cache of {} has not come to {}: ", self.subject, self.wanted)?;
+            match &self.why {
+                Why::Late => f.write_str("the time is over")?,
+                Why::NotStarted => f.write_str("it is not started; call start() after asking for an informer")?,
+                Why::Stopped => f.write_str("it was stopped")?,
+                Why::Unreachable(why) => why.fmt(f)?,
+            }
+            match (self.stands_for.is_empty(), self.populated) {
+                (false, _) => write!(f, "; it stands for version {}", self.stands_for)?,
+                (true, true) => f.write_str("; it stands for no version")?,
+                (true, false) => f.write_str("; it has no complete list yet")?,
+            }
+            for handler in &self.held_up_by {
+                write!(f, "; it waits for handler {handler}, which is full")?;
+            }
+            match &self.failure {
+                Some(failure) => write!(f, "; last failure: {failure}"),
+                None => Ok(()),
+            }
+        })
     }
 }
 

@@ -11,7 +11,7 @@ pub(crate) struct Options {
     /// The scenario, as in conformance/scenarios
     file: PathBuf,
     /// The bare core in virtual time (virtual; virtual-delta-fifo with the other queue), or an adapter in real time
-    /// (tokio, blocking)
+    /// (tokio, smol, blocking)
     #[arg(long, default_value = "virtual")]
     runtime: Runtime,
 }

@@ -86,6 +86,8 @@ pub(crate) struct Options {
 enum RuntimeName {
     /// Tasks; HTTP/1.1 and HTTP/2.
     Tokio,
+    /// Tasks on smol; HTTP/1.1.
+    Smol,
     /// Threads, no async code; HTTP/1.1.
     Blocking,
 }
@@ -173,9 +175,10 @@ impl Options {
     }
 }
 
-/// One of the two runtimes, with the words that `watch` needs of it.
+/// One of the runtimes, with the words that `watch` needs of it.
 enum Running {
     Tokio(tokio::runtime::Runtime, informer_tokio::Factory, informer_tokio::Informer<DynamicObject>),
+    Smol(informer_smol::Factory, informer_smol::Informer<DynamicObject>),
     Blocking(informer_blocking::Factory, informer_blocking::Informer<DynamicObject>),
 }
 
@@ -195,6 +198,12 @@ impl Running {
                 let informer = factory.try_informer(spec)?;
                 drop(guard);
                 Running::Tokio(runtime, factory, informer)
+            }
+            RuntimeName::Smol => {
+                let client = informer_smol::Client::connect(config)?;
+                let factory = informer_smol::Factory::with_options(client, observed);
+                let informer = factory.try_informer(spec)?;
+                Running::Smol(factory, informer)
             }
             RuntimeName::Blocking => {
                 let client = informer_blocking::Client::connect(config)?;
@@ -216,6 +225,7 @@ impl Running {
                 let _guard = runtime.enter();
                 informer.handle_with(options, handler)
             }
+            Running::Smol(_, informer) => informer.handle_with(options, handler),
             Running::Blocking(_, informer) => informer.handle_with(options, handler),
         }
     }
@@ -223,6 +233,7 @@ impl Running {
     fn lister(&self) -> Lister<DynamicObject> {
         match self {
             Running::Tokio(_, _, informer) => informer.lister(),
+            Running::Smol(_, informer) => informer.lister(),
             Running::Blocking(_, informer) => informer.lister(),
         }
     }
@@ -233,6 +244,7 @@ impl Running {
                 let _guard = runtime.enter();
                 factory.start();
             }
+            Running::Smol(factory, _) => factory.start(),
             Running::Blocking(factory, _) => factory.start(),
         }
     }
@@ -244,6 +256,7 @@ impl Running {
                 runtime.shutdown_timeout(Duration::ZERO);
                 stopped
             }
+            Running::Smol(factory, _) => smol::block_on(factory.stop(STOP_WITHIN)),
             Running::Blocking(factory, _) => factory.stop(STOP_WITHIN),
         };
         if let Err(error) = stopped {

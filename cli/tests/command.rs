@@ -77,7 +77,7 @@ fn serve_says_where_it_listens_and_watch_prints_what_it_sees_on_both_runtimes() 
     let port = first.strip_prefix("listening on http://127.0.0.1:").expect("the address in the first line");
     assert!(port.parse::<u16>().unwrap() > 0, "{first}");
     let url = format!("http://127.0.0.1:{port}");
-    for runtime in ["tokio", "blocking"] {
+    for runtime in ["tokio", "smol", "blocking"] {
         let arguments =
             ["watch", "configmaps", "--server", &url, "--runtime", runtime, "--output", "json", "--handlers", "2"];
         let mut watch = Running::start(&arguments);

@@ -65,7 +65,7 @@ fn refused(arguments: &[&str]) -> String {
 #[test]
 fn a_reader_that_goes_ends_a_watch_that_has_nothing_to_print() {
     let server = Server::start(&["--resource", "pods=3:500"]);
-    for runtime in ["tokio", "blocking"] {
+    for runtime in ["tokio", "smol", "blocking"] {
         let arguments = ["watch", "pods", "--server", &server.1, "--runtime", runtime, "--output", "json"];
         let mut watch = informer(&arguments).stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines().map(Result::unwrap);
@@ -81,7 +81,7 @@ fn a_reader_that_goes_ends_a_watch_that_has_nothing_to_print() {
 fn a_reader_that_does_not_read_cannot_keep_a_watch_that_was_told_to_stop() {
     // The line with the store alone is more than a pipe holds.
     let server = Server::start(&["--resource", "pods=3000:500"]);
-    for runtime in ["tokio", "blocking"] {
+    for runtime in ["tokio", "smol", "blocking"] {
         let arguments = ["watch", "pods", "--server", &server.1, "--runtime", runtime, "--output", "json"];
         let mut watch = informer(&arguments).stdout(Stdio::piped()).spawn().unwrap();
         let mut reader = BufReader::new(watch.stdout.take().unwrap());

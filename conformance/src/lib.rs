@@ -12,7 +12,7 @@
 //!
 //! [`play`](play::play) is the entry: it picks the runner of a [`Runtime`](play::Runtime), and
 //! [`run_file`](play::run_file) goes the whole way of the picture. [`virtual_time`] drives the bare core, event by
-//! event; [`real_time`] drives a runtime with IO, through [`tokio_time`] and [`blocking_time`]. What runners must name
+//! event; [`real_time`] drives a runtime with IO, through [`tokio_time`], [`smol_time`] and [`blocking_time`]. What runners must name
 //! alike is in [`translate`]. Work queues have scenarios of their own ([`queue`]), which [`queue_runner`] plays. What
 //! other implementations did is in
 //! [`recorded`].
@@ -36,6 +36,7 @@ pub mod recorded;
 pub mod rules;
 pub mod scenario;
 pub mod script;
+pub mod smol_time;
 pub mod tokio_time;
 pub mod translate;
 pub mod virtual_time;

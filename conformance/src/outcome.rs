@@ -36,7 +36,7 @@ use std::path::Path;
 pub struct Outcome {
     /// Name of the scenario.
     pub name: String,
-    /// What ran it: `virtual`, `virtual-delta-fifo`, `tokio`, `blocking`, or the name of a peer.
+    /// What ran it: `virtual`, `virtual-delta-fifo`, `tokio`, `smol`, `blocking`, or the name of a peer.
     pub runtime: String,
     /// Where the machine was at the end.
     pub phase: Phase,

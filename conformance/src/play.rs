@@ -22,7 +22,7 @@ use crate::invariants::invariants;
 use crate::outcome::{Outcome, VIRTUAL, VIRTUAL_DELTA_FIFO};
 use crate::queue::compare_queue;
 use crate::scenario::{Scenario, ScenarioFile};
-use crate::{blocking_time, queue_runner, tokio_time, virtual_time};
+use crate::{blocking_time, queue_runner, smol_time, tokio_time, virtual_time};
 use informer_core::fifo::QueueKind;
 use std::error::Error;
 use std::fmt;
@@ -47,13 +47,21 @@ pub enum Runtime {
     Tokio,
     /// Threads, over loopback HTTP.
     Blocking,
+    /// Tasks on smol, over loopback HTTP.
+    Smol,
 }
 
 /// Plays a scenario whose length the runtime allows.
 pub type Runner = fn(&Scenario) -> Outcome;
 
 impl Runtime {
-    /// All of them.
+    /// Every runtime.
+    pub fn all() -> impl Iterator<Item = Runtime> {
+        [Runtime::Virtual, Runtime::VirtualDeltaFifo, Runtime::Tokio, Runtime::Blocking, Runtime::Smol].into_iter()
+    }
+
+    /// Every runtime except [`Smol`](Self::Smol).
+    #[deprecated = "use Runtime::all(), which includes smol"]
     pub const ALL: [Runtime; 4] = [Runtime::Virtual, Runtime::VirtualDeltaFifo, Runtime::Tokio, Runtime::Blocking];
 
     /// Its name, as an outcome states it.
@@ -62,6 +70,7 @@ impl Runtime {
             Runtime::Virtual => VIRTUAL,
             Runtime::VirtualDeltaFifo => VIRTUAL_DELTA_FIFO,
             Runtime::Tokio => "tokio",
+            Runtime::Smol => "smol",
             Runtime::Blocking => "blocking",
         }
     }
@@ -70,7 +79,7 @@ impl Runtime {
     pub const fn is_real_time(self) -> bool {
         match self {
             Runtime::Virtual | Runtime::VirtualDeltaFifo => false,
-            Runtime::Tokio | Runtime::Blocking => true,
+            Runtime::Tokio | Runtime::Smol | Runtime::Blocking => true,
         }
     }
 
@@ -89,6 +98,7 @@ impl Runtime {
         match self {
             Runtime::Virtual => Some(virtual_time::run),
             Runtime::VirtualDeltaFifo => Some(|scenario| virtual_time::run_with(scenario, QueueKind::DeltaFifo)),
+            Runtime::Smol => Some(smol_time::run),
             Runtime::Tokio => Some(tokio_time::run),
             Runtime::Blocking => Some(blocking_time::run),
         }
@@ -105,7 +115,7 @@ impl FromStr for Runtime {
     type Err = UnknownRuntime;
 
     fn from_str(name: &str) -> Result<Self, UnknownRuntime> {
-        Runtime::ALL.into_iter().find(|runtime| runtime.name() == name).ok_or_else(|| UnknownRuntime(name.to_owned()))
+        Runtime::all().find(|runtime| runtime.name() == name).ok_or_else(|| UnknownRuntime(name.to_owned()))
     }
 }
 
@@ -115,7 +125,7 @@ pub struct UnknownRuntime(String);
 
 impl fmt::Display for UnknownRuntime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = Runtime::ALL.map(Runtime::name).join(", ");
+        let names = Runtime::all().map(Runtime::name).collect::<Vec<_>>().join(", ");
         write!(f, "{:?} is no runtime: expected one of {names}", self.0)
     }
 }
@@ -236,13 +246,13 @@ mod tests {
 
     #[test]
     fn a_runtime_is_called_by_its_name() {
-        for runtime in Runtime::ALL {
+        for runtime in Runtime::all() {
             assert_eq!(runtime.to_string().parse(), Ok(runtime));
         }
         let error = "smoll".parse::<Runtime>().unwrap_err();
         assert_eq!(
             error.to_string(),
-            r#""smoll" is no runtime: expected one of virtual, virtual-delta-fifo, tokio, blocking"#
+            r#""smoll" is no runtime: expected one of virtual, virtual-delta-fifo, tokio, blocking, smol"#
         );
     }
 
@@ -254,7 +264,7 @@ mod tests {
 
     #[test]
     fn a_runtime_that_cannot_play_says_so() {
-        for runtime in Runtime::ALL.into_iter().filter(|runtime| runtime.runner().is_none()) {
+        for runtime in Runtime::all().filter(|runtime| runtime.runner().is_none()) {
             let error = play(&scenario(1), runtime).unwrap_err().to_string();
             assert_eq!(error, format!("n: this build cannot play it on {runtime}; use virtual"));
         }

@@ -12,3 +12,5 @@ page!(stored_formats, "stored-formats.md");
 page!(client, "client.md");
 page!(discovery, "discovery.md");
 page!(command, "command.md");
+page!(custom_sources, "custom-sources.md");
+page!(runtimes, "runtimes.md");

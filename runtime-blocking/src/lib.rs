@@ -16,54 +16,55 @@
 //! }
 //! ```
 //!
-//! With the feature `k8s-openapi` or `kube` the types of those crates are objects: `factory.informer::<Pod>()`. A type
-//! of one's own implements [`Object`].
+//! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
+//! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
-//! | you want | take |
+//! | To | Use |
 //! |---|---|
-//! | a cache | [`Factory::informer`], then [`lister()`](InformerHandle::lister) and [`index`](InformerHandle::index) |
-//! | to be told | [`Informer::handle`], [`events`](Informer::events), [`items`](Informer::items): see below |
-//! | to keep things in a state | [`Controller`] |
-//! | no reconcile that hangs unseen | [`Controller::reconcile_deadline`]: it is told and listed |
-//! | to write | [`Client::api`] |
-//! | to read what you wrote | [`Informer::at_least`], [`wait_for`](Informer::wait_for), [`own_writes`](InformerHandle::own_writes) |
-//! | a part of the objects | [`InformerSpec`] with [`Factory::informer_with`] |
-//! | a cache of your own objects, or a test without a server | [`Factory::fed`], of a [`Factory::offline`] |
-//! | to test a reconciler alone | [`Context::new`], with [`Lister::of`] |
-//! | to begin with the state of an earlier run | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
-//! | to know why a cache stands still | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
-//! | to be told of a recreation as one change | [`HandlerOptions::with_recreated`] |
-//! | to see what fails | [`FactoryOptions::observed`] with [`Observed::is_failure`], or the feature `tracing` |
+//! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
+//! | receive changes | [`Informer::handle`], [`events`](Informer::events), [`items`](Informer::items) |
+//! | reconcile objects | [`Controller`] |
+//! | detect a reconcile that hangs | [`Controller::reconcile_deadline`] |
+//! | write objects | [`Client::api`] |
+//! | read your own writes | [`Informer::at_least`], [`wait_for`](Informer::wait_for), [`own_writes`](InformerHandle::own_writes) |
+//! | watch a namespace or selection | [`InformerSpec`] with [`Factory::informer_with`] |
+//! | work without a factory | [`RunningInformer`], [`Indexer`] |
+//! | list and watch another source | [`Factory::informer_from`] |
+//! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
+//! | test only a reconciler | [`Context::new`] with [`Lister::of`] |
+//! | start from an earlier run's state | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
+//! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
+//! | receive a recreated object as one change | [`HandlerOptions::with_recreated`] |
+//! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`] |
 //!
-//! Nothing is printed by itself: failures are retried, and silent for those who do not look.
+//! Informers retry failures and report them through `tracing`. Nothing is printed unless you install a subscriber.
 //!
-//! What the documentation calls `informer_core::…` and `informer_runtime::…` is [`core`] and [`runtime`](mod@runtime) here: nobody
-//! needs a dependency on those two.
+//! `informer_core` and `informer_runtime` are re-exported as [`core`] and [`runtime`](mod@runtime), so this is the only dependency
+//! you need.
 //!
-//! # Ways to take events
+//! # Receiving changes
 //!
 //! ```no_run
 //! use informer_blocking::{Delivery, DynamicObject, HandlerOptions, Informer, Meta, Object};
 //!
 //! # fn apply(_: &informer_blocking::Item<DynamicObject>) -> std::io::Result<()> { Ok(()) }
 //! # fn example(pods: Informer<DynamicObject>) {
-//! // A callback, on a thread of its own. `handle_filtered` sees some objects: what begins or ceases to match is added
-//! // or deleted.
+//! // A callback, which may block. With a filter, an object that starts or stops matching is
+//! // delivered as added or deleted.
 //! pods.handle(|event| println!("{event}"));
 //! pods.handle_filtered(HandlerOptions::default(), |pod| pod.metadata().is_terminating(), |event| {
-//!     println!("about to go: {event}");
+//!     println!("terminating: {event}");
 //! });
 //!
-//! // An iterator, on your own thread. `events_filtered` as above; `next_within` waits for a while.
+//! // An iterator, on your own thread. `next_within` takes a timeout.
 //! for event in pods.events().with_synced() {
 //!     match event {
 //!         Delivery::Notification(event) => println!("{event}"),
-//!         _ => break, // that was the initial state
+//!         _ => break, // the initial state is complete
 //!     }
 //! }
 //!
-//! // Keys that must be answered: at most one item of a key at a time, failures come again after a backoff. To
-//! // `items_filtered`, what ceases to match is gone.
+//! // Keys to acknowledge. Each key has at most one item in flight, and a failed item is redelivered after a backoff.
 //! let items = pods.items(Default::default());
 //! for _ in 0..4 {
 //!     let items = items.clone(); // each item goes to one of them
@@ -80,26 +81,25 @@
 //! # }
 //! ```
 //!
-//! Whoever does not keep up is told less and not wrong: see [`Overflow`]. A [`Controller`] is the last form with workers
-//! and other sources of its own.
+//! By default, a handler that falls behind has its pending events coalesced per key. It may miss intermediate states but
+//! receives the latest. See [`Overflow`].
 //!
 //! # Threads
 //!
-//! | name | how many | does |
+//! | Name | Count | Work |
 //! |---|---|---|
-//! | `informer-driver` | one per factory | every decision, decoding, the caches |
-//! | `informer-conn` | one per open connection: a watch, or a list while it lasts | reads |
-//! | `informer-decode` | none, until a large batch comes; then up to one per processor | decodes together with the driver |
-//! | `informer-handler-…` | one per handler | your handler, which may block |
-//! | `informer-worker-…` | as many as a controller was given | your reconciler |
-//! | `informer-dial` | at most one per client, while a host name is resolved or a Unix socket opened | the system's call |
+//! | `informer-driver` | one per factory | runs the informers: decodes objects and updates the caches |
+//! | `informer-conn` | one per open list or watch | reads the response |
+//! | `informer-decode` | up to one per processor, started by the first large batch | helps the driver decode |
+//! | `informer-handler-…` | one per handler | runs your handler, which may block |
+//! | `informer-worker-…` | [`workers`](Controller::workers) per controller | runs your reconciler |
+//! | `informer-dial` | at most one per client | resolves a host name or opens a Unix socket |
 //!
-//! The system's call cannot be interrupted. If it is not back in time, its thread is left behind, counted by nobody, until it
-//! returns; it runs no code of yours. Meanwhile the client begins no other one: who needs one waits for it, and fails with an
-//! error that says so. Nor can a TCP connection that is being opened: its thread is not waited for, and ends when the time to
-//! connect is over at the latest (10 s).
+//! [`Factory::stop`] ends these threads and waits for them. Dropping the last [`Factory`] ends them without waiting.
 //!
-//! [`Factory::stop`] ends all others and waits; dropping the last [`Factory`] ends them and does not wait.
+//! Two system calls cannot be interrupted, and `stop` does not wait for them. A TCP connect ends within its timeout (10 s). An
+//! `informer-dial` thread that times out stays until its call returns; until then, the client's requests that need such a call
+//! wait for it and fail with an error that says so.
 #![forbid(unsafe_code)]
 
 mod client;
@@ -121,7 +121,6 @@ pub use standalone::RunningInformer;
 
 pub use informer_core as core;
 pub use informer_runtime as runtime;
-// What a thread waits on has another name than what a task waits on.
 pub use runtime::acknowledged::Items;
 pub use runtime::events::Events;
 

@@ -16,56 +16,57 @@
 //! # }
 //! ```
 //!
-//! With the feature `k8s-openapi` it is `factory.informer::<Pod>()`; with `kube`, types that derive `CustomResource`
-//! work too; a type of one's own needs [`Object`].
+//! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
+//! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
-//! | you want | take |
+//! | To | Use |
 //! |---|---|
-//! | a cache | [`Factory::informer`], then [`lister()`](runtime::informer::InformerHandle::lister) and [`index`](runtime::informer::InformerHandle::index) |
-//! | to be told | [`Informer::handle`], [`handle_async`](Informer::handle_async), [`events`](Informer::events), [`items`](Informer::items): see below |
-//! | to keep things in a state | [`Controller`] |
-//! | no reconcile that hangs unseen | [`Controller::reconcile_deadline`]: it is dropped and retried |
-//! | to write | [`Client::api`] |
-//! | to read what you wrote | [`Informer::at_least`], [`wait_for`](Informer::wait_for), [`own_writes`](InformerHandle::own_writes) |
-//! | a part of the objects | [`InformerSpec`] with [`Factory::informer_with`] |
-//! | a cache of your own objects, or a test without a server | [`Factory::fed`], of a [`Factory::offline`] |
-//! | to test a reconciler alone | [`Context::new`], with [`Lister::of`] |
-//! | to begin with the state of an earlier run | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
-//! | to know why a cache stands still | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
-//! | to be told of a recreation as one change | [`HandlerOptions::with_recreated`] |
-//! | to see what fails | [`FactoryOptions::observed`] with [`Observed::is_failure`], or the feature `tracing` |
+//! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
+//! | receive changes | [`Informer::handle`], [`handle_async`](Informer::handle_async), [`events`](Informer::events), [`items`](Informer::items) |
+//! | reconcile objects | [`Controller`] |
+//! | cancel and retry a reconcile that hangs | [`Controller::reconcile_deadline`] |
+//! | write objects | [`Client::api`] |
+//! | read your own writes | [`Informer::at_least`], [`wait_for`](Informer::wait_for), [`own_writes`](InformerHandle::own_writes) |
+//! | watch a namespace or selection | [`InformerSpec`] with [`Factory::informer_with`] |
+//! | work without a factory | [`RunningInformer`], [`Indexer`] |
+//! | list and watch another source | [`Factory::informer_from`] |
+//! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
+//! | test only a reconciler | [`Context::new`] with [`Lister::of`] |
+//! | start from an earlier run's state | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
+//! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
+//! | receive a recreated object as one change | [`HandlerOptions::with_recreated`] |
+//! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`] |
 //!
-//! Nothing is printed by itself: failures are retried, and silent for those who do not look.
+//! Informers retry failures and report them through `tracing`. Nothing is printed unless you install a subscriber.
 //!
-//! What the documentation calls `informer_core::…` and `informer_runtime::…` is [`core`] and [`runtime`](mod@runtime) here: nobody
-//! needs a dependency on those two.
+//! `informer_core` and `informer_runtime` are re-exported as [`core`] and [`runtime`](mod@runtime), so this is the only dependency
+//! you need.
 //!
-//! # Ways to take events
+//! # Receiving changes
 //!
 //! ```no_run
 //! use informer_tokio::{Delivery, DynamicObject, HandlerOptions, Informer, Meta, Object};
 //!
 //! # async fn apply(_: &informer_tokio::Item<DynamicObject>) -> std::io::Result<()> { Ok(()) }
 //! # async fn example(pods: Informer<DynamicObject>) {
-//! // A callback, off the tasks, or one that is a task. `handle_filtered` sees some objects: what begins or ceases to
-//! // match is added or deleted.
+//! // A callback, which may block, or an async handler. With a filter, an object that starts or stops matching is
+//! // delivered as added or deleted.
 //! pods.handle(|event| println!("{event}"));
 //! pods.handle_async(|event| async move { println!("{event}") });
 //! pods.handle_filtered(HandlerOptions::default(), |pod| pod.metadata().is_terminating(), |event| {
-//!     println!("about to go: {event}");
+//!     println!("terminating: {event}");
 //! });
 //!
-//! // A stream, in your own task. `events_filtered` as above.
+//! // A stream, in your own task.
 //! let mut events = pods.events().with_synced();
 //! while let Some(event) = events.next().await {
 //!     match event {
 //!         Delivery::Notification(event) => println!("{event}"),
-//!         _ => break, // that was the initial state
+//!         _ => break, // the initial state is complete
 //!     }
 //! }
 //!
-//! // Keys that must be answered: at most one item of a key at a time, failures come again after a backoff. To
-//! // `items_filtered`, what ceases to match is gone.
+//! // Keys to acknowledge. Each key has at most one item in flight, and a failed item is redelivered after a backoff.
 //! let items = pods.items(Default::default());
 //! for _ in 0..4 {
 //!     let mut items = items.clone(); // each item goes to one of them
@@ -82,19 +83,17 @@
 //! # }
 //! ```
 //!
-//! Whoever does not keep up is told less and not wrong: see [`Overflow`]. A [`Controller`] is the last form with workers
-//! and other sources of its own.
+//! By default, a handler that falls behind has its pending events coalesced per key. It may miss intermediate states but
+//! receives the latest. See [`Overflow`].
 //!
 //! # Tasks
 //!
-//! Everything that decides is in [`core`] and [`runtime`](mod@runtime); this crate adds sockets, the clock and tasks:
-//! one per informer, one per request in flight, one per HTTP/2 connection, one while connections of HTTP/1.1 lie idle,
-//! one per handler and worker. The tokio runtime needs its IO and time drivers (`enable_all`); one thread is enough.
+//! There is one task per informer, request in flight, HTTP/2 connection, handler and worker, and one that closes idle
+//! HTTP/1.1 connections. The runtime needs its IO and time drivers (`enable_all`). One thread is enough.
 //!
 //! # Time in tests
 //!
-//! All delays, and the instants that are given out, such as [`Context::deadline`], go by the clock of tokio's timers. On one
-//! that is paused, an hour passes when every task waits:
+//! Delays, and instants such as [`Context::deadline`], use tokio's clock. With a paused clock, a test skips an hour at once:
 //!
 //! ```
 //! use informer_tokio::{Controller, DynamicObject, Factory, FedSpec, Obj, Object, Outcome, Resource, Version};
@@ -118,7 +117,7 @@
 //! factory.start();
 //! feeder.list([pod], Version::new("1"))?;
 //! let first = runs.recv().await.ok_or("stopped")?;
-//! let second = runs.recv().await.ok_or("stopped")?; // at once, for who looks at a real clock
+//! let second = runs.recv().await.ok_or("stopped")?; // immediately, in real time
 //! assert!(second - first >= HOUR);
 //! # drop(running);
 //! # Ok(())
@@ -127,8 +126,8 @@
 //! # paused.block_on(test()).unwrap();
 //! ```
 //!
-//! A paused clock is tokio's feature `test-util`. A server does not go by it: while its answer is on the way, every task may
-//! wait, and the time for it is over at once; what passes all the same passes by luck. So such tests feed their informers.
+//! Pausing needs tokio's `test-util` feature. Use fed informers in such tests: while tasks wait for a server, the clock jumps
+//! ahead and the request times out.
 #![forbid(unsafe_code)]
 
 mod client;
@@ -136,7 +135,6 @@ mod controller;
 mod factory;
 mod informer;
 mod items;
-mod request;
 mod standalone;
 mod time;
 mod transport;
@@ -151,7 +149,6 @@ pub use standalone::RunningInformer;
 
 pub use informer_core as core;
 pub use informer_runtime as runtime;
-// What a task waits on has another name than what a thread waits on.
 pub use runtime::events::EventStream;
 
 pub use informer_runtime::exports::*;

@@ -11,6 +11,7 @@
 //! Inside the macros, `$crate` is this crate and `crate` is the adapter.
 #![allow(clippy::crate_in_macro_def)]
 
+mod client;
 mod controller;
 mod factory;
 mod informer;

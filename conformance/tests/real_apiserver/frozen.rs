@@ -38,11 +38,11 @@ fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_re
         Watcher::pair(&cluster.config_through(&proxy), Some(&namespace), spec).unwrap()
     };
     let (listing, streaming) = (pair(ListStrategy::Paged), pair(ListStrategy::Streaming));
-    eventually("all four lists have begun", || {
+    eventually("all lists have begun", || {
         let stalls = proxy.struck().stalls.load(Ordering::Relaxed);
         let say = |watcher: &Watcher<ConfigMap>| format!("{}: {:?}", watcher.name, watcher.log());
         let logs = || listing.iter().chain(&streaming).map(say).collect::<Vec<_>>();
-        if stalls >= 4 { Ok(()) } else { Err(format!("{stalls} have: {:#?}", logs())) }
+        if stalls >= listing.len() + streaming.len() { Ok(()) } else { Err(format!("{stalls} have: {:#?}", logs())) }
     });
     cluster.freeze();
     for watcher in &watching {

@@ -136,3 +136,13 @@ fn the_command_watches_on_tokio_until_it_is_ended() {
 fn the_command_watches_on_threads_until_it_is_ended() {
     watches("blocking");
 }
+
+#[test]
+fn controller_on_async_std_runs_twice() {
+    runs_twice("controller_async_std");
+}
+
+#[test]
+fn watch_command_runs_on_smol() {
+    watches("smol");
+}

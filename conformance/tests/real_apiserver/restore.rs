@@ -24,7 +24,7 @@ const TWINS: [&str; 5] = ["twin-0", "twin-1", "twin-2", "twin-3", "twin-4"];
 struct Story {
     maps: Collection,
     namespace: String,
-    watchers: [Watcher<ConfigMap>; 2],
+    watchers: [Watcher<ConfigMap>; 3],
     /// Incarnations that the restored state does not have: key and uid.
     gone: Vec<(String, String)>,
     /// Objects that have the version of before, and other content.

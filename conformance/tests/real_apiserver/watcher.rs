@@ -1,6 +1,6 @@
-//! [`Watcher`]: one informer on one of the two runtimes, and two handlers that write down what they are told.
+//! [`Watcher`]: one informer on one of the runtimes, and two handlers that write down what they are told.
 //!
-//! Every test runs its story once, with watchers on both runtimes looking on.
+//! Every test runs its story once, with watchers on every runtime looking on.
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 use crate::http::Endpoint;
@@ -32,9 +32,17 @@ const OBSERVED_LATE: Duration = Duration::from_secs(1);
 /// uid and version of each key.
 pub(crate) type View = BTreeMap<String, (String, String)>;
 
-/// One of the two runtimes, with the words that tests need of it.
+#[derive(Clone, Copy, Debug)]
+enum RuntimeName {
+    Tokio,
+    Smol,
+    Blocking,
+}
+
+/// One of the runtimes, with the words that tests need of it.
 enum Running<T> {
     Tokio(tokio::runtime::Runtime, informer_tokio::Factory, informer_tokio::Informer<T>),
+    Smol(informer_smol::Factory, informer_smol::Informer<T>),
     Blocking(informer_blocking::Factory, informer_blocking::Informer<T>),
 }
 
@@ -148,11 +156,17 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         config: &Config,
         namespace: Option<&str>,
         spec: impl Fn() -> InformerSpec<T>,
-    ) -> Result<[Self; 2], Error> {
-        Ok([Watcher::start(true, config, namespace, spec())?, Watcher::start(false, config, namespace, spec())?])
+    ) -> Result<[Self; 3], Error> {
+        let start = |runtime| Watcher::start(runtime, config, namespace, spec());
+        Ok([start(RuntimeName::Tokio)?, start(RuntimeName::Smol)?, start(RuntimeName::Blocking)?])
     }
 
-    fn start(tokio: bool, config: &Config, namespace: Option<&str>, spec: InformerSpec<T>) -> Result<Self, Error> {
+    fn start(
+        name: RuntimeName,
+        config: &Config,
+        namespace: Option<&str>,
+        spec: InformerSpec<T>,
+    ) -> Result<Self, Error> {
         let log = Arc::new(Mutex::new(Vec::new()));
         let cut_off = Arc::new(Mutex::new(false));
         let (told, asked) = (Arc::clone(&log), Arc::clone(&cut_off));
@@ -175,19 +189,28 @@ impl<T: Send + Sync + 'static> Watcher<T> {
             Some(namespace) => spec.namespace(namespace),
             None => spec,
         };
-        let running = if tokio {
-            let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
-            let guard = runtime.enter();
-            let client = informer_tokio::Client::connect(config.clone())?;
-            let factory = informer_tokio::Factory::with_options(client, options);
-            let informer = factory.try_informer(spec)?;
-            drop(guard);
-            Running::Tokio(runtime, factory, informer)
-        } else {
-            let client = informer_blocking::Client::connect(config.clone())?;
-            let factory = informer_blocking::Factory::with_options(client, options);
-            let informer = factory.try_informer(spec)?;
-            Running::Blocking(factory, informer)
+        let running = match name {
+            RuntimeName::Tokio => {
+                let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+                let guard = runtime.enter();
+                let client = informer_tokio::Client::connect(config.clone())?;
+                let factory = informer_tokio::Factory::with_options(client, options);
+                let informer = factory.try_informer(spec)?;
+                drop(guard);
+                Running::Tokio(runtime, factory, informer)
+            }
+            RuntimeName::Smol => {
+                let client = informer_smol::Client::connect(config.clone())?;
+                let factory = informer_smol::Factory::with_options(client, options);
+                let informer = factory.try_informer(spec)?;
+                Running::Smol(factory, informer)
+            }
+            RuntimeName::Blocking => {
+                let client = informer_blocking::Client::connect(config.clone())?;
+                let factory = informer_blocking::Factory::with_options(client, options);
+                let informer = factory.try_informer(spec)?;
+                Running::Blocking(factory, informer)
+            }
         };
         let mut watcher = Watcher {
             name: String::new(),
@@ -198,7 +221,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
             log,
             cut_off,
         };
-        watcher.name = format!("{} on {}", watcher.resource, if tokio { "tokio" } else { "blocking" });
+        watcher.name = format!("{} on {name:?}", watcher.resource);
         watcher.add_handler();
         watcher.add_handler();
         watcher.running.start();
@@ -210,7 +233,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         config: &Config,
         namespace: Option<&str>,
         spec: impl Fn() -> InformerSpec<T>,
-    ) -> [Self; 2] {
+    ) -> [Self; 3] {
         let pair = Watcher::pair(config, namespace, spec).unwrap_or_else(|error| panic!("{error}"));
         for watcher in &pair {
             watcher.synced(PATIENCE).unwrap_or_else(|error| panic!("{}: {error}", watcher.name));
@@ -230,6 +253,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
                 let _guard = runtime.enter();
                 informer.handle_with(HandlerOptions::default(), handler)
             }
+            Running::Smol(_, informer) => informer.handle_with(HandlerOptions::default(), handler),
             Running::Blocking(_, informer) => informer.handle_with(HandlerOptions::default(), handler),
         };
         self.handlers.push((registration, seen));
@@ -243,6 +267,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
     pub(crate) fn synced(&self, within: Duration) -> Result<(), Error> {
         match &self.running {
             Running::Tokio(runtime, factory, _) => runtime.block_on(factory.synced(within)),
+            Running::Smol(factory, _) => smol::block_on(factory.synced(within)),
             Running::Blocking(factory, _) => factory.synced(within),
         }
     }
@@ -338,6 +363,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
     pub(crate) fn stop(self) {
         let stopped = match &self.running {
             Running::Tokio(runtime, factory, _) => runtime.block_on(factory.stop(PATIENCE)),
+            Running::Smol(factory, _) => smol::block_on(factory.stop(PATIENCE)),
             Running::Blocking(factory, _) => factory.stop(PATIENCE),
         };
         stopped.unwrap_or_else(|error| panic!("{}: {error}", self.name));
@@ -349,6 +375,7 @@ impl<T: Send + Sync + 'static> Running<T> {
     fn informer(&self) -> &InformerHandle<T> {
         match self {
             Running::Tokio(_, _, informer) => informer,
+            Running::Smol(_, informer) => informer,
             Running::Blocking(_, informer) => informer,
         }
     }
@@ -359,6 +386,7 @@ impl<T: Send + Sync + 'static> Running<T> {
                 let _guard = runtime.enter();
                 factory.start();
             }
+            Running::Smol(factory, _) => factory.start(),
             Running::Blocking(factory, _) => factory.start(),
         }
     }

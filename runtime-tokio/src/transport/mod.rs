@@ -8,7 +8,7 @@
 //!           └── unread by the server: again ◄───┘
 //! ```
 //!
-//! | | HTTP/1.1 ([`http1`]) | HTTP/2 ([`http2`]) |
+//! | | HTTP/1.1 ([`Http1Connection`]) | HTTP/2 ([`http2`]) |
 //! |---|---|---|
 //! | a watch | has its connection to itself | shares one with watches alone |
 //! | lists, reads, writes | use one after another | share one |
@@ -20,41 +20,23 @@
 //!
 //! [`Attempts`] decides which connections a request may use, and whether it is sent again.
 
-mod dial;
-pub(crate) mod http1;
 pub(crate) mod http2;
-mod pool;
+mod socket;
 
+use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
-use informer_runtime::config::{HttpVersion, TokenSource};
+use informer_runtime::config::HttpVersion;
+use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
 use informer_runtime::fault::Fault;
 use informer_runtime::outgoing::{Outgoing, Unanswered};
 use informer_runtime::sync::{Arc, Mutex};
-use informer_runtime::transport::reuse::{Attempts, may_keep};
+use informer_runtime::transport::reuse::Attempts;
 use informer_runtime::transport::route::Route;
 use informer_runtime::{Config, Error};
-use pool::Pool;
+use socket::{Stream, TokioNetwork, TokioSocket};
 use std::future::Future;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::task::spawn_blocking;
-
-/// TCP or a Unix socket, or TLS over it.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
-
-/// A connection gave no head.
-pub(crate) struct Lost {
-    fault: Fault,
-    /// The server has not looked at the request, and says so or never got it.
-    unread: bool,
-    /// The connection is gone, not only the request.
-    dead: bool,
-    /// Some of the answer came.
-    answered: bool,
-}
 
 /// An answer whose head has come.
 pub(crate) struct Answer {
@@ -62,31 +44,23 @@ pub(crate) struct Answer {
     body: Body,
 }
 
-enum Body {
-    Http1(http1::Body),
+pub(crate) enum Body {
+    Http1(Http1Connection<TokioSocket>),
     Http2(http2::Body),
-}
-
-impl Answer {
-    /// The next part of the body; `None` at its end.
-    pub(crate) async fn part(&mut self) -> Option<Result<Bytes, Fault>> {
-        match &mut self.body {
-            Body::Http1(body) => body.part().await,
-            Body::Http2(body) => body.part().await,
-        }
-    }
 }
 
 /// A connection for one request.
 enum Line {
-    Http1(http1::Connection),
+    Http1(Http1Connection<TokioSocket>),
     Http2(http2::Place),
 }
 
 impl Line {
     async fn send(self, outgoing: &Outgoing) -> Result<Answer, Lost> {
         match self {
-            Line::Http1(connection) => connection.send(outgoing).await,
+            Line::Http1(mut connection) => {
+                Ok(Answer { head: connection.send(outgoing).await?, body: Body::Http1(connection) })
+            }
             Line::Http2(place) => place.send(outgoing).await,
         }
     }
@@ -111,7 +85,7 @@ impl Lane {
 /// Makes connections to one server, and keeps those that can serve another request.
 pub(crate) struct Connector {
     route: Arc<Route>,
-    idle: Pool<http1::Connection>,
+    idle: Pool<Http1Connection<TokioSocket>>,
     watches: Lane,
     others: Lane,
     /// HTTP/2 connections that were retired and whose sockets may still be open.
@@ -129,7 +103,7 @@ impl Connector {
         };
         Ok(Connector {
             route: Arc::new(Route::new(config, wanted)?),
-            idle: Pool::default(),
+            idle: Pool::new(EXECUTOR),
             watches: Lane::default(),
             others: Lane::default(),
             closing: Mutex::default(),
@@ -141,88 +115,6 @@ impl Connector {
         self.route.config()
     }
 
-    /// Makes a request; `None` if the runtime shuts down meanwhile.
-    pub(crate) async fn prepare(
-        &self,
-        make: impl FnOnce(&Config) -> Result<Outgoing, Error> + Send + 'static,
-    ) -> Option<Result<Outgoing, Error>> {
-        if !matches!(self.config().token, TokenSource::File(_)) {
-            return Some(make(self.config()));
-        }
-        // A network mount that hangs must not stop the tasks of this thread.
-        let route = Arc::clone(&self.route);
-        spawn_blocking(move || make(route.config())).await.ok()
-    }
-
-    /// Sends a request and waits for the head of its answer. Name resolution, connect and TLS may take `within`; how
-    /// long the whole may take is looked after by those who ask. Awaits `connected` when a connection stands.
-    pub(crate) async fn send<C: Future<Output = ()>>(
-        &self,
-        outgoing: &Outgoing,
-        within: Duration,
-        mut connected: impl FnMut() -> C,
-    ) -> Result<Answer, Fault> {
-        let outgoing = &*self.route.authorize(outgoing, within, tokio::time::sleep).await?;
-        let mut attempts = self.route.begin(outgoing);
-        if attempts.retires_connections() {
-            self.retire();
-        }
-        loop {
-            let (line, opened) = self.line(outgoing, within, &attempts).await?;
-            connected().await;
-            let shared = match &line {
-                Line::Http1(_) => None,
-                Line::Http2(place) => Some(place.streams().clone()),
-            };
-            match line.send(outgoing).await {
-                Ok(answer) => {
-                    self.route.responded(outgoing, answer.head.status);
-                    return Ok(answer);
-                }
-                Err(Lost { fault, unread, dead, answered }) => {
-                    if !attempts.retry(Unanswered { unread, dead, answered, opened }, shared) {
-                        return Err(fault);
-                    }
-                }
-            }
-        }
-    }
-
-    /// Takes back what is left of an answer that was read to its end.
-    pub(crate) async fn finished(&self, answer: Answer, is_watch: bool) {
-        if let Body::Http1(body) = answer.body
-            && may_keep(is_watch)
-            && let Some(connection) = body.into_idle().await
-        {
-            self.idle.keep(connection);
-        }
-    }
-
-    /// No connection that stands serves another request. Those without a request close.
-    pub(crate) fn retire(&self) {
-        self.idle.clear();
-        // Who waits for closed sockets beside this finds each connection open or closing.
-        let mut closing = self.closing.lock();
-        closing.retain(|connection| !connection.is_closed());
-        for lane in [&self.watches, &self.others] {
-            let retired = std::mem::take(&mut *lane.open.lock());
-            closing.extend(retired.into_iter().map(http2::Connection::retire));
-        }
-    }
-
-    /// Waits until the sockets of retired connections are closed, but for those from which somebody still reads.
-    pub(crate) async fn closed(&self) {
-        let unused = || {
-            let mut closing = self.closing.lock();
-            closing.retain(|connection| !connection.is_closed());
-            closing.iter().find(|connection| !connection.is_in_use()).cloned()
-        };
-        // They stay known until they are closed: whoever gives up here may wait again.
-        while let Some(connection) = unused() {
-            connection.closed().await;
-        }
-    }
-
     /// A connection, and whether it was opened for this request.
     async fn line(
         &self,
@@ -231,34 +123,34 @@ impl Connector {
         attempts: &Attempts<'_>,
     ) -> Result<(Line, bool), Fault> {
         let lane = if outgoing.watch { &self.watches } else { &self.others };
-        if let Some(line) = self.standing(lane, attempts).await {
+        if let Some(line) = self.standing(lane, attempts) {
             return Ok((line, false));
         }
         let mut turn = None;
         if !attempts.needs_new_connection() && self.shares() {
             turn = Some(lane.opening.lock().await);
-            if let Some(line) = self.standing(lane, attempts).await {
+            if let Some(line) = self.standing(lane, attempts) {
                 return Ok((line, false));
             }
             if !self.shares() {
                 turn = None;
             }
         }
-        let (stream, version) = dial::dial(&self.route, outgoing, within).await?;
+        let (stream, version) = dial::<TokioNetwork>(&self.route, outgoing, within).await?;
         let line = if version == HttpVersion::Http2 {
-            let connection = http2::open(stream, self.config().pings).await?;
+            let connection = http2::open(stream.0, self.config().pings).await?;
             let place = connection.place().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
             lane.open.lock().push(connection);
             Line::Http2(place)
         } else {
-            Line::Http1(http1::open(stream))
+            Line::Http1(Http1Connection::new(stream))
         };
         *self.spoken.lock() = Some(version);
         drop(turn);
         Ok((line, true))
     }
 
-    async fn standing(&self, lane: &Lane, attempts: &Attempts<'_>) -> Option<Line> {
+    fn standing(&self, lane: &Lane, attempts: &Attempts<'_>) -> Option<Line> {
         if let Some(place) = lane.place(attempts) {
             return Some(Line::Http2(place));
         }
@@ -266,7 +158,7 @@ impl Connector {
             return None;
         }
         while let Some(mut connection) = self.idle.take() {
-            if connection.is_usable().await {
+            if connection.is_usable() {
                 return Some(Line::Http1(connection));
             }
         }
@@ -279,13 +171,99 @@ impl Connector {
     }
 }
 
+impl Connections for Connector {
+    const EXECUTOR: &'static dyn Executor = EXECUTOR;
+
+    type Body = Body;
+
+    fn route(&self) -> &Arc<Route> {
+        &self.route
+    }
+
+    async fn request<C: Future<Output = ()> + Send>(
+        &self,
+        outgoing: &Outgoing,
+        within: Duration,
+        mut connected: impl FnMut() -> C + Send,
+    ) -> Result<(Head, Body), Fault> {
+        let mut attempts = self.route.begin(outgoing);
+        if attempts.retires_connections() {
+            self.retire();
+        }
+        loop {
+            let (line, opened) = self.line(outgoing, within, &attempts).await?;
+            connected().await;
+            let shared = match &line {
+                Line::Http1(_) => None,
+                Line::Http2(place) => Some(place.streams().clone()),
+            };
+            match line.send(outgoing).await {
+                Ok(Answer { head, body }) => return Ok((head, body)),
+                Err(Lost { fault, unread, dead, answered }) => {
+                    if !attempts.retry(Unanswered { unread, dead, answered, opened }, shared) {
+                        return Err(fault);
+                    }
+                }
+            }
+        }
+    }
+
+    async fn chunk(body: &mut Body) -> Option<Result<Bytes, Fault>> {
+        match body {
+            Body::Http1(connection) => connection.chunk().await,
+            Body::Http2(body) => body.part().await,
+        }
+    }
+
+    fn reuse(&self, body: Body) {
+        if let Body::Http1(mut connection) = body
+            && connection.is_usable()
+        {
+            self.idle.keep(connection);
+        }
+    }
+
+    fn retire(&self) {
+        self.idle.clear();
+        // Who waits for closed sockets beside this finds each connection open or closing.
+        let mut closing = self.closing.lock();
+        closing.retain(|connection| !connection.is_closed());
+        for lane in [&self.watches, &self.others] {
+            let retired = std::mem::take(&mut *lane.open.lock());
+            closing.extend(retired.into_iter().map(http2::Connection::retire));
+        }
+    }
+
+    async fn closed(&self) {
+        let unused = || {
+            let mut closing = self.closing.lock();
+            closing.retain(|connection| !connection.is_closed());
+            closing.iter().find(|connection| !connection.is_in_use()).cloned()
+        };
+        // They stay known until they are closed: whoever gives up here may wait again.
+        while let Some(connection) = unused() {
+            connection.closed().await;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    mod backpressure;
+    mod http1;
+    mod pool;
+
     use super::*;
     use http::Response;
     use informer_core::wire::{Request, RequestId, Verb};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
+
+    impl Answer {
+        pub(super) async fn part(&mut self) -> Option<Result<Bytes, Fault>> {
+            Connector::chunk(&mut self.body).await
+        }
+    }
 
     fn outgoing(connector: &Connector, watch: bool, fresh: bool, repeatable: bool) -> Outgoing {
         let request = Request {
@@ -338,7 +316,8 @@ mod tests {
     }
 
     async fn ask(connector: &Connector, outgoing: &Outgoing) -> (Answer, String) {
-        let answer = connector.send(outgoing, Duration::from_secs(10), || std::future::ready(())).await;
+        let answer = connector.request(outgoing, Duration::from_secs(10), || std::future::ready(())).await;
+        let answer = answer.map(|(head, body)| Answer { head, body });
         let mut answer = answer.unwrap_or_else(|fault| panic!("{fault}"));
         let Some(Ok(first)) = answer.part().await else { panic!("a body begins") };
         (answer, String::from_utf8(first.to_vec()).unwrap())

@@ -175,7 +175,7 @@ async fn never_do_two_run_for_one_key() {
             if !keys.lock().unwrap().insert(key.clone()) {
                 flag.store(true, Ordering::SeqCst);
             }
-            tokio::time::sleep(Duration::from_millis(2)).await;
+            crate::sleep(Duration::from_millis(2)).await;
             keys.lock().unwrap().remove(&key);
             Ok(Outcome::done())
         }
@@ -184,7 +184,7 @@ async fn never_do_two_run_for_one_key() {
     factory.synced(LONG).await.unwrap();
     for value in 0..50 {
         put(&served, "web/x", &value.to_string());
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        crate::sleep(Duration::from_millis(1)).await;
     }
     eventually("the last change is in the cache", || {
         maps.lister().get(&Key::new("web", "x")).is_some_and(|map| map.text() == "49")

@@ -246,32 +246,6 @@ async fn a_removed_handler_is_not_called_again() {
     factory.stop(STOP).await.unwrap();
 }
 
-#[test]
-fn what_was_asked_for_outside_a_runtime_runs_after_the_start_inside_one() {
-    let served = serve();
-    put(&served, "web/a", "1");
-    let factory = factory(&served);
-    let maps = factory.informer::<ConfigMap>();
-    let log = Log::default();
-    let registration = maps.handle(log.handler());
-    assert_eq!(factory.tasks(), 0);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
-        factory.start();
-        assert!(registration.synced().await);
-    });
-    assert_eq!(log.lines(), ["*web/a=1"]);
-    drop((factory, maps));
-    drop(runtime);
-    assert!(registration.is_finished());
-}
-
-#[test]
-#[should_panic(expected = "Factory::start was called outside a tokio runtime")]
-fn a_start_outside_a_runtime_says_so() {
-    factory(&serve()).start();
-}
-
 #[tokio::test]
 async fn a_held_driver_waits_and_loses_nothing() {
     let served = serve();

@@ -35,7 +35,8 @@ async fn who_writes_reads_their_own_write_as_soon_as_the_cache_has_it() {
     assert!(matches!(seen, Seen::Present(object) if object.text() == "2"));
     let error = maps.at_least(&Version::new("1000000"), Duration::from_millis(5)).await.unwrap_err();
     assert!(error.to_string().contains("has not come to version 1000000: the time is over"), "{error}");
-    let blocking = maps.wait_at_least(&Version::new("1"), LONG).unwrap_err();
+    let in_task = maps.clone();
+    let blocking = crate::spawn(async move { in_task.wait_at_least(&Version::new("1"), LONG) }).await.unwrap_err();
     assert!(matches!(blocking, Error::WouldDeadlock { .. }), "{blocking}");
     factory.stop(STOP).await.unwrap();
     assert!(matches!(maps.at_least(&Version::new("1000000"), LONG).await, Err(Error::Behind(_))));
@@ -106,7 +107,7 @@ async fn a_stop_waits_for_the_handler_that_runs_and_is_refused_inside_it() {
     let ((release, held), (called, is_called)) = (mpsc::channel::<()>(), oneshot::channel());
     let (me, mut called) = (maps.clone(), Some(called));
     maps.handle(move |_| {
-        let refused = tokio::runtime::Handle::current().block_on(me.stop(LONG)).unwrap_err();
+        let refused = crate::block_on(me.stop(LONG)).unwrap_err();
         called.take().unwrap().send(refused.to_string()).unwrap();
         held.recv().ok();
     });

@@ -1,4 +1,7 @@
 //! The runtime against the simulated API server on loopback, and against servers that misbehave.
+//!
+//! `runtime-smol/tests/cluster/main.rs` runs most of these modules too; list a new one there. Code that runs inside a handler
+//! or reconciler must use `crate::{sleep, spawn, block_on}` in place of tokio's.
 
 mod captured;
 mod client;
@@ -19,6 +22,18 @@ mod sources;
 mod stop;
 mod support;
 mod tls;
+mod tokio_runtime;
 mod types;
 mod waits;
 mod watches;
+
+use tokio::time::sleep;
+
+fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> impl Future<Output = T> {
+    let task = tokio::spawn(work);
+    async { task.await.unwrap() }
+}
+
+fn block_on<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Handle::current().block_on(work)
+}

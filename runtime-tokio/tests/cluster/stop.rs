@@ -3,12 +3,11 @@
 use crate::support::*;
 use informer_runtime::config::TokenSource;
 use informer_sim::Config as SimConfig;
-use informer_tokio::{Client, Config, Error, Factory, FedSpec};
+use informer_tokio::{Client, Config, Error, Factory};
 use std::sync::mpsc;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
-use tokio::runtime::Handle;
 
 async fn stops(factory: &Factory) {
     factory.stop(STOP).await.unwrap();
@@ -109,24 +108,6 @@ async fn dropping_the_last_factory_stops_everything_though_informers_are_held() 
     assert!(maps.lister().is_empty());
 }
 
-#[test]
-fn a_runtime_that_goes_away_takes_everything_along() {
-    let served = serve();
-    let factory = factory(&served);
-    let maps = factory.informer::<ConfigMap>();
-    let registration = maps.handle(|_| {});
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(async {
-        factory.start();
-        factory.synced(LONG).await.unwrap();
-    });
-    drop(runtime);
-    assert_eq!(factory.tasks(), 0);
-    assert!(registration.is_finished());
-    // What comes later ends at once.
-    assert!(maps.handle(|_| {}).is_finished());
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waits_that_could_never_end_are_errors() {
     let served = serve();
@@ -136,7 +117,7 @@ async fn waits_that_could_never_end_are_errors() {
     let log = Log::default();
     let (mine, write) = (factory.clone(), log.clone());
     maps.handle(move |_| {
-        let outcome = Handle::current().block_on(mine.stop(LONG));
+        let outcome = crate::block_on(mine.stop(LONG));
         write.add(outcome.unwrap_err().to_string());
     });
     let (mine, write) = (factory.clone(), log.clone());
@@ -222,20 +203,4 @@ async fn a_sync_that_the_server_refuses_names_the_code() {
     let error = factory.synced(Duration::from_millis(50)).await.unwrap_err().to_string();
     assert!(error.contains("401"), "{error}");
     stops(&factory).await;
-}
-
-/// The runtime drops at once what it is given then, and with it the last factory, which stops what gave it.
-#[test]
-fn a_handler_that_holds_the_last_factory_may_come_after_the_runtime_has_gone() {
-    let factory = Factory::offline();
-    let (informer, _feeder) = factory.fed(FedSpec::<ConfigMap>::new()).unwrap();
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(async { factory.start() });
-    drop(runtime);
-    let (done, returned) = std::sync::mpsc::channel();
-    std::thread::spawn(move || {
-        let registration = informer.handle(move |_| _ = factory.is_stopping());
-        done.send(registration.is_finished()).unwrap();
-    });
-    assert!(returned.recv_timeout(LONG).expect("it returns"));
 }

@@ -46,6 +46,11 @@ impl dyn Executor {
         deadline(self.now(), timeout)
     }
 
+    /// Returns a future that completes after `delay`.
+    pub fn sleep(&self, delay: Duration) -> Sleep {
+        self.sleep_until(self.deadline(delay))
+    }
+
     /// Runs `future` until `deadline`. Returns `None`, after dropping it, if it has not completed by then.
     pub async fn timeout_at<F: Future>(&self, deadline: Instant, future: F) -> Option<F::Output> {
         let (mut future, mut timer) = (pin!(future), None);

@@ -1,0 +1,3 @@
+//! [`Client`] and [`Api`]: requests to one API server.
+
+informer_runtime::async_client!();

@@ -1,0 +1,3 @@
+//! [`Controller`]: reconciles enqueued keys in worker tasks.
+
+informer_runtime::async_controller!();

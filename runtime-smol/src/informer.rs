@@ -1,0 +1,3 @@
+//! [`Informer`]: a cache with handlers.
+
+informer_runtime::async_informer!();

@@ -1,0 +1,80 @@
+//! Kubernetes informers, listers and controllers on smol and async-std, over HTTP/1.1 and without tokio.
+//!
+//! ```no_run
+//! use informer_smol::{Client, DynamicObject, Error, Factory};
+//! use std::time::Duration;
+//!
+//! fn main() -> Result<(), Error> {
+//!     smol::block_on(async {
+//!         let factory = Factory::new(Client::connect_default()?);
+//!         let pods = factory.informer_of::<DynamicObject>("pods".parse()?);
+//!         pods.handle(|event| println!("{event}"));
+//!         factory.start();
+//!         factory.synced(Duration::from_secs(30)).await?;
+//!         println!("{} pods", pods.lister().len());
+//!         factory.stop(Duration::from_secs(5)).await
+//!     })
+//! }
+//! ```
+//!
+//! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
+//! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
+//!
+//! | To | Use |
+//! |---|---|
+//! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
+//! | receive changes | [`Informer::handle`], [`handle_async`](Informer::handle_async), [`events`](Informer::events), [`items`](Informer::items) |
+//! | reconcile objects | [`Controller`] |
+//! | cancel and retry a reconcile that hangs | [`Controller::reconcile_deadline`] |
+//! | write objects | [`Client::api`] |
+//! | read your own writes | [`Informer::at_least`], [`wait_for`](Informer::wait_for), [`own_writes`](InformerHandle::own_writes) |
+//! | watch a namespace or selection | [`InformerSpec`] with [`Factory::informer_with`] |
+//! | work without a factory | [`RunningInformer`], [`Indexer`] |
+//! | list and watch another source | [`Factory::informer_from`] |
+//! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
+//! | test only a reconciler | [`Context::new`] with [`Lister::of`] |
+//! | start from an earlier run's state | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
+//! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
+//! | receive a recreated object as one change | [`HandlerOptions::with_recreated`] |
+//! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`] |
+//!
+//! Informers retry failures and report them through `tracing`. Nothing is printed unless you install a subscriber.
+//!
+//! `informer_core` and `informer_runtime` are re-exported as [`core`] and [`runtime`](mod@runtime), so this is the only dependency
+//! you need.
+//!
+//! # Executors
+//!
+//! Tasks run on smol's global executor, which has one thread unless `SMOL_THREADS` is set. For async-std, enable the
+//! `async-std` feature and call [`Factory::start`] from async-std code. For your own executor, use [`Factory::start_on`].
+#![forbid(unsafe_code)]
+
+mod client;
+mod controller;
+mod factory;
+mod informer;
+mod items;
+mod socket;
+mod standalone;
+mod time;
+mod transport;
+
+pub use client::{Api, Client, EventRecorder};
+pub use controller::{Controller, RunningController};
+pub use factory::Factory;
+pub use informer::Informer;
+pub use items::ItemStream;
+pub use runtime::informer::source::AsyncListerWatcher;
+pub use standalone::RunningInformer;
+
+pub use informer_core as core;
+pub use informer_runtime as runtime;
+pub use runtime::events::EventStream;
+
+pub use informer_runtime::exports::*;
+
+/// What a typical controller needs: `use informer_smol::prelude::*;`.
+pub mod prelude {
+    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer};
+    pub use informer_runtime::prelude::*;
+}

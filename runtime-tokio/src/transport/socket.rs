@@ -1,0 +1,72 @@
+//! tokio's sockets.
+
+use informer_runtime::config::ALPN_HTTP2;
+use informer_runtime::executor::{Executor, Network, Socket};
+use informer_runtime::transport::connect::configure_tcp;
+use informer_runtime::transport::route::TlsHandshake;
+use std::future::poll_fn;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, Waker};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::task::unconstrained;
+use tokio_rustls::TlsConnector;
+
+/// A TCP or Unix stream, or TLS over one.
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+pub(crate) struct TokioSocket(pub(super) Box<dyn Stream>);
+
+impl Socket for TokioSocket {
+    fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        let mut buffer = ReadBuf::new(buffer);
+        Pin::new(&mut self.0).poll_read(cx, &mut buffer).map_ok(|()| buffer.filled().len())
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    /// tokio reports no data to a task that has used up its budget, which would hide a closed connection.
+    fn read_now(&mut self, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        let read = unconstrained(poll_fn(|cx| self.poll_read(cx, buffer)));
+        pin!(read).poll(&mut Context::from_waker(Waker::noop()))
+    }
+}
+
+pub(super) struct TokioNetwork;
+
+impl Network for TokioNetwork {
+    const EXECUTOR: &'static dyn Executor = crate::time::EXECUTOR;
+
+    type Socket = TokioSocket;
+
+    async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        Ok(lookup_host((host, port)).await?.collect())
+    }
+
+    async fn tcp(address: SocketAddr) -> io::Result<TokioSocket> {
+        let stream = TcpStream::connect(address).await?;
+        configure_tcp(&stream);
+        Ok(TokioSocket(Box::new(stream)))
+    }
+
+    #[cfg(unix)]
+    async fn unix(path: &std::path::Path) -> io::Result<TokioSocket> {
+        Ok(TokioSocket(Box::new(tokio::net::UnixStream::connect(path).await?)))
+    }
+
+    async fn tls(socket: TokioSocket, tls: &TlsHandshake) -> io::Result<(TokioSocket, bool)> {
+        let stream = TlsConnector::from(tls.config()).connect(tls.name(), socket.0).await?;
+        let chose_http2 = stream.get_ref().1.alpn_protocol() == Some(ALPN_HTTP2);
+        Ok((TokioSocket(Box::new(stream)), chose_http2))
+    }
+}

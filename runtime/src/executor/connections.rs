@@ -1,0 +1,128 @@
+//! Sends API calls, lists and watches over an adapter's [`Connections`].
+
+use super::inbox::ResponseSink;
+use super::shared::Transport;
+use super::task::{BoxFuture, Executor};
+use crate::api::adapter::{Attempt, Response};
+use crate::config::{Config, TokenSource};
+use crate::error::Error;
+use crate::sync::Arc;
+use crate::transport::error::Fault;
+use crate::transport::request::Outgoing;
+use crate::transport::reuse::may_keep;
+use crate::transport::route::Route;
+use bytes::Bytes;
+use informer_core::wire::{Head, Request};
+use std::future::ready;
+use std::time::Duration;
+
+/// An adapter's connections to one server.
+pub trait Connections: Send + Sync + 'static {
+    /// The runtime that the connections belong to.
+    const EXECUTOR: &'static dyn Executor;
+
+    /// The unread body of a response.
+    type Body: Send;
+
+    /// Returns how the server is reached.
+    fn route(&self) -> &Arc<Route>;
+
+    /// Sends an authorized request and waits for the response head. Awaits `connected` once it has a connection.
+    fn request<F: Future<Output = ()> + Send>(
+        &self,
+        outgoing: &Outgoing,
+        connect_timeout: Duration,
+        connected: impl FnMut() -> F + Send,
+    ) -> impl Future<Output = Result<(Head, Self::Body), Fault>> + Send;
+
+    /// Returns the next chunk of a body, or `None` at its end.
+    fn chunk(body: &mut Self::Body) -> impl Future<Output = Option<Result<Bytes, Fault>>> + Send;
+
+    /// Keeps the connection of a fully read body for another request, if it is usable.
+    fn reuse(&self, body: Self::Body);
+
+    /// Stops reusing the open connections and closes the idle ones.
+    fn retire(&self);
+
+    /// Waits until retired connections are closed, except those still in use.
+    fn closed(&self) -> impl Future<Output = ()> + Send {
+        ready(())
+    }
+}
+
+impl<C: Connections> Transport for C {
+    fn exchange<'a>(&'a self, request: Request, sink: &'a ResponseSink) -> BoxFuture<'a, Result<(), Fault>> {
+        // A watch stays in the loop below for minutes. This step is boxed, so that the watch keeps no memory for it.
+        let start = Box::pin(async move {
+            let timeout = request.connect_within;
+            let outgoing = prepare(self, move |config| Outgoing::request(config, &request)).await?;
+            let (head, body) = send(self, &outgoing, timeout, || sink.connected()).await?;
+            sink.head(head).await;
+            Ok::<_, Fault>((body, outgoing.watch))
+        });
+        Box::pin(async move {
+            let (mut body, is_watch) = start.await?;
+            while let Some(chunk) = C::chunk(&mut body).await {
+                sink.chunk(chunk?).await;
+            }
+            if may_keep(is_watch) {
+                self.reuse(body);
+            }
+            Ok(())
+        })
+    }
+
+    fn close_idle(&self) {
+        self.retire();
+    }
+
+    fn wait_closed(&self) -> BoxFuture<'_> {
+        Box::pin(self.closed())
+    }
+}
+
+/// Sends one attempt of an API call and reads the whole response. `timeout` is the duration allowed for the whole call.
+pub async fn call<C: Connections>(connections: &C, attempt: Attempt, timeout: Duration) -> Result<Response, Fault> {
+    let deadline = attempt.deadline;
+    // Boxed, so that the future of every verb stays small.
+    let exchange: BoxFuture<'_, _> = Box::pin(async move {
+        let outgoing = prepare(connections, move |config| attempt.outgoing(config)).await?;
+        let (head, mut body) = send(connections, &outgoing, timeout, || ready(())).await?;
+        let mut response = Response::new(head);
+        while let Some(chunk) = C::chunk(&mut body).await {
+            response.push(&chunk?)?;
+        }
+        if may_keep(outgoing.watch) {
+            connections.reuse(body);
+        }
+        Ok(response)
+    });
+    let response = C::EXECUTOR.timeout_at(deadline, exchange).await;
+    response.ok_or_else(|| Fault::broken(format_args!("no response within {timeout:?}")))?
+}
+
+async fn prepare<C: Connections>(
+    connections: &C,
+    build: impl FnOnce(&Config) -> Result<Outgoing, Error> + Send + 'static,
+) -> Result<Outgoing, Fault> {
+    let route = Arc::clone(connections.route());
+    if !matches!(route.config().token, TokenSource::File(_)) {
+        return Ok(build(route.config())?);
+    }
+    // A network mount that hangs must not stop the tasks of this thread.
+    let built = C::EXECUTOR.unblock(move || build(route.config())).await;
+    Ok(built.ok_or_else(|| Fault::broken("the runtime is shutting down"))??)
+}
+
+async fn send<C: Connections, F: Future<Output = ()> + Send>(
+    connections: &C,
+    outgoing: &Outgoing,
+    timeout: Duration,
+    connected: impl FnMut() -> F + Send,
+) -> Result<(Head, C::Body), Fault> {
+    let route = connections.route();
+    let outgoing = route.authorize(outgoing, timeout, |delay| C::EXECUTOR.sleep(delay)).await?;
+    let (head, body) = connections.request(&outgoing, timeout, connected).await?;
+    route.responded(&outgoing, head.status);
+    Ok((head, body))
+}

@@ -1,0 +1,88 @@
+//! Opens a connection: the socket, then the handshakes that the [`Route`] lists.
+
+use super::socket::{Network, Socket};
+use crate::config::{Endpoint, HttpVersion};
+use crate::sync::Arc;
+use crate::transport::connect::{Refusals, shares};
+use crate::transport::error::Fault;
+use crate::transport::request::Outgoing;
+use crate::transport::route::{Handshake, Route};
+use crate::transport::tunnel::Step;
+use std::future::poll_fn;
+use std::io;
+use std::time::Duration;
+
+/// Opens a connection for `outgoing`, and returns it with its protocol: `Http1` or `Http2`.
+///
+/// `timeout` is divided among the host's addresses. The caller enforces the overall deadline.
+pub async fn dial<N: Network>(
+    route: &Arc<Route>,
+    outgoing: &Outgoing,
+    timeout: Duration,
+) -> Result<(N::Socket, HttpVersion), Fault> {
+    if route.reads_files() {
+        // A network mount that hangs must not stop the tasks of this thread.
+        let route = Arc::clone(route);
+        let reloaded = N::EXECUTOR.unblock(move || route.reload_files()).await;
+        reloaded.ok_or_else(|| Fault::broken("the runtime is shutting down"))?;
+    }
+    let mut socket = connect::<N>(route.first_hop(), timeout).await.map_err(|fault| route.dial_failed(fault))?;
+    let mut chose_http2 = false;
+    for handshake in route.handshakes(outgoing) {
+        match handshake {
+            Handshake::Tunnel(mut tunnel) => {
+                while let Some(Step { send, receive }) = tunnel.step()? {
+                    round_trip(&mut socket, send, receive).await.map_err(|error| tunnel.failed(error))?;
+                }
+            }
+            Handshake::Tls(tls) => {
+                (socket, chose_http2) = N::tls(socket, &tls).await.map_err(|error| tls.failed(error))?;
+            }
+        }
+    }
+    let needs_http2 = route.config().http_version == HttpVersion::Http2;
+    if needs_http2 && !chose_http2 && route.config().server.is_tls() {
+        let fix = "choose HttpVersion::Auto or HttpVersion::Http1";
+        return Err(Fault::broken(format_args!("the server does not speak HTTP/2 (it chose no protocol); {fix}")));
+    }
+    Ok((socket, if needs_http2 || chose_http2 { HttpVersion::Http2 } else { HttpVersion::Http1 }))
+}
+
+/// Writes all of `send`, then fills `receive`.
+async fn round_trip(socket: &mut impl Socket, mut send: &[u8], mut receive: &mut [u8]) -> io::Result<()> {
+    while !send.is_empty() {
+        match poll_fn(|cx| socket.poll_write(cx, send)).await? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            written => send = &send[written..],
+        }
+    }
+    poll_fn(|cx| socket.poll_flush(cx)).await?;
+    while !receive.is_empty() {
+        match poll_fn(|cx| socket.poll_read(cx, receive)).await? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            read => receive = &mut receive[read..],
+        }
+    }
+    Ok(())
+}
+
+async fn connect<N: Network>(peer: &Endpoint, timeout: Duration) -> Result<N::Socket, Fault> {
+    #[cfg(unix)]
+    if let Some(path) = peer.unix_socket() {
+        let refused = |error| Fault::refused(format_args!("cannot connect to {}: {error}", path.display()));
+        return N::unix(path).await.map_err(refused);
+    }
+    let host = peer.host();
+    let found = N::resolve(host, peer.port()).await;
+    let found = found.map_err(|error| Fault::refused(format_args!("the name {host:?} cannot be resolved: {error}")))?;
+    let mut refusals = Refusals::default();
+    for (address, timeout) in shares(found, timeout) {
+        let reason = match N::EXECUTOR.timeout_at(N::EXECUTOR.deadline(timeout), N::tcp(address)).await {
+            Some(Ok(socket)) => return Ok(socket),
+            Some(Err(error)) => error.to_string(),
+            None => format!("no response within {timeout:?}"),
+        };
+        refusals.add(address, reason);
+    }
+    Err(Fault::refused(refusals.of(host)))
+}

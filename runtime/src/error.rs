@@ -321,6 +321,7 @@ mod tests {
             "a=-".parse::<LabelSelector>().unwrap_err().into(),
             "a/b/c".parse::<Key>().unwrap_err().into(),
             Error::Offline("pods".into()),
+            Error::ScopedSource("pods".into()),
             Error::NotFed { informer: "pods".into(), why: Refusal::NoList },
             ApiError::from_response(&get, 404, b"404 page not found").into(),
             get.read_object::<DynamicObject>(200, b"7").unwrap_err(),
@@ -340,9 +341,10 @@ mod tests {
             Error::NotFed { .. } => 10,
             Error::Api(_) => 11,
             Error::Transport { .. } => 12,
+            Error::ScopedSource(_) => 13,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=12).collect());
+        assert_eq!(seen, (0..=13).collect());
         all
     }
 

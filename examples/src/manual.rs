@@ -14,3 +14,6 @@ page!(discovery, "discovery.md");
 page!(command, "command.md");
 page!(custom_sources, "custom-sources.md");
 page!(runtimes, "runtimes.md");
+page!(getting_started, "getting-started.md");
+page!(controllers, "controllers.md");
+page!(workqueue, "workqueue.md");

@@ -24,6 +24,9 @@ pub const PARENTS: usize = 200;
 /// Changes by people while the controller works.
 const CHANGES: usize = 600;
 
+/// A widget that the controller's type cannot decode. Its child has to survive for as long as it exists.
+const UNDECODABLE: &str = "undecodable";
+
 /// How long any one thing may take before the example gives up.
 const PATIENCE: Duration = Duration::from_secs(40);
 
@@ -41,6 +44,8 @@ pub struct World {
     served: Option<Served>,
     /// The text of each widget that exists.
     expected: BTreeMap<String, String>,
+    /// The uid of the child of [`UNDECODABLE`], while that widget exists.
+    survivor: Option<String>,
     rng: Rng,
     counts: Counts,
 }
@@ -88,8 +93,10 @@ impl World {
         let client = Client::connect(config.clone())?;
         let namespace = format!("informer-example-{}", process::id());
         let (expected, rng) = (BTreeMap::new(), Rng::new(u64::from(process::id())));
-        let mut world = World { config, client, namespace, served, expected, rng, counts: Counts::default() };
+        let mut world =
+            World { config, client, namespace, served, expected, survivor: None, rng, counts: Counts::default() };
         world.install()?;
+        world.create_undecodable()?;
         Ok(world)
     }
 
@@ -142,6 +149,17 @@ impl World {
         let widget = Widget { metadata, spec: WidgetSpec { text: String::new() } };
         patiently("make a first widget", || made(widgets.create(&self.namespace, &widget)))?;
         patiently("delete it again", || gone(widgets.delete(&probe, DeleteOptions::default())))
+    }
+
+    /// Leaves what a restarted controller may find: a widget without its text, and the child from an earlier run.
+    fn create_undecodable(&mut self) -> Result<(), Failure> {
+        let widgets = self.client.api_of::<DynamicObject>(Widget::resource());
+        let created = widgets.create(&self.namespace, &json!({"metadata": {"name": UNDECODABLE}, "spec": {}}))?;
+        let metadata = serde_json::from_value(serde_json::to_value(&created)?["metadata"].take())?;
+        let earlier = Widget { metadata, spec: WidgetSpec { text: "keep this".into() } };
+        let child = desired(&Key::new(&self.namespace, UNDECODABLE), &earlier);
+        self.survivor = Some(self.client.api::<ConfigMap>().create(&self.namespace, &child)?.metadata.uid);
+        Ok(())
     }
 
     fn widgets(&self) -> Api<Widget> {
@@ -258,10 +276,17 @@ impl World {
 
     fn wrong(&self, widgets: &Objects<Widget>, children: &Objects<ConfigMap>) -> Vec<String> {
         let mut wrong = Vec::new();
-        let found: BTreeMap<&str, &ConfigMap> =
+        let mut found: BTreeMap<&str, &ConfigMap> =
             children.iter().map(|child| (child.key().name(), child.value())).collect();
         let parents: BTreeMap<&str, &Widget> =
             widgets.iter().map(|widget| (widget.key().name(), widget.value())).collect();
+        if self
+            .survivor
+            .as_ref()
+            .is_some_and(|uid| found.remove(UNDECODABLE).is_none_or(|child| child.metadata.uid != *uid))
+        {
+            wrong.push("the child of the undecodable widget was deleted".into());
+        }
         for (name, text) in &self.expected {
             let Some(widget) = parents.get(name.as_str()) else {
                 wrong.push(format!("widget {name} is missing"));
@@ -297,7 +322,8 @@ impl World {
         for name in self.expected.keys().cloned().collect::<Vec<_>>() {
             self.delete(&name)?;
         }
-        Ok(())
+        self.survivor = None;
+        self.delete(UNDECODABLE)
     }
 
     /// Takes away what [`from_arguments`](Self::from_arguments) installed.
@@ -325,7 +351,7 @@ impl fmt::Display for World {
         write!(
             f,
             "{created} widgets made, {changed} changed, {deleted} deleted, {replaced} replaced by another of the same \
-             name, {restarts} restarts of the server"
+             name, {restarts} restarts of the server; one undecodable widget kept its child"
         )
     }
 }

@@ -5,6 +5,6 @@ pub use crate::exports::{
 };
 pub use crate::exports::{
     Config, Context, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector, Lister,
-    Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
+    Lookup, Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
 };
 pub use std::time::Duration;

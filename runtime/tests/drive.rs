@@ -21,8 +21,12 @@ use informer_runtime::{Config, Error};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
 
+#[path = "drive/controller.rs"]
+mod controller;
 #[path = "drive/drops.rs"]
 mod drops;
+#[path = "drive/feed.rs"]
+mod feed;
 #[path = "drive/forms.rs"]
 mod forms;
 #[path = "drive/handlers.rs"]
@@ -50,6 +54,8 @@ mod stored_formats;
 mod streams;
 #[path = "drive/synced.rs"]
 mod synced;
+#[path = "drive/types.rs"]
+mod types;
 
 fn pods() -> Resource {
     Resource::namespaced("", "v1", "pods", "Pod")

@@ -8,7 +8,7 @@ const CORE: &str = "time rng escape object guard event selector queue wire store
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
     controller leader manager executor wrappers exports prelude compat";
 const ADAPTER: &str =
-    "time transport client shared request source driver items informer factory controller standalone manager";
+    "time socket transport client shared request driver items informer factory controller standalone manager";
 
 fn stem(path: &Path) -> String {
     path.file_stem().unwrap().to_str().unwrap().to_string()

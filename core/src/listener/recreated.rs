@@ -15,7 +15,7 @@
 //! ring merges, a flagged update is merged like any other one, so what waits may be an update from a first incarnation to a
 //! third, or an addition of the newest.
 //!
-//! Random histories of both forms, late or not, stand in `core/tests/recreated.rs` and beside rings in `model.rs`; what a
+//! Random histories of both forms, late or not, stand in `core/tests/integration/recreated.rs` and beside rings in `model.rs`; what a
 //! running informer tells in `runtime/tests/drive/recreated.rs`.
 //!
 //! ```

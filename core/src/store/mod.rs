@@ -14,7 +14,7 @@
 //! - A commit is atomic, and the store contains each change before its notification is returned.
 //!
 //! Debug builds check the first invariant and the internal consistency of each index after every change to a store of
-//! up to 64 objects. `core/tests/store.rs` and `indexes.rs` check the rest against a naive model.
+//! up to 64 objects. `core/tests/integration/store.rs` and `indexes.rs` check the rest against a naive model.
 //!
 //! ```
 //! use informer_core::store::{IndexDef, Store};

@@ -34,6 +34,8 @@ mod http;
 mod kinds;
 #[path = "real_apiserver/kubectl.rs"]
 mod kubectl;
+#[path = "real_apiserver/namespaces.rs"]
+mod namespaces;
 #[path = "real_apiserver/network.rs"]
 mod network;
 #[path = "real_apiserver/outage.rs"]

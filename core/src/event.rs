@@ -16,6 +16,10 @@ pub enum Cause {
     Watch,
     /// A periodic resync that the handler requested. The object did not change.
     Resync,
+    /// The first list of a namespace that a multi-namespace informer began to watch after it had synced.
+    NamespaceAdded,
+    /// A multi-namespace informer stopped watching the namespace. The object left the cache, but may still exist.
+    NamespaceRemoved,
 }
 
 /// One change of one object, as one handler sees it.

@@ -10,6 +10,7 @@ mod context;
 mod failures;
 mod holds;
 mod inferred_owner;
+mod namespaces;
 mod reconcile;
 mod running;
 #[cfg(all(test, shuttle))]

@@ -47,6 +47,8 @@ pub enum Error {
     StillRunning(usize),
     /// An informer of this type and scope exists with other options.
     Conflict(Conflict),
+    /// An informer's settings or namespaces are invalid. The message says why.
+    InvalidSpec(String),
     /// An index is missing or there already.
     Index(IndexError),
     /// The name of a resource, a selector, a key or a page token cannot be read, or the token is of another list; or a saved
@@ -148,6 +150,7 @@ impl fmt::Display for Error {
                 write!(f, "the stop took too long: {count} threads, tasks or calls of user code still run")
             }
             Error::Conflict(conflict) => conflict.fmt(f),
+            Error::InvalidSpec(message) => f.write_str(message),
             Error::Index(error) => error.fmt(f),
             Error::Unreadable(error) => error.fmt(f),
             Error::Offline(subject) => write!(
@@ -183,6 +186,7 @@ impl std::error::Error for Error {
             | Error::Stopped
             | Error::StillRunning(_)
             | Error::Offline(_)
+            | Error::InvalidSpec(_)
             | Error::ScopedSource(_)
             | Error::NotFed { .. } => None,
         }
@@ -322,6 +326,7 @@ mod tests {
             "a/b/c".parse::<Key>().unwrap_err().into(),
             Error::Offline("pods".into()),
             Error::ScopedSource("pods".into()),
+            Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
             Error::NotFed { informer: "pods".into(), why: Refusal::NoList },
             ApiError::from_response(&get, 404, b"404 page not found").into(),
             get.read_object::<DynamicObject>(200, b"7").unwrap_err(),
@@ -342,9 +347,10 @@ mod tests {
             Error::Api(_) => 11,
             Error::Transport { .. } => 12,
             Error::ScopedSource(_) => 13,
+            Error::InvalidSpec(_) => 14,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=13).collect());
+        assert_eq!(seen, (0..=14).collect());
         all
     }
 

@@ -18,7 +18,7 @@ pub use crate::handler::{HandlerOptions, Registration};
 pub use crate::informer::manual::{FedSpec, Feeder, Refused};
 pub use crate::informer::source::{SourceError, SourceEvent};
 pub use crate::informer::{Health, InformerHealth};
-pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec};
+pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec, Namespaces};
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
 pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
 pub use crate::{Behind, Config, Error, Lagging};
@@ -31,7 +31,7 @@ pub use informer_core::controller::{
 pub use informer_core::factory::Conflict;
 pub use informer_core::fed::Change;
 pub use informer_core::fifo::QueueKind;
-pub use informer_core::informer::Notice;
+pub use informer_core::informer::{NamespaceStatus, Notice};
 pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
 pub use informer_core::lister::{Objects, TokenError};
 pub use informer_core::object::{

@@ -19,6 +19,7 @@ use crate::guard;
 use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
+use crate::informer::namespaces::{Namespaces, checked_names};
 use crate::informer::source::Source;
 use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
 use crate::observe::{Gate, Observed, Observer};
@@ -157,6 +158,21 @@ impl FactoryCore {
         let handle = self.registry.informer(spec, &self.shared, true)?;
         let lease = Lease::counted(&handle);
         Ok((handle, lease))
+    }
+
+    /// Creates an informer with one list and watch per namespace, and the handle that changes the namespaces.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidSpec`] if a name or the spec is unsuitable. Otherwise the same as [`informer`](Self::informer).
+    pub fn multi_namespace<T: Send + Sync + 'static>(
+        &self,
+        spec: InformerSpec<T>,
+        namespaces: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<(InformerHandle<T>, Namespaces), Error> {
+        let handle = self.informer(spec.in_namespaces(checked_names(namespaces)?)?)?;
+        let namespaces = handle.0.namespaces.clone().expect("the spec has namespaces");
+        Ok((handle, Namespaces(namespaces)))
     }
 
     fn refuse_offline<T>(&self, spec: &InformerSpec<T>) -> Result<(), Error> {

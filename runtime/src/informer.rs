@@ -8,7 +8,9 @@ mod defaults;
 pub mod driver;
 mod handle;
 mod health;
+mod machine;
 pub mod manual;
+pub(crate) mod namespaces;
 mod reclaim;
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -25,6 +27,7 @@ pub(crate) use context::Shared;
 pub use defaults::InformerDefaults;
 pub use handle::InformerHandle;
 pub use health::{Health, InformerHealth};
+pub use namespaces::Namespaces;
 pub use spec::InformerSpec;
 pub(crate) use state::{Command, Inner, Owner};
 pub(crate) use status::Status;

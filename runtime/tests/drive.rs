@@ -35,6 +35,8 @@ mod handlers;
 mod inside;
 #[path = "drive/mutation.rs"]
 mod mutation;
+#[path = "drive/namespaces.rs"]
+mod namespaces;
 #[path = "drive/own_writes.rs"]
 mod own_writes;
 #[path = "drive/preloaded.rs"]

@@ -338,6 +338,12 @@ impl Controller {
         })
     }
 
+    /// Resets the backoff of a key that [`next_if`](Self::next_if) removed for good.
+    #[doc(hidden)]
+    pub fn forget(&mut self, key: &Key) {
+        self.queue.forget(key);
+    }
+
     /// True if a ready key would run now.
     fn may_start(&self) -> bool {
         let open = match self.phase {

@@ -133,10 +133,14 @@ impl<T> InOrderQueue<T> {
         let told = core::mem::take(&mut self.spare.told);
         Some(match first {
             Delta::Replaced(staged, version) => {
-                Commit { change: Change::Replace(*staged), version: Moves::To(version), told }
+                Commit { change: Change::Replace(*staged), version: Moves::To(version), told, scope: None }
             }
-            Delta::Bookmark(version) => Commit { change: Change::Nothing, version: Moves::To(version), told },
-            Delta::Events(items) => Commit { change: Change::Events(items), version: Moves::WithEvents, told },
+            Delta::Bookmark(version) => {
+                Commit { change: Change::Nothing, version: Moves::To(version), told, scope: None }
+            }
+            Delta::Events(items) => {
+                Commit { change: Change::Events(items), version: Moves::WithEvents, told, scope: None }
+            }
             Delta::Event(first) => {
                 let mut items = core::mem::take(&mut self.spare.items);
                 items.reserve(COMMIT_EVENTS.min(self.deltas.len() + 1));
@@ -146,7 +150,7 @@ impl<T> InOrderQueue<T> {
                         items.push(item);
                     }
                 }
-                Commit { change: Change::Events(items), version: Moves::WithEvents, told }
+                Commit { change: Change::Events(items), version: Moves::WithEvents, told, scope: None }
             }
         })
     }

@@ -87,13 +87,18 @@ impl<T> PerKeyQueue<T> {
         if !items.is_empty() {
             let last = self.begun.as_slice().is_empty() && self.lines.len() == 0;
             let version = self.version.take_if(|_| last).map_or(Moves::No, Moves::To);
-            return Some(Commit { change: Change::Events(items), version, told: Vec::new() });
+            return Some(Commit { change: Change::Events(items), version, told: Vec::new(), scope: None });
         }
         if let Some(version) = self.version.take() {
-            return Some(Commit { change: Change::Nothing, version: Moves::To(version), told: Vec::new() });
+            return Some(Commit {
+                change: Change::Nothing,
+                version: Moves::To(version),
+                told: Vec::new(),
+                scope: None,
+            });
         }
         let (staged, version) = self.list.take()?;
-        Some(Commit { change: Change::Replace(staged), version: Moves::To(version), told: Vec::new() })
+        Some(Commit { change: Change::Replace(staged), version: Moves::To(version), told: Vec::new(), scope: None })
     }
 }
 

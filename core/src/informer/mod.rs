@@ -78,10 +78,14 @@ mod config;
 mod handlers;
 mod io;
 pub mod manual;
+mod namespaces;
 pub mod registry;
 
 pub use config::{IN_FLIGHT_BYTES, InformerConfig, MIN_RESYNC};
 pub use io::{HandlerId, Input, Notice, Output};
+#[doc(hidden)]
+pub use namespaces::MultiNamespace;
+pub use namespaces::NamespaceStatus;
 
 use crate::decode::{DecodeJob, Decoded, Ticket, Trust};
 use crate::fifo::Queue;
@@ -625,17 +629,21 @@ impl<T> Informer<T> {
                 "the store had something that this informer was not told of: give each informer a store of its own, and \
                  InformerConfig::preloaded if it was preloaded"
             );
-            self.populated = true;
-            if self.fed {
-                self.outputs.push_back(Output::Notice(Notice::Phase(Phase::Watching)));
-            }
-            self.outputs.push_back(Output::Notice(Notice::Synced));
-            for handler in &mut self.handlers {
-                debug_assert!(!handler.attached, "a handler is attached once");
-                handler.attached = true;
-                let (id, begun) = (handler.id, handler.begun);
-                self.outputs.push_back(if begun { Output::Complete(id) } else { Output::Attach(id) });
-            }
+            self.mark_synced();
+        }
+    }
+
+    fn mark_synced(&mut self) {
+        self.populated = true;
+        if self.fed {
+            self.outputs.push_back(Output::Notice(Notice::Phase(Phase::Watching)));
+        }
+        self.outputs.push_back(Output::Notice(Notice::Synced));
+        for handler in &mut self.handlers {
+            debug_assert!(!handler.attached, "a handler is attached once");
+            handler.attached = true;
+            let (id, begun) = (handler.id, handler.begun);
+            self.outputs.push_back(if begun { Output::Complete(id) } else { Output::Attach(id) });
         }
     }
 

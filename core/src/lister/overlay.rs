@@ -201,7 +201,7 @@ impl<T> Overlay<T> {
     }
 
     fn insert(&mut self, store: &Store<T>, key: Key, entry: Entry<T>) -> Result<bool, OverlayError> {
-        let stands_for = store.version();
+        let Some(stands_for) = store.version_for(key.as_str()) else { return Ok(false) };
         if !entry.version.is_decimal() || !stands_for.is_empty() && !stands_for.is_decimal() {
             return Err(OverlayError::Incomparable { key, version: entry.version });
         }
@@ -376,9 +376,10 @@ impl<T> Entry<T> {
         if self.set_backs != store.set_backs() {
             return false;
         }
+        let Some(synced_to) = store.version_for(key) else { return false };
         let is_older = |version: VersionRef<'_>| version.is_before(&self.version);
         // What cannot be compared is the store's to say.
-        let store_is_older = store.version().is_empty() || is_older(store.version());
+        let store_is_older = synced_to.is_empty() || is_older(synced_to);
         match (&self.write, store.get(key)) {
             (Write::Put(_), Some(object)) if !is_older(object.version()) => false,
             (Write::Put(_), _) => {

@@ -4,6 +4,7 @@ use super::Store;
 use super::hash_of;
 use super::index::Indexers;
 use super::item::{Fresh, Gone, Item};
+use super::namespaces::CommitScope;
 use super::quarantine::{BadItem, QuarantineChange, Rejected};
 use super::slot::Slot;
 use super::staged::Staged;
@@ -23,6 +24,7 @@ pub struct Commit<T> {
     pub(crate) version: Moves,
     /// Where notifications are to go.
     pub(crate) told: Vec<Notification<T>>,
+    pub(crate) scope: Option<CommitScope>,
 }
 
 /// Where the version of the store moves to with a commit.
@@ -198,6 +200,9 @@ impl<T> Store<T> {
     /// Applies a change from the informer. Runs no user code if [`Commit::settle`] and [`Commit::reindex`] were called
     /// first.
     pub fn commit(&mut self, mut commit: Commit<T>) -> Committed<T> {
+        if let Some(scope) = commit.scope.take() {
+            return self.commit_in(scope, commit);
+        }
         commit.settle(&NoGuard, |key| self.fresh_slot(key));
         let mut done = Committed { notifications: commit.told, dropped: Vec::new(), receipt: Receipt::default() };
         match commit.change {
@@ -266,15 +271,17 @@ impl<T> Store<T> {
         staged.probe(|key| self.find_bytes(key));
         done.receipt.first_list = !self.populated && !self.preloaded && self.is_empty();
         self.populated = true;
-        let gone: Vec<Slot> =
-            self.slots.iter().map(|(slot, _)| slot).filter(|slot| !staged.survivors.contains(*slot)).collect();
-        for slot in gone {
+        for slot in self.missing_from(&staged) {
             let old = self.take(slot);
             let (object, cause) = (old.clone(), Cause::Relist);
             done.notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });
         }
-        let released: Vec<Key> =
-            self.quarantine.keys().filter(|key| !staged.bad_keys.contains(*key)).cloned().collect();
+        let released: Vec<Key> = self
+            .quarantine
+            .keys()
+            .filter(|key| staged.covers(key.namespace()) && !staged.bad_keys.contains(*key))
+            .cloned()
+            .collect();
         released.iter().for_each(|key| self.release(key.as_str(), done));
         done.dropped.extend(staged.passed_over);
         // Growing step by step would look at every key again and again.

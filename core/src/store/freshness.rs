@@ -26,7 +26,7 @@
 
 use super::Store;
 use crate::escape::Escaped;
-use crate::object::{Key, Obj, Version};
+use crate::object::{Key, Obj, Version, VersionRef};
 use core::cmp::Ordering;
 use core::fmt;
 
@@ -131,7 +131,11 @@ impl Goal {
     ///
     /// If it cannot be known, or is never to be expected.
     pub fn reached<T>(&mut self, store: &Store<T>) -> Result<bool, Unreachable> {
-        let (asked, stands_for) = (&self.version, store.version());
+        self.reached_at(store, store.version())
+    }
+
+    fn reached_at<T>(&mut self, store: &Store<T>, stands_for: VersionRef<'_>) -> Result<bool, Unreachable> {
+        let asked = &self.version;
         let unreachable = |why: fn(Version, Version) -> Unreachable| why(asked.clone(), stands_for.to_version());
         if *self.set_backs.get_or_insert(store.set_backs()) != store.set_backs() {
             return Err(unreachable(|asked, stands_for| Unreachable::SetBack { asked, stands_for }));
@@ -152,7 +156,7 @@ impl Goal {
     ///
     /// As [`reached`](Self::reached).
     pub fn seen<T>(&mut self, store: &Store<T>, key: &Key) -> Result<Option<Seen<T>>, Unreachable> {
-        let reached = self.reached(store)?;
+        let reached = self.reached_at(store, store.version_for(key.as_str()).unwrap_or(VersionRef::of("")))?;
         let object = store.get(key.as_str());
         if let Some(object) = object {
             let order = object.version().compare(&self.version);

@@ -35,6 +35,7 @@ mod commit;
 mod freshness;
 mod index;
 mod item;
+mod namespaces;
 mod quarantine;
 mod slot;
 mod slots;
@@ -71,6 +72,7 @@ use foldhash::SharedSeed;
 use foldhash::fast::SeedableRandomState;
 use hashbrown::HashTable;
 use index::ValueType;
+use namespaces::NamespaceVersions;
 use slots::{SlotSet, Slots};
 use smallvec::SmallVec;
 
@@ -87,6 +89,8 @@ pub struct Store<T> {
     quarantine: BTreeMap<Key, Rejected>,
     /// Written in place.
     version: Version<String>,
+    /// Replaces `version` if each namespace has its own watch.
+    namespaces: Option<NamespaceVersions>,
     /// Moves with every object that comes, changes or goes.
     revision: u64,
     populated: bool,
@@ -108,6 +112,7 @@ impl<T> Clone for Store<T> {
             stale: self.stale.clone(),
             quarantine: self.quarantine.clone(),
             version: self.version.clone(),
+            namespaces: self.namespaces.clone(),
             revision: self.revision,
             populated: self.populated,
             preloaded: self.preloaded,
@@ -128,6 +133,7 @@ impl<T> Store<T> {
             stale: SlotSet::default(),
             quarantine: BTreeMap::new(),
             version: Version::<String>::default(),
+            namespaces: None,
             revision: 0,
             populated: false,
             preloaded: false,
@@ -151,8 +157,10 @@ impl<T> Store<T> {
     }
 
     /// The resource version that the store is synced to: every change up to it is applied. Empty before the first list.
+    ///
+    /// If each namespace has its own watch, this is the oldest version among the listed namespaces.
     pub fn version(&self) -> VersionRef<'_> {
-        self.version.borrowed()
+        self.namespaces.as_ref().map_or_else(|| self.version.borrowed(), NamespaceVersions::oldest)
     }
 
     /// A counter that increases whenever a cached object is added, replaced or removed.
@@ -576,7 +584,12 @@ mod tests {
     }
 
     fn commit(store: &mut Store<()>, items: Vec<Item<()>>) -> Vec<String> {
-        let done = store.commit(Commit { change: Change::Events(items), version: Moves::WithEvents, told: Vec::new() });
+        let done = store.commit(Commit {
+            change: Change::Events(items),
+            version: Moves::WithEvents,
+            told: Vec::new(),
+            scope: None,
+        });
         done.notifications.iter().map(|told| format!("{told}")).collect()
     }
 

@@ -12,6 +12,7 @@ use super::slots::SlotSet;
 use crate::guard::Guard;
 use crate::object::{Key, Obj};
 use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
@@ -20,6 +21,8 @@ use hashbrown::HashTable;
 /// A list on its way into the store.
 pub struct Staged<T> {
     pub(super) survivors: SlotSet,
+    /// Set if the list replaces only one namespace of the store.
+    pub(super) namespace: Option<Arc<str>>,
     /// Nobody has looked yet which of its objects the store has.
     unprobed: bool,
     /// The server was set back to this list: versions that the store knows may stand for other contents now.
@@ -42,6 +45,7 @@ impl<T> Default for Staged<T> {
     fn default() -> Self {
         Staged {
             survivors: SlotSet::default(),
+            namespace: None,
             unprobed: false,
             set_back: false,
             has_unversioned: false,
@@ -208,7 +212,10 @@ impl<T> Staged<T> {
 
     /// How many objects of the store would change, go or come: a hint whether to build the result aside.
     pub fn changes(&self, store: &Store<T>) -> usize {
-        let gone = store.slots.iter().filter(|(slot, _)| !self.survivors.contains(*slot)).count();
-        self.fresh.iter().flatten().count() + gone
+        self.fresh.iter().flatten().count() + store.missing_from(self).len()
+    }
+
+    pub(super) fn covers(&self, namespace: &str) -> bool {
+        self.namespace.as_deref().is_none_or(|own| own == namespace)
     }
 }

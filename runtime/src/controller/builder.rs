@@ -3,6 +3,7 @@
 use super::caches::SourceCache;
 use super::holds::Holds;
 use super::inferred_owner::InferredOwner;
+use super::namespaces::NamespaceHolds;
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::Cancellation;
 use super::source::{self, Attached, Predicates, Sink};
@@ -171,11 +172,13 @@ impl<T: Object> ControllerBuilder<T> {
         });
         let (source_names, caches, attach): (Vec<_>, Vec<_>, Vec<_>) =
             [primary].into_iter().chain(self.sources).collect();
+        let signal = Arc::new(Signal::new());
+        let namespaces = NamespaceHolds::new(&caches, &signal);
         let holds = Holds::new(caches, self.reconcile_undecodable);
         let core = Arc::new(ControllerCore {
-            state: Mutex::new(State::new(Controller::new(config), holds)),
+            state: Mutex::new(State::new(Controller::new(config), holds, namespaces)),
             cluster_scoped: !self.primary.resource().namespaced,
-            signal: Arc::new(Signal::new()),
+            signal,
             clock: factory.clock(),
             observer: factory.observer(),
             name: self.name,

@@ -2,6 +2,8 @@
 
 use crate::api::Written;
 use crate::informer::InformerHandle;
+use crate::informer::namespaces::NamespaceSet;
+use crate::sync::Arc;
 use informer_core::store::{BadItem, Goal};
 use informer_core::{Key, Resource};
 
@@ -15,6 +17,8 @@ pub(super) trait SourceCache: Send + Sync {
     fn stores(&self, resource: &Resource) -> bool;
     /// True if the write is in this cache's resource and namespace, and has not arrived.
     fn lacks(&self, write: &Written) -> bool;
+    /// The namespaces of a multi-namespace informer.
+    fn namespaces(&self) -> Option<Arc<NamespaceSet>>;
 }
 
 impl<T: Send + Sync + 'static> SourceCache for InformerHandle<T> {
@@ -30,8 +34,15 @@ impl<T: Send + Sync + 'static> SourceCache for InformerHandle<T> {
         (&self.resource().group, &self.resource().plural) == (&resource.group, &resource.plural)
     }
 
+    fn namespaces(&self) -> Option<Arc<NamespaceSet>> {
+        self.0.namespaces.clone()
+    }
+
     fn lacks(&self, write: &Written) -> bool {
-        let in_scope = self.0.scope.namespace.as_ref().is_none_or(|namespace| namespace == write.key.namespace());
+        let in_scope = match &self.0.namespaces {
+            Some(namespaces) => namespaces.contains(write.key.namespace()),
+            None => self.0.scope.namespace.as_ref().is_none_or(|namespace| namespace == write.key.namespace()),
+        };
         in_scope
             && self.stores(&write.resource)
             && self.0.store.inspect(|store| {

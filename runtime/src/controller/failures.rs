@@ -46,6 +46,10 @@ impl Failures {
         self.0.insert(finished.key.clone(), failure);
     }
 
+    pub(super) fn forget(&mut self, key: &Key) {
+        self.0.remove(key);
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Key, &Failure)> {
         self.0.iter()
     }

@@ -14,6 +14,7 @@ use std::collections::HashMap;
 pub(super) enum Report {
     Undecodable(BadItem),
     WritesTimedOut(Key),
+    Unwatched { source: String, namespace: String },
 }
 
 #[derive(Default)]

@@ -2,6 +2,7 @@
 
 use super::failures::Failures;
 use super::holds::{Holds, Report};
+use super::namespaces::NamespaceHolds;
 use super::scope::{Cancellation, Effects};
 use super::startup::{Ended, Gate, Look};
 use crate::clock::Clock;
@@ -58,6 +59,8 @@ pub struct ControllerCore {
 pub(super) struct State {
     pub(super) machine: Controller,
     pub(super) holds: Holds,
+    /// Unlike `holds`, it outlasts a stop, because running reconciles still need their namespaces.
+    pub(super) namespaces: NamespaceHolds,
     pub(super) failing: Failures,
     pub(super) running_since: Vec<Time>,
     pub(super) started: bool,
@@ -66,8 +69,16 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn new(machine: Controller, holds: Holds) -> Self {
-        State { machine, holds, failing: Failures::default(), running_since: Vec::new(), started: false, parked: false }
+    pub(super) fn new(machine: Controller, holds: Holds, namespaces: NamespaceHolds) -> Self {
+        State {
+            machine,
+            holds,
+            namespaces,
+            failing: Failures::default(),
+            running_since: Vec::new(),
+            started: false,
+            parked: false,
+        }
     }
 }
 
@@ -158,15 +169,22 @@ impl ControllerCore {
         let look_again = self.look_at_sources(Gate::look);
         let (may_run, now) = (!self.cancellation.is_cancelled(), self.clock.now());
         let (mut work, mut reports) = (Work::Stop, Vec::new());
-        self.update(|State { machine, holds, running_since, parked, .. }| {
+        self.update(|State { machine, holds, namespaces, failing, running_since, parked, .. }| {
             if machine.is_stopped() {
                 return false;
             }
             let mut timers = [None; 2];
             if may_run {
                 holds.take_ready(now, |key, trigger| _ = machine.enqueue_from(now, key, Priority::Normal, trigger));
-                let run = machine.next_if(now, |key, trigger| holds.admit(now, key, trigger));
+                namespaces.take_ready(|key, trigger| _ = machine.enqueue_from(now, key, Priority::Low, trigger));
+                let run = machine
+                    .next_if(now, |key, trigger| namespaces.admit(key, trigger, || holds.admit(now, key, trigger)));
+                for key in std::mem::take(&mut namespaces.dropped) {
+                    machine.forget(&key);
+                    failing.forget(&key);
+                }
                 reports = std::mem::take(&mut holds.reports);
+                reports.append(&mut namespaces.reports);
                 if let Some(run) = run {
                     running_since.push(run.started());
                     work = Work::Run(run);
@@ -183,6 +201,9 @@ impl ControllerCore {
         for report in &reports {
             self.observe(&match report {
                 Report::Undecodable(object) => Observed::ReconcileSkipped { controller: &self.name, object },
+                Report::Unwatched { source, namespace } => {
+                    Observed::NamespaceNotWatched { controller: &self.name, source, namespace }
+                }
                 Report::WritesTimedOut(key) => Observed::OwnWritesTimedOut { controller: &self.name, key },
             });
         }
@@ -273,6 +294,7 @@ impl ControllerCore {
         if let Some(timeout) = self.own_writes_timeout {
             state.holds.wrote(now, run.key(), effects, timeout);
         }
+        state.namespaces.finished(run.key());
         let mut finished = state.machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
         let stopped = state.machine.is_stopped();

@@ -122,7 +122,11 @@ fn attach<T: Object>(
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);
             keys.faults().iter().for_each(|fault| sink.core.observe(&Observed::OwnerScope(fault)));
-            let is_backlog = matches!(event.cause(), Cause::List | Cause::Resync);
+            let is_backlog = matches!(event.cause(), Cause::List | Cause::Resync | Cause::NamespaceAdded);
+            // Keys in a removed namespace are held until it is back. Any other key would find a live object missing.
+            let is_removal = event.cause() == Cause::NamespaceRemoved;
+            let is_held = |key: &Key| !sink.core.cluster_scoped && key.namespace() == event.key().namespace();
+            let keys = keys.into_iter().filter(|key| !is_removal || is_held(key));
             sink.enqueue(keys, if is_backlog { Priority::Low } else { Priority::Normal });
         }
     });

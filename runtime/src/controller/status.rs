@@ -67,7 +67,7 @@ impl ControllerCore {
         }
     }
 
-    /// Up to `limit` keys that are undecodable, failing or waiting for their writes, in that order.
+    /// Up to `limit` keys that are undecodable, failing, or waiting for their writes or namespace, in that order.
     pub fn problems(&self, limit: usize) -> Vec<KeyProblem> {
         let (state, now) = (self.state.lock(), self.clock.now());
         let problem = |key: &Key, trigger, attempts, message: &str, retry_in| KeyProblem {
@@ -88,7 +88,10 @@ impl ControllerCore {
         let waiting = state.holds.awaiting_writes().map(|(key, trigger, timeout)| {
             problem(key, trigger, 0, "waiting for its last writes to reach the caches", Some(timeout.since(now)))
         });
-        undecodable.chain(failing).chain(waiting).take(limit).collect()
+        let message =
+            "not reconciled, because a namespace it needs is forbidden, not synced or not watched in a source";
+        let held = state.namespaces.held().map(|(key, trigger)| problem(key, trigger, 0, message, None));
+        undecodable.chain(failing).chain(waiting).chain(held).take(limit).collect()
     }
 }
 

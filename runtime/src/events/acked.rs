@@ -37,6 +37,7 @@ use crate::guard::lock_order::{self, Held, Level};
 use crate::guard::{self, Quiet};
 use crate::guard::{drop_each, drop_quietly};
 use crate::handler::{Channel, Deliveries, HandlerOptions, Lent, Next, OnSynced, Passed, Registration};
+use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::observe::{HandlerCall, Observed, Observer, tell};
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
@@ -46,6 +47,7 @@ use informer_core::listener::Notification;
 use informer_core::queue::{Limiter, QueueConfig};
 use informer_core::{Key, Obj};
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -83,6 +85,7 @@ struct Shared<T> {
     deliveries: Mutex<Deliveries<T>>,
     channel: Arc<Channel<T>>,
     lister: Lister<T>,
+    namespaces: Option<Arc<NamespaceSet>>,
     clock: Clock,
     observer: Option<Observer>,
     registration: Registration,
@@ -157,6 +160,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             channel: deliveries.channel(),
             deliveries: Mutex::new(deliveries),
             lister: informer.lister(),
+            namespaces: informer.0.namespaces.clone(),
             clock: informer.clock(),
             observer: informer.observer(),
             registration,
@@ -209,9 +213,17 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                 machine.stop();
                 return NextItem::Closed;
             }
-            let taken = machine.take(now, |key| match &filter {
-                None => shared.lister.get(key),
-                Some(filter) => filter.get(key).filter(|_| shared.lister.has(key)).cloned(),
+            let watched = Cell::new(true);
+            let taken = machine.take(now, |key| {
+                // Checked on both sides of the read, because the namespace may be added or removed meanwhile.
+                let is_watched = || shared.namespaces.as_ref().is_none_or(|set| set.is_ready(key.namespace()));
+                let was_watched = is_watched();
+                let object = match &filter {
+                    None => shared.lister.get(key),
+                    Some(filter) => filter.get(key).filter(|_| shared.lister.has(key)).cloned(),
+                };
+                watched.set(object.is_some() || (was_watched && is_watched()));
+                object
             });
             let synced = machine.poll_synced();
             let until = machine.next_deadline();
@@ -226,7 +238,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                 shared.channel.hand_back();
             }
             if let Some(given) = taken {
-                return NextItem::Item(Item { given: Some(given), shared: Arc::clone(shared) });
+                return NextItem::Item(Item { given: Some(given), watched: watched.get(), shared: Arc::clone(shared) });
             }
             if was_empty {
                 return NextItem::Wait(seen, until.and_then(|deadline| shared.clock.instant(deadline)));
@@ -329,6 +341,7 @@ impl<T> Shared<T> {
 pub struct Item<T> {
     /// There until it is answered.
     given: Option<Given<T>>,
+    watched: bool,
     shared: Arc<Shared<T>>,
 }
 
@@ -346,6 +359,12 @@ impl<T> Item<T> {
     /// `None` if it is gone, or does not pass any more.
     pub fn object(&self) -> Option<&Obj<T>> {
         self.given().object()
+    }
+
+    /// True if [`object`](Self::object) is `None` while a multi-namespace informer is not watching the key's namespace,
+    /// usually because it was removed. The object may still exist.
+    pub fn is_unwatched(&self) -> bool {
+        !self.watched
     }
 
     /// What this stream gave of the key before. It is always there if the object is gone: nobody is told of the end of

@@ -32,6 +32,7 @@ pub(crate) struct InformerRegistry {
     stopping: AtomicBool,
     /// Feeders that were asked for: no two are one.
     feeders: AtomicU64,
+    namespace_sets: AtomicU64,
 }
 
 #[derive(Default)]
@@ -55,7 +56,12 @@ struct Unstarted {
 
 impl InformerRegistry {
     pub(crate) fn new() -> Self {
-        InformerRegistry { members: Mutex::default(), stopping: AtomicBool::new(false), feeders: AtomicU64::new(0) }
+        InformerRegistry {
+            members: Mutex::default(),
+            stopping: AtomicBool::new(false),
+            feeders: AtomicU64::new(0),
+            namespace_sets: AtomicU64::new(0),
+        }
     }
 
     /// The informer that is there, or a new one. A lease counts from here on; without one it is pinned.
@@ -112,7 +118,7 @@ impl InformerRegistry {
         lease: bool,
         drive: impl FnOnce(InformerDriver<T>, Arc<Inner<T>>) -> Box<dyn Drive>,
     ) -> Result<InformerHandle<T>, Error> {
-        let scope = Scope::of(&spec.config.reflector);
+        let (scope, subject) = self.identify(&spec);
         if let Some(saved) = &spec.saved {
             saved.check_for(&scope.origin(), spec.saved_as())?;
         }
@@ -131,7 +137,7 @@ impl InformerRegistry {
         let known_as = scope.clone();
         let member = informers.get_or_insert::<T>(scope, options, || {
             let mut spec = asked.take().expect("it is made once");
-            let status = Arc::new(Status::new(&known_as.to_string(), spec.config.fed));
+            let status = Arc::new(Status::new(&subject, spec.config.fed));
             let inner =
                 Arc::new(Inner::new(&spec, known_as, Arc::clone(&status), shared, Arc::<Self>::downgrade(self)));
             let saved = spec.saved.take();
@@ -154,6 +160,21 @@ impl InformerRegistry {
             shared.observe(&Observed::Ignored(&format!("{}: {setting}", handle.0.status.subject)));
         }
         Ok(handle)
+    }
+
+    /// The informer's key in the registry, and its name in reports.
+    ///
+    /// A multi-namespace informer is never shared, because one user could remove a namespace that another needs. Its key has
+    /// a unique text that is not a valid namespace, and it is called `pods in namespace set 1`.
+    fn identify<T>(&self, spec: &InformerSpec<T>) -> (Scope, String) {
+        let mut scope = Scope::of(&spec.config.reflector);
+        let mut subject = scope.to_string();
+        if spec.namespaces.is_some() {
+            let set = format!("set {}", self.namespace_sets.fetch_add(1, Ordering::Relaxed) + 1);
+            scope.namespace = Some(set.clone());
+            subject = scope.to_string().replacen(&format!("{set:?}"), &set, 1);
+        }
+        (scope, subject)
     }
 
     pub(crate) fn has_unstarted(&self) -> bool {

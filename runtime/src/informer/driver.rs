@@ -53,6 +53,7 @@ use crate::guard;
 use crate::guard::lock_order::{self, Held, Section};
 use crate::guard::{Quiet, drop_each, drop_quietly};
 use crate::handler::{Channel, Pushed};
+use crate::informer::machine::Machine;
 use crate::informer::reclaim::Replaced;
 use crate::informer::source::Source;
 use crate::informer::{Command, InformerSpec, Inner};
@@ -63,7 +64,7 @@ use crate::sync::Life;
 use crate::sync::atomic::Ordering;
 use informer_core::decode::Codec;
 use informer_core::fed::{Change, Fed};
-use informer_core::informer::{HandlerId, Informer, Input, Notice, Output};
+use informer_core::informer::{HandlerId, Input, Notice, Output};
 use informer_core::listener::Batch;
 use informer_core::reflector::{End, Phase};
 use informer_core::store::{Commit, Snapshot};
@@ -138,7 +139,7 @@ pub const WALL_CLOCK_EVERY: Duration = Duration::from_secs(10);
 const DRIFT: Duration = Duration::from_secs(2);
 
 pub(crate) struct InformerDriver<T> {
-    machine: Informer<T>,
+    machine: Machine<T>,
     codec: Quiet<Codec<T>>,
     inner: Arc<Inner<T>>,
     shared: Arc<crate::informer::Shared>,
@@ -162,7 +163,8 @@ pub(crate) struct InformerDriver<T> {
 
 impl<T: Send + Sync + 'static> InformerDriver<T> {
     pub(crate) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>, shared: Arc<crate::informer::Shared>) -> Self {
-        let machine = Informer::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed));
+        let machine =
+            Machine::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed), inner.namespaces.clone());
         let (waiting, attached) = (Vec::new(), Vec::new());
         let (replaced, life) = (Replaced::new(), inner.status.lives.enter());
         let (codec, wall) = (Quiet::new(spec.codec), None);
@@ -217,6 +219,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
     }
 
     fn commands(&mut self, now: Time) {
+        self.machine.update_namespaces(now);
         let commands = std::mem::take(&mut *self.inner.mailbox.lock());
         for command in commands {
             match command {

@@ -174,7 +174,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// there is anything.
     pub fn saved(&self) -> Option<Saved<T>> {
         let (snapshot, version) = self.read(|store| (store.snapshot(), store.version().to_version()));
-        if version.is_empty() {
+        if version.is_empty() || self.0.namespaces.is_some() {
             return None;
         }
         let saved = Saved::new("", snapshot.iter().cloned(), version);

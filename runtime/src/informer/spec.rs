@@ -1,6 +1,7 @@
 //! [`InformerSpec`]: what an informer reads, and its settings.
 
 use crate::cache::mutation_detector::MutationCheck;
+use crate::error::Error;
 use crate::guard::Quiet;
 use informer_core::decode::Codec;
 use informer_core::factory::Scope;
@@ -13,6 +14,7 @@ use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::time::Duration;
 use informer_core::{Object, Resource};
 use std::any::{TypeId, type_name};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// Describes an informer: its resource, namespace, selectors and settings.
@@ -31,6 +33,8 @@ pub struct InformerSpec<T> {
     /// The form of what is saved, if it has a name of the user's.
     pub(crate) schema: Option<String>,
     pub(crate) mutations: Option<MutationCheck<T>>,
+    /// The initial namespaces of a multi-namespace informer.
+    pub(crate) namespaces: Option<BTreeSet<String>>,
     pub(super) explicit: Explicit,
     /// A transform is a function pointer or captures values, so its type does not identify it.
     opaque_transform: bool,
@@ -90,6 +94,7 @@ impl<T: 'static> InformerSpec<T> {
             saved: None,
             schema: None,
             mutations: None,
+            namespaces: None,
             explicit: Explicit::default(),
             opaque_transform: false,
             ignored: Vec::new(),
@@ -140,7 +145,9 @@ impl<T: 'static> InformerSpec<T> {
         if !self.config.reflector.resource.namespaced && !namespace.is_empty() {
             self.ignored.push(format!("namespace {namespace:?} is ignored because the resource is cluster-scoped"));
         } else if let Some(old) = old.filter(|old| self.explicit.namespace && old != namespace) {
-            self.ignored.push(format!("namespace {old:?} is replaced by {namespace:?}; a spec has one namespace"));
+            self.ignored.push(format!(
+                "namespace {old:?} is replaced by {namespace:?}; Factory::multi_namespace watches several"
+            ));
         }
         self.explicit.namespace = true;
         self
@@ -252,6 +259,7 @@ impl<T: 'static> InformerSpec<T> {
             saved: None,
             schema: self.schema,
             mutations: None,
+            namespaces: self.namespaces,
             explicit: self.explicit,
             opaque_transform: self.opaque_transform || size_of::<F>() > 0,
             ignored: self.ignored,
@@ -315,6 +323,23 @@ impl<T: 'static> InformerSpec<T> {
         build: impl FnMut(&str) -> Result<T, DecodeError>,
     ) -> Result<Saved<T>, SavedError> {
         Saved::read_for(&Scope::of(&self.config.reflector).origin(), self.saved_as(), lines, build)
+    }
+
+    /// Turns this into the spec of a multi-namespace informer.
+    pub(crate) fn in_namespaces(self, namespaces: BTreeSet<String>) -> Result<Self, Error> {
+        let reflector = &self.config.reflector;
+        let problem = if !reflector.resource.namespaced {
+            "the resource is cluster-scoped"
+        } else if self.explicit.namespace && reflector.namespace.is_some() {
+            "the spec has its own namespace; move it to the list of namespaces"
+        } else if self.saved.is_some() {
+            "saved state has only one resource version; remove preloaded()"
+        } else if self.config.fed {
+            "InformerConfig::fed is set"
+        } else {
+            return Ok(InformerSpec { namespaces: Some(namespaces), ..self });
+        };
+        Err(Error::InvalidSpec(format!("cannot watch {} in several namespaces: {problem}", reflector.resource)))
     }
 
     /// Takes the messages about settings that have no effect on any informer.

@@ -1,6 +1,7 @@
 //! The state that an informer's handles share with its driver.
 
 use super::context::Shared;
+use super::namespaces::NamespaceSet;
 use super::spec::InformerSpec;
 use super::status::Status;
 use crate::cache::store::SharedStore;
@@ -46,6 +47,8 @@ pub(crate) struct Inner<T> {
     pub(crate) resync: Duration,
     /// Its key in the registry.
     pub(crate) scope: Scope,
+    /// Set if each namespace has its own watch.
+    pub(crate) namespaces: Option<Arc<NamespaceSet>>,
     pub(crate) owner: Weak<dyn Owner<T>>,
     /// The form of what is saved.
     pub(super) schema: String,
@@ -78,7 +81,9 @@ impl<T: Send + Sync + 'static> Inner<T> {
                 }
             }));
         }
+        let namespaces = |names| Arc::new(NamespaceSet::new(names, Arc::clone(&status), Arc::clone(shared)));
         Inner {
+            namespaces: spec.namespaces.as_ref().map(namespaces),
             resource,
             store,
             status,

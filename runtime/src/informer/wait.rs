@@ -41,7 +41,10 @@ impl<T: Send + Sync + 'static> CatchUp<T> {
     pub(crate) fn to(inner: &Arc<Inner<T>>, version: &Version) -> Self {
         let mut goal = Goal::new(version.clone());
         let wanted = Wanted { key: None, version: version.clone() };
-        CatchUp::new(inner, wanted, Box::new(move |store| Ok(goal.reached(store)?.then_some(()))))
+        // The store's version covers only the namespaces that have been listed.
+        let namespaces = inner.namespaces.clone();
+        let all_listed = move || namespaces.as_ref().is_none_or(|namespaces| namespaces.all_synced());
+        CatchUp::new(inner, wanted, Box::new(move |store| Ok((goal.reached(store)? && all_listed()).then_some(()))))
     }
 }
 
@@ -99,7 +102,12 @@ impl<T, R> CatchUp<T, R> {
 
     fn behind(&self, why: Why) -> Error {
         let Inner { status, store, .. } = &*self.inner;
-        let (stands_for, populated) = store.read(|store| (store.version().to_version(), store.is_populated()));
+        let (stands_for, populated) = store.read(|store| {
+            match self.wanted.key.as_ref().map_or(Some(store.version()), |key| store.version_for(key.as_str())) {
+                Some(version) => (version.to_version(), store.is_populated()),
+                None => (Version::default(), false),
+            }
+        });
         Error::Behind(Box::new(Behind {
             subject: status.subject.to_string(),
             wanted: self.wanted.clone(),

@@ -115,6 +115,16 @@ pub enum Observed<'a> {
         /// The object and its decode error.
         object: &'a BadItem,
     },
+    /// A controller does not reconcile the keys of a namespace, because a multi-namespace source does not watch it. Reported
+    /// once until the keys are released.
+    NamespaceNotWatched {
+        /// The controller's name.
+        controller: &'a str,
+        /// What the source reads.
+        source: &'a str,
+        /// The namespace to add to the source.
+        namespace: &'a str,
+    },
     /// A controller with `read_own_writes` stopped waiting for a key's writes to reach the caches.
     OwnWritesTimedOut {
         /// The controller's name.
@@ -188,6 +198,7 @@ impl Observed<'_> {
             | Observed::ControllerWaits { .. }
             | Observed::ControllerStopped { .. }
             | Observed::ReconcileSkipped { .. }
+            | Observed::NamespaceNotWatched { .. }
             | Observed::OwnWritesTimedOut { .. }
             | Observed::ReadBeforeStart { .. }
             | Observed::FactoryDropped { .. }
@@ -246,6 +257,10 @@ impl Observed<'_> {
             Observed::ReconcileSkipped { controller, object } => {
                 write!(f, "controller of {controller} skips a key until its object decodes or is deleted: {object}")
             }
+            Observed::NamespaceNotWatched { controller, source, namespace } => write!(
+                f,
+                "controller of {controller}: namespace {namespace:?} is not reconciled until it is added to {source}"
+            ),
             Observed::OwnWritesTimedOut { controller, key } => {
                 write!(f, "controller of {controller}: timed out waiting for the writes of {key} to reach the caches")
             }

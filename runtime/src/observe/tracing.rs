@@ -30,6 +30,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::ControllerWaits { .. }
         | Observed::ControllerStopped { .. }
         | Observed::ReconcileSkipped { .. }
+        | Observed::NamespaceNotWatched { .. }
         | Observed::OwnWritesTimedOut { .. }
         | Observed::ReadBeforeStart { .. }
         | Observed::FactoryDropped { .. }

@@ -110,6 +110,42 @@ macro_rules! factory_methods {
                     Ok(Leased::new(Informer::new(handle, Arc::clone(&self.inner)), lease))
                 }
 
+                /// Creates one informer for several namespaces, and a handle that adds and removes them while it runs.
+                ///
+                /// Each namespace has its own list and watch, so no cluster-wide permission is needed, and a failure in
+                /// one does not stop the others. Every call creates a new informer; clone it to share it.
+                ///
+                /// It syncs when one namespace is listed and each of the others is listed, forbidden, or has failed for
+                /// 30 s. A controller reconciles a key only while its namespace
+                /// [is ready](crate::NamespaceStatus::is_ready) in all such sources.
+                ///
+                /// ```
+                #[doc = $crate::doc_use!("DynamicObject, Error, Factory, InformerSpec")]
+                /// # fn example(factory: &Factory) -> Result<(), Error> {
+                /// let spec = InformerSpec::<DynamicObject>::of("pods".parse()?);
+                /// let (pods, namespaces) = factory.multi_namespace(spec, ["shop", "billing"])?;
+                /// pods.handle(|event| println!("{event} ({:?})", event.cause()));
+                /// factory.start();
+                /// namespaces.add("search")?;
+                /// namespaces.remove("billing");
+                /// # Ok(())
+                /// # }
+                /// ```
+                ///
+                /// # Errors
+                ///
+                /// [`Error::InvalidSpec`] for an invalid name, more than 4,096 namespaces, a cluster-scoped resource, or a
+                /// spec with a namespace or saved state. Otherwise the same as [`try_informer`](Self::try_informer).
+                #[doc(alias = "DefaultNamespaces", alias = "MultiNamespacedCacheBuilder")]
+                pub fn multi_namespace<T: Send + Sync + 'static>(
+                    &self,
+                    spec: InformerSpec<T>,
+                    namespaces: impl IntoIterator<Item = impl AsRef<str>>,
+                ) -> Result<(Informer<T>, crate::Namespaces), Error> {
+                    let (handle, namespaces) = self.inner.core.multi_namespace(spec, namespaces)?;
+                    Ok((Informer::new(handle, Arc::clone(&self.inner)), namespaces))
+                }
+
                 /// Creates an informer that lists and watches `source` instead of the API server. It starts with the next
                 /// [`start`](Self::start), and works in an [offline](Self::offline) factory.
                 ///

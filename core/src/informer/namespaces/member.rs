@@ -1,0 +1,91 @@
+//! The list and watch of one namespace, and its status.
+
+use crate::informer::Informer;
+use crate::reflector::Failure;
+use crate::time::{Deadline, Duration, Time};
+use alloc::sync::Arc;
+use core::fmt;
+
+/// How long a namespace that fails with anything but a 403 delays the first sync. Long enough for several retries after a 429.
+const FAILING_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The state of one namespace of a multi-namespace informer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NamespaceStatus {
+    /// A complete list of the namespace is in the cache.
+    pub synced: bool,
+    /// The server responded with 403, and no watch has opened since. Cached objects stay.
+    pub forbidden: bool,
+    /// The last request that failed, until a watch is open again.
+    pub failure: Option<Failure>,
+}
+
+impl NamespaceStatus {
+    /// True if the namespace is synced and not forbidden. Otherwise an object that the cache lacks may well exist.
+    pub fn is_ready(&self) -> bool {
+        self.synced && !self.forbidden
+    }
+}
+
+impl fmt::Display for NamespaceStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match (self.forbidden, self.synced) {
+            (true, _) => "forbidden",
+            (false, true) => "synced",
+            (false, false) => "not synced",
+        })?;
+        self.failure.iter().try_for_each(|failure| write!(f, ": {failure}"))
+    }
+}
+
+pub(super) struct Member<T> {
+    pub(super) namespace: Arc<str>,
+    pub(super) machine: Informer<T>,
+    pub(super) deadline: Option<Deadline>,
+    /// It has been stopped, and its objects leave the store after its last output.
+    pub(super) removed: bool,
+    failure: Option<Failure>,
+    forbidden: bool,
+    reported: NamespaceStatus,
+}
+
+impl<T> Member<T> {
+    pub(super) fn new(namespace: Arc<str>, machine: Informer<T>) -> Self {
+        let reported = NamespaceStatus::default();
+        Member { namespace, machine, deadline: None, removed: false, failure: None, forbidden: false, reported }
+    }
+
+    pub(super) fn record_failure(&mut self, failure: &Failure) {
+        self.forbidden |= failure.code == 403;
+        if !failure.quarantined {
+            self.failure = Some(failure.clone());
+        }
+    }
+
+    /// Clears failures that are over. Call it when the machine has no outputs.
+    ///
+    /// The reflector lists again after a refused watch. Under backpressure, a streaming list becomes an open watch before its
+    /// objects are committed.
+    pub(super) fn clear_past_failures(&mut self) {
+        if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() {
+            (self.failure, self.forbidden) = (None, false);
+        }
+    }
+
+    /// Returns the status if it differs from the one returned last.
+    pub(super) fn take_change(&mut self) -> Option<NamespaceStatus> {
+        let (synced, forbidden) = (self.machine.has_synced(), self.forbidden);
+        let status = NamespaceStatus { synced, forbidden, failure: self.failure.clone() };
+        (status != self.reported).then(|| {
+            self.reported = status.clone();
+            status
+        })
+    }
+
+    pub(super) fn delays_sync(&self, now: Time) -> bool {
+        let keeps_failing =
+            self.machine.health().degraded_since.is_some_and(|since| now.since(since) >= FAILING_TIMEOUT);
+        !self.machine.has_synced() && !self.forbidden && !keeps_failing
+    }
+}

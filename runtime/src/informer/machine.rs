@@ -1,0 +1,79 @@
+//! [`Machine`]: the core state machine behind an informer, for one scope or for several namespaces.
+
+use super::namespaces::NamespaceSet;
+use crate::sync::Arc;
+use informer_core::fed::{Change, Fed};
+use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Output};
+use informer_core::reflector::{Health, Phase};
+use informer_core::time::Time;
+
+#[allow(clippy::large_enum_variant)] // nearly every informer is `Single`
+pub(super) enum Machine<T> {
+    Single(Informer<T>),
+    Multi(Box<MultiNamespace<T>>, Arc<NamespaceSet>),
+}
+
+/// Calls a method that both machines have.
+macro_rules! either {
+    ($self:ident.$($call:tt)*) => {
+        match $self {
+            Machine::Single(machine) => machine.$($call)*,
+            Machine::Multi(machine, _) => machine.$($call)*,
+        }
+    };
+}
+
+impl<T> Machine<T> {
+    pub(super) fn new(config: InformerConfig, seed: u64, namespaces: Option<Arc<NamespaceSet>>) -> Self {
+        match namespaces {
+            Some(namespaces) => Machine::Multi(Box::new(MultiNamespace::new(config, seed)), namespaces),
+            None => Machine::Single(Informer::new(config, seed)),
+        }
+    }
+
+    /// Passes on the namespaces that were added or removed since the last call.
+    pub(super) fn update_namespaces(&mut self, now: Time) {
+        if let Machine::Multi(machine, namespaces) = self
+            && let Some(watched) = namespaces.take_update()
+        {
+            machine.set_namespaces(now, watched);
+        }
+    }
+
+    pub(super) fn handle(&mut self, now: Time, input: Input<'_, T>) {
+        either!(self.handle(now, input));
+    }
+
+    pub(super) fn poll_output(&mut self) -> Output<T> {
+        let output = either!(self.poll_output());
+        if let Machine::Multi(machine, namespaces) = self {
+            while let Some((namespace, status)) = machine.poll_change() {
+                namespaces.publish(&namespace, status);
+            }
+        }
+        output
+    }
+
+    pub(super) fn changes(&mut self, changes: impl IntoIterator<Item = Change<T>>) -> Fed<T> {
+        match self {
+            Machine::Single(machine) => machine.changes(changes),
+            Machine::Multi(..) => unreachable!("a multi-namespace informer has no feeder"),
+        }
+    }
+
+    pub(super) fn phase(&self) -> Phase {
+        either!(self.phase())
+    }
+
+    pub(super) fn health(&self) -> Health {
+        either!(self.health())
+    }
+
+    pub(super) fn has_synced(&self) -> bool {
+        either!(self.has_synced())
+    }
+
+    pub(super) fn is_held_up(&self) -> bool {
+        either!(self.is_held_up())
+    }
+}

@@ -1,0 +1,267 @@
+//! [`Namespaces`]: the set of namespaces that a multi-namespace informer watches.
+
+use super::context::Shared;
+use super::status::Status;
+use crate::error::Error;
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::sync::{Arc, Mutex, Signal, Weak};
+use informer_core::informer::NamespaceStatus;
+use informer_core::selector::is_subdomain;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// Each namespace costs the server a watch, and the driver a little time per event.
+const MAX_NAMESPACES: usize = 4096;
+
+/// Adds, removes and inspects the namespaces of an informer from `Factory::multi_namespace`.
+///
+/// The methods do not wait, and can be called from handlers and reconcilers. Clones share the set, and dropping them changes
+/// nothing.
+#[derive(Clone)]
+pub struct Namespaces(pub(crate) Arc<NamespaceSet>);
+
+impl Namespaces {
+    /// Starts watching a namespace, which need not exist yet. Returns false if it is already in the set.
+    ///
+    /// Handlers receive its objects with [`Cause::NamespaceAdded`](informer_core::listener::Cause::NamespaceAdded).
+    ///
+    /// # Errors
+    ///
+    /// - [`Error::InvalidSpec`] if the name is invalid, or the set would exceed 4,096 namespaces.
+    /// - [`Error::Stopped`] if the informer has stopped.
+    pub fn add(&self, namespace: &str) -> Result<bool, Error> {
+        check_name(namespace)?;
+        self.check_running()?;
+        self.0.edit(|entries| {
+            check_count(entries.iter().filter(|(name, entry)| entry.wanted && *name != namespace).count() + 1)?;
+            Ok(!std::mem::replace(&mut entries.entry(namespace.to_string()).or_default().wanted, true))
+        })
+    }
+
+    /// Stops watching a namespace. Returns false if it is not in the set.
+    ///
+    /// No new reconcile starts in the namespace. When the running ones have finished, its objects leave the cache, and handlers
+    /// receive deletions with [`Cause::NamespaceRemoved`](informer_core::listener::Cause::NamespaceRemoved). Adding it back
+    /// before then cancels the removal.
+    pub fn remove(&self, namespace: &str) -> bool {
+        self.0.edit(|entries| entries.get_mut(namespace).is_some_and(|entry| std::mem::take(&mut entry.wanted)))
+    }
+
+    /// Adds and removes namespaces so that exactly these are watched.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`add`](Self::add). The set is unchanged then.
+    pub fn set(&self, namespaces: impl IntoIterator<Item = impl AsRef<str>>) -> Result<(), Error> {
+        let names = checked_names(namespaces)?;
+        self.check_running()?;
+        self.0.edit(|entries| {
+            entries.values_mut().for_each(|entry| entry.wanted = false);
+            names.into_iter().for_each(|name| entries.entry(name).or_default().wanted = true);
+        });
+        Ok(())
+    }
+
+    /// Returns the status of a namespace, or `None` if it is not in the set.
+    pub fn status(&self, namespace: &str) -> Option<NamespaceStatus> {
+        self.0.state.lock().entries.get(namespace).filter(|entry| entry.wanted).map(|entry| entry.status.clone())
+    }
+
+    /// Returns the status of every namespace in the set.
+    pub fn statuses(&self) -> BTreeMap<String, NamespaceStatus> {
+        let state = self.0.state.lock();
+        let wanted = state.entries.iter().filter(|(_, entry)| entry.wanted);
+        wanted.map(|(name, entry)| (name.clone(), entry.status.clone())).collect()
+    }
+
+    fn check_running(&self) -> Result<(), Error> {
+        if self.0.status.stopped.load(Ordering::Acquire) { Err(Error::Stopped) } else { Ok(()) }
+    }
+}
+
+impl fmt::Debug for Namespaces {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.statuses().fmt(f)
+    }
+}
+
+pub(crate) fn checked_names(names: impl IntoIterator<Item = impl AsRef<str>>) -> Result<BTreeSet<String>, Error> {
+    let mut checked = BTreeSet::new();
+    for name in names {
+        check_name(name.as_ref())?;
+        checked.insert(name.as_ref().to_string());
+        check_count(checked.len())?;
+    }
+    Ok(checked)
+}
+
+fn check_name(name: &str) -> Result<(), Error> {
+    if name.len() <= 63 && !name.contains('.') && is_subdomain(name) {
+        return Ok(());
+    }
+    let shown: String = name.chars().take(80).collect();
+    Err(Error::InvalidSpec(format!(
+        "invalid namespace {shown:?}: use 1 to 63 lower-case letters, digits and '-', with no '-' at either end"
+    )))
+}
+
+fn check_count(count: usize) -> Result<(), Error> {
+    if count <= MAX_NAMESPACES {
+        return Ok(());
+    }
+    Err(Error::InvalidSpec(format!("an informer can watch at most {MAX_NAMESPACES} namespaces separately")))
+}
+
+/// What the handles, the driver and the controllers share. No other lock is taken while `state` is held.
+pub(crate) struct NamespaceSet {
+    state: Mutex<State>,
+    /// The driver has to call `take_update`.
+    edited: AtomicBool,
+    /// Incremented after every change, before the listeners are notified.
+    generation: AtomicU64,
+    status: Arc<Status>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct State {
+    entries: BTreeMap<String, Entry>,
+    /// Guards that cover every namespace.
+    guards_of_all: usize,
+    listeners: Vec<Weak<Signal>>,
+}
+
+/// Only the driver deletes an entry, when it removes the namespace. So a new entry always gets a new list.
+#[derive(Default)]
+struct Entry {
+    wanted: bool,
+    guards: usize,
+    status: NamespaceStatus,
+}
+
+impl State {
+    fn is_ready(&self, namespace: &str) -> bool {
+        let is_ready = |entry: &Entry| entry.wanted && entry.status.is_ready();
+        if namespace.is_empty() {
+            self.entries.values().all(is_ready)
+        } else {
+            self.entries.get(namespace).is_some_and(is_ready)
+        }
+    }
+
+    fn guards(&mut self, namespace: &str) -> &mut usize {
+        if namespace.is_empty() {
+            return &mut self.guards_of_all;
+        }
+        &mut self.entries.get_mut(namespace).expect("a guarded namespace stays in the set").guards
+    }
+}
+
+impl NamespaceSet {
+    pub(super) fn new(names: &BTreeSet<String>, status: Arc<Status>, shared: Arc<Shared>) -> Self {
+        let entries = names.iter().map(|name| (name.clone(), Entry { wanted: true, ..Entry::default() })).collect();
+        let state = Mutex::new(State { entries, ..State::default() });
+        NamespaceSet { state, edited: AtomicBool::new(true), generation: AtomicU64::new(0), status, shared }
+    }
+
+    fn edit<R>(&self, edit: impl FnOnce(&mut BTreeMap<String, Entry>) -> R) -> R {
+        let result = edit(&mut self.state.lock().entries);
+        self.wake_driver();
+        result
+    }
+
+    fn wake_driver(&self) {
+        self.edited.store(true, Ordering::Release);
+        self.shared.wake.notify();
+    }
+
+    /// For the driver: the namespaces to watch, if they may have changed.
+    pub(super) fn take_update(&self) -> Option<BTreeSet<String>> {
+        if !self.edited.swap(false, Ordering::AcqRel) {
+            return None;
+        }
+        let mut state = self.state.lock();
+        if state.guards_of_all == 0 {
+            state.entries.retain(|_, entry| entry.wanted || entry.guards > 0);
+        }
+        let names = state.entries.keys().cloned().collect();
+        drop(state);
+        self.changed();
+        Some(names)
+    }
+
+    /// For the driver: records a status, after the cache reflects it.
+    pub(super) fn publish(&self, namespace: &str, status: NamespaceStatus) {
+        if let Some(entry) = self.state.lock().entries.get_mut(namespace) {
+            entry.status = status;
+        }
+        self.changed();
+    }
+
+    fn changed(&self) {
+        let state = self.state.lock();
+        let listeners: Vec<_> = state.listeners.iter().filter_map(Weak::upgrade).collect();
+        // The informer's failure must not be that of a namespace that has recovered or was removed.
+        let failure = state.entries.values().find_map(|entry| entry.status.failure.clone());
+        drop(state);
+        *self.status.failure.lock() = failure;
+        self.generation.fetch_add(1, Ordering::Release);
+        self.status.moved.notify();
+        listeners.iter().for_each(|listener| listener.notify());
+    }
+
+    /// Notifies `listener` whenever the [`generation`](Self::generation) changes.
+    pub(crate) fn subscribe(&self, listener: &Arc<Signal>) {
+        let mut state = self.state.lock();
+        state.listeners.retain(|listener| listener.strong_count() > 0);
+        state.listeners.push(Arc::downgrade(listener));
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn subject(&self) -> &str {
+        &self.status.subject
+    }
+
+    /// True if the namespace is in the set, or its removal has not begun.
+    pub(crate) fn contains(&self, namespace: &str) -> bool {
+        self.state.lock().entries.contains_key(namespace)
+    }
+
+    pub(super) fn all_synced(&self) -> bool {
+        self.state.lock().entries.values().all(|entry| entry.status.synced)
+    }
+
+    /// True if the namespace is in the set, synced and not forbidden. The empty name means all namespaces in the set.
+    pub(crate) fn is_ready(&self, namespace: &str) -> bool {
+        self.state.lock().is_ready(namespace)
+    }
+
+    /// Delays the removal of a namespace until the guard is dropped. `None` unless it [is ready](Self::is_ready).
+    pub(crate) fn guard(self: &Arc<Self>, namespace: &str) -> Option<NamespaceGuard> {
+        let mut state = self.state.lock();
+        state.is_ready(namespace).then(|| {
+            *state.guards(namespace) += 1;
+            NamespaceGuard { set: Arc::clone(self), namespace: namespace.to_string() }
+        })
+    }
+}
+
+/// Keeps a namespace's objects in the cache while a reconcile may read them.
+pub(crate) struct NamespaceGuard {
+    set: Arc<NamespaceSet>,
+    namespace: String,
+}
+
+impl Drop for NamespaceGuard {
+    fn drop(&mut self) {
+        let mut state = self.set.state.lock();
+        *state.guards(&self.namespace) -= 1;
+        if !state.is_ready(&self.namespace) {
+            drop(state);
+            self.set.wake_driver();
+        }
+    }
+}

@@ -17,3 +17,4 @@ page!(runtimes, "runtimes.md");
 page!(getting_started, "getting-started.md");
 page!(controllers, "controllers.md");
 page!(workqueue, "workqueue.md");
+page!(informers, "informers.md");

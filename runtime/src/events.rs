@@ -1,11 +1,9 @@
-//! [`Events`]: what a handler would be told, for a loop of one's own; [`filtered`]: a handler that sees some objects.
+//! Notifications as an iterator or a stream, and handlers with a filter.
 //!
-//! An [`Events`] blocks the thread that asks it; with the feature `async` an `EventStream` does the same for a task of
-//! any executor. Both are a handler in every other way: they have a [`Registration`], the options of one, a place in the
-//! informer's order, and dropping them removes it. They end when they are removed or the informer stops.
+//! [`Events`] blocks the thread. With the feature `async`, `EventStream` works on any executor. Both are handlers, with
+//! options and a [`Registration`]. Dropping one removes it, and it ends when it is removed or the informer stops.
 //!
-//! That the initial state was delivered is passed over, and told by the registration; or it is an event of its own:
-//! [`Events::with_synced`].
+//! The registration reports the end of the initial state. [`Events::with_synced`] also makes that an event.
 //!
 //! ```
 //! use informer_core::Obj;
@@ -58,7 +56,8 @@ use crate::sync::Place;
 use informer_core::listener::{Delivery, Notification};
 use std::borrow::Cow;
 
-/// What comes out of an [`Events`] or `EventStream`: notifications alone, or the end of the initial state as well.
+/// The item type of [`Events`] and `EventStream`: a notification, or a delivery that can also mark the end of the
+/// initial state.
 pub trait Event<T>: sealed::Event<T> {}
 
 impl<T> Event<T> for Notification<T> {}

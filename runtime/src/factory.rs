@@ -54,7 +54,7 @@ pub struct FactoryCore {
 }
 
 impl FactoryCore {
-    /// A factory that has started nothing.
+    /// Creates a factory without informers.
     pub fn new(config: Config, options: FactoryOptions) -> Self {
         let lives = Arc::new(Lives::default());
         let of_tasks = options.async_runtime.is_some();
@@ -87,7 +87,7 @@ impl FactoryCore {
         core
     }
 
-    /// Where requests go.
+    /// The connection settings.
     pub fn config(&self) -> &Config {
         &self.config
     }
@@ -97,12 +97,12 @@ impl FactoryCore {
         self.shared.clock
     }
 
-    /// Asks the [gate](FactoryOptions::gate) for a request, if there is one. To be called where the request is carried out:
-    /// a gate may take its time.
+    /// Runs the [request hook](FactoryOptions::gate), if there is one. It may block, so call this where the request is
+    /// sent.
     ///
     /// # Errors
     ///
-    /// What the gate says, or that it panicked: the request counts as refused.
+    /// The hook's error or panic. The request then counts as refused.
     pub fn ask_gate(&self, request: &Request) -> io::Result<()> {
         let Some(gate) = &self.gate else { return Ok(()) };
         guard::call(|| gate(request)).unwrap_or_else(|text| Err(io::Error::other(format!("the gate panicked: {text}"))))
@@ -113,7 +113,7 @@ impl FactoryCore {
         &self.shared.wake
     }
 
-    /// Counts what must end before a stop is done.
+    /// The wait group of everything that a stop waits for.
     pub fn lives(&self) -> &Arc<Lives> {
         &self.lives
     }
@@ -126,33 +126,31 @@ impl FactoryCore {
         self.shared.observer.clone()
     }
 
-    /// Tells the observer.
+    /// Reports an event to the observer.
     pub fn observe(&self, observed: &Observed<'_>) {
         self.shared.observe(observed);
     }
 
-    /// The informer of a type and scope: the one that is there, or a new one, which the next start starts. One whose driver
-    /// died is not there any more. A resource
-    /// with namespaces has the index `namespace` from the beginning.
+    /// Returns the existing informer for this type and scope, or creates one for the next start. An informer whose
+    /// driver died is replaced. A namespaced resource gets the index `namespace`.
     ///
-    /// One scope that is read as two types is two informers, each with its list, watch and cache, as in the core's
-    /// [`Registry`](informer_core::factory::Registry): a typed and a metadata-only view cannot share what they keep.
+    /// Reading one scope as two types creates two informers, each with its own watch and cache.
     ///
     /// # Errors
     ///
-    /// If there is one with other options; if the factory was stopped; [`Error::Offline`] if there
-    /// [is no server](Config::offline).
+    /// [`Error::Conflict`] if it exists with other settings, [`Error::Stopped`] after a stop, and [`Error::Offline`] if
+    /// the factory [has no server](Config::offline).
     pub fn informer<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<InformerHandle<T>, Error> {
         self.refuse_offline(&spec)?;
         self.registry.informer(spec, &self.shared, false)
     }
 
-    /// The same, counted: the informer stops when the last lease on it is dropped, unless somebody asked for it without
-    /// one.
+    /// Like [`informer`](Self::informer), but the informer stops with its last lease unless it was also requested
+    /// without one.
     ///
     /// # Errors
     ///
-    /// As [`informer`](Self::informer).
+    /// The same as [`informer`](Self::informer).
     pub fn lease<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<(InformerHandle<T>, Lease), Error> {
         self.refuse_offline(&spec)?;
         let handle = self.registry.informer(spec, &self.shared, true)?;
@@ -182,12 +180,12 @@ impl FactoryCore {
         }
     }
 
-    /// An informer that is given its objects by hand, and what gives them: see [`crate::informer::manual`]. It can be fed at once; the
-    /// next start starts what happens while nobody feeds.
+    /// Creates a [manually populated informer](crate::informer::manual) and its feeder. It can be fed at once; its
+    /// timers run after the next start.
     ///
     /// # Errors
     ///
-    /// If there is an informer of this type and resource, for one has one source; if the factory was stopped.
+    /// If an informer of this type and resource exists, or the factory has stopped.
     pub fn fed<T: Send + Sync + 'static>(&self, spec: FedSpec<T>) -> Result<(InformerHandle<T>, Feeder<T>), Error> {
         self.registry.fed(spec, &self.shared)
     }
@@ -202,13 +200,13 @@ impl FactoryCore {
         self.registry.with_source(source, spec, &self.shared)
     }
 
-    /// True if [`take_unstarted`](Self::take_unstarted) has something to take. Who needs a thread for it gets that
-    /// first: of what was taken and nobody drives, waiters would hear that it has started.
+    /// True if [`take_unstarted`](Self::take_unstarted) would return an informer. Create the driver's thread before
+    /// taking any, because a taken informer counts as started.
     pub fn has_unstarted(&self) -> bool {
         self.registry.has_unstarted()
     }
 
-    /// The informers that were asked for since the last start. The caller drives them; none after a stop.
+    /// Takes the informers requested since the last start, for the caller to drive. Empty after a stop.
     pub fn take_unstarted(&self) -> Vec<Box<dyn Drive>> {
         self.registry.take_unstarted()
     }
@@ -220,12 +218,12 @@ impl FactoryCore {
         self.registry.statuses().iter().filter_map(|status| status.lagging(dead(status))).collect()
     }
 
-    /// Looks whether all informers have their first list: `Ok(None)` if so, else the generation of
-    /// [`changed`](Self::changed) to wait past.
+    /// Returns `None` if all informers have synced, and otherwise the generation of [`changed`](Self::changed) to wait
+    /// past.
     ///
     /// # Errors
     ///
-    /// If the factory was stopped, the driver of an informer died, or one was never started: then no waiting helps.
+    /// If waiting cannot help: the factory has stopped, a driver died, or an informer was never started.
     pub fn check_synced(&self) -> Result<Option<u64>, Error> {
         let seen = self.shared.changed.generation();
         let lagging = self.lagging();
@@ -241,16 +239,16 @@ impl FactoryCore {
         Ok(Some(seen))
     }
 
-    /// Told when an informer syncs, fails, or stops.
+    /// Notified when an informer syncs, fails or stops.
     pub fn changed(&self) -> &Arc<Signal> {
         &self.shared.changed
     }
 
-    /// Waits on this thread until all informers have their first list, at most for `within`.
+    /// Blocks until all informers have synced.
     ///
     /// # Errors
     ///
-    /// As [`check_synced`](Self::check_synced); when the time is over, which informers lag and why.
+    /// The same as [`check_synced`](Self::check_synced), and [`Error::NotSynced`] after `within`.
     pub fn wait_synced(&self, within: Duration) -> Result<(), Error> {
         guard::refuse_inside("synced()")?;
         let deadline = deadline(Instant::now(), within);
@@ -322,8 +320,8 @@ impl FactoryCore {
         Health { informers: self.registry.statuses().iter().map(|status| status.report(self.clock())).collect() }
     }
 
-    /// Holds the drivers up, or lets them go on: for tests that make time pass while an informer does not run. Events
-    /// wait in order meanwhile; after the release timers fire first, then the events come. A stop is not held up.
+    /// Suspends or resumes the drivers, for tests. Events queue up in order; after resuming, timers fire before they
+    /// are handled. A stop is not delayed.
     pub fn hold(&self, held: bool) {
         self.held.store(held, Ordering::Release);
         self.shared.wake.notify();
@@ -334,7 +332,7 @@ impl FactoryCore {
         self.held.load(Ordering::Acquire) && !self.is_stopping()
     }
 
-    /// True once a stop was asked for.
+    /// True once a stop was requested.
     pub fn is_stopping(&self) -> bool {
         self.registry.is_stopping()
     }

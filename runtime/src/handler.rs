@@ -1,14 +1,14 @@
-//! Handlers: a ring behind its lock, and what a user holds of it.
+//! Event handlers: their options, registrations and buffers.
 //!
 //! ```text
 //! driver ── push a batch ──► [ ring, behind its lock ] ── lend ──► Deliveries ──► the user's function, by reference
 //!                 └── recall ──► [ place ] ◄── claim each step ──────┘
 //! ```
 //!
-//! A handler takes the lock once per batch, and claims the next few notifications by moving the shared place on. So the
-//! driver knows how far the handler is, and takes back what it was lent: to merge it, or for good when the handler is
-//! removed. A claim that comes too late fails, and the handler asks its ring again. What was claimed before a removal is
-//! not delivered after it: the handler looks before each one.
+//! A handler locks its ring buffer once per batch, and claims a few notifications at a time by advancing a shared
+//! position. The driver can take back the unclaimed ones, to coalesce them or because the handler was removed; a later
+//! claim then fails, and the handler returns to the ring. The handler checks for its removal before each notification,
+//! including claimed ones.
 
 mod channel;
 mod options;

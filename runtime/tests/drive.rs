@@ -915,7 +915,7 @@ fn an_informer_waits_for_a_handler_that_asks_for_it_and_goes_on_at_half() {
     assert_eq!((hand.paused, registration.pending()), (hand.last, 6));
     assert_eq!(informer.held_up_by(), [registration.name()]);
     let late = informer.wait_at_least(&informer_core::Version::new("12"), Duration::ZERO).unwrap_err().to_string();
-    let (name, why) = (registration.name(), "it stands for version 11; it waits for handler");
+    let (name, why) = (registration.name(), "it is at version 11; it waits for handler");
     assert!(late.ends_with(&format!("{why} {name}, which is full")), "{late}");
     hand.update(12..=30);
     assert_eq!((registration.pending(), versions(&informer)), (6, vec!["web/a@11".to_string()]), "it was read already");

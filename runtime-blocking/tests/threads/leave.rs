@@ -31,7 +31,7 @@ fn who_writes_reads_their_own_write_as_soon_as_the_cache_has_it() {
     let seen = maps.wait_for(&key, &version(&changed.metadata), PATIENCE).unwrap();
     assert!(matches!(seen, Seen::Present(object) if object.text() == "2"));
     let error = maps.at_least(&Version::new("1000000"), Duration::from_millis(5)).unwrap_err();
-    assert!(error.to_string().contains("has not come to version 1000000: the time is over"), "{error}");
+    assert!(error.to_string().contains("has not reached version 1000000: timed out"), "{error}");
     factory.stop(STOP).unwrap();
     assert!(matches!(maps.at_least(&Version::new("1000000"), PATIENCE), Err(Error::Behind(_))));
 }
@@ -61,7 +61,7 @@ fn a_wait_ends_when_the_informer_or_the_factory_stops() {
             maps.stop(STOP).unwrap()
         }
         let error = waiter.join().unwrap().unwrap_err().to_string();
-        assert!(error.contains("it was stopped; it stands for version"), "{error}");
+        assert!(error.contains("it was stopped; it is at version"), "{error}");
         factory.stop(STOP).unwrap();
     }
 }

@@ -34,7 +34,7 @@ async fn who_writes_reads_their_own_write_as_soon_as_the_cache_has_it() {
     let seen = maps.wait_for(&key, &version(&changed.metadata), LONG).await.unwrap();
     assert!(matches!(seen, Seen::Present(object) if object.text() == "2"));
     let error = maps.at_least(&Version::new("1000000"), Duration::from_millis(5)).await.unwrap_err();
-    assert!(error.to_string().contains("has not come to version 1000000: the time is over"), "{error}");
+    assert!(error.to_string().contains("has not reached version 1000000: timed out"), "{error}");
     let in_task = maps.clone();
     let blocking = crate::spawn(async move { in_task.wait_at_least(&Version::new("1"), LONG) }).await.unwrap_err();
     assert!(matches!(blocking, Error::WouldDeadlock { .. }), "{blocking}");
@@ -65,7 +65,7 @@ async fn a_wait_ends_when_the_informer_or_the_factory_stops() {
             maps.stop(STOP).await.unwrap()
         }
         let error = waiter.await.unwrap().unwrap_err().to_string();
-        assert!(error.contains("it was stopped; it stands for version"), "{error}");
+        assert!(error.contains("it was stopped; it is at version"), "{error}");
         factory.stop(STOP).await.unwrap();
     }
 }

@@ -6,7 +6,7 @@ use informer_core::store::Unreachable;
 use informer_core::{Key, Version};
 use std::fmt;
 
-/// A cache did not come to a version that was waited for.
+/// A wait for a resource version failed.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Behind {
@@ -14,13 +14,13 @@ pub struct Behind {
     pub subject: String,
     /// What was waited for.
     pub wanted: Wanted,
-    /// The version for which the cache stands; empty before the first list, or if that was fed without one.
+    /// The version that the cache is synced to. Empty before the first list, or if that list had no version.
     pub stands_for: Version,
     /// True if the cache has had a complete list.
     pub populated: bool,
     /// Why the wait ended.
     pub why: Why,
-    /// The handlers for which the informer itself waits: see [`InformerHandle::held_up_by`](crate::informer::InformerHandle::held_up_by).
+    /// The handlers that [block the informer](crate::informer::InformerHandle::held_up_by).
     pub held_up_by: Vec<String>,
     /// What failed since the informer's last success, if anything.
     pub failure: Option<Failure>,
@@ -39,13 +39,13 @@ pub struct Wanted {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Why {
-    /// The time was over.
+    /// The timeout expired.
     Late,
-    /// The informer was not started since it was asked for: there is nothing to wait for yet.
+    /// The informer has not been started.
     NotStarted,
     /// The informer was stopped, or its factory.
     Stopped,
-    /// Nobody can say, or it is not to be expected any more.
+    /// The versions cannot be compared, or the server was rolled back.
     Unreachable(Unreachable),
 }
 
@@ -61,16 +61,16 @@ impl fmt::Display for Wanted {
 impl fmt::Display for Behind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Escaped::write(f, |f| {
-            write!(f, "the cache of {} has not come to {}: ", self.subject, self.wanted)?;
+            write!(f, "the cache of {} has not reached {}: ", self.subject, self.wanted)?;
             match &self.why {
-                Why::Late => f.write_str("the time is over")?,
+                Why::Late => f.write_str("timed out")?,
                 Why::NotStarted => f.write_str("it is not started; call start() after asking for an informer")?,
                 Why::Stopped => f.write_str("it was stopped")?,
                 Why::Unreachable(why) => why.fmt(f)?,
             }
             match (self.stands_for.is_empty(), self.populated) {
-                (false, _) => write!(f, "; it stands for version {}", self.stands_for)?,
-                (true, true) => f.write_str("; it stands for no version")?,
+                (false, _) => write!(f, "; it is at version {}", self.stands_for)?,
+                (true, true) => f.write_str("; it has no version")?,
                 (true, false) => f.write_str("; it has no complete list yet")?,
             }
             for handler in &self.held_up_by {

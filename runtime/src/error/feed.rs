@@ -2,23 +2,22 @@
 
 use std::fmt;
 
-/// Why nothing is taken.
+/// Why a feeder rejected its input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// A handler has the informer wait ([`Overflow::Pause`](informer_core::listener::Overflow::Pause)).
-    /// [`Feeder::wait_room`] and `Feeder::room` wait until it has taken some.
+    /// A handler's [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
+    /// [`wait_room`](crate::informer::manual::Feeder::wait_room) and `room` wait until it has room.
     Full {
         /// Its name.
         handler: String,
     },
-    /// Changes came before the first list. Nobody knows what they are changes of.
+    /// Changes were fed before the first list.
     NoList,
     /// The informer, or its factory, was stopped.
     Stopped,
-    /// The call was made by an observer, an index function or other code of the user's that an informer calls while it is
-    /// fed, or a cache while it changes: this one or another, for two that feed each other would wait for each other.
-    /// Handlers may feed.
+    /// The call came from an observer, an index function or other code that any informer or cache runs while it
+    /// changes, so it could deadlock. Handlers may feed.
     Inside {
         /// Where, with the name of what calls it.
         place: String,
@@ -30,12 +29,12 @@ impl fmt::Display for Refusal {
         match self {
             Refusal::Full { handler } => write!(
                 f,
-                "handler {handler:?} is full and has its informer wait (Overflow::Pause): feed the rest when it has taken some"
+                "handler {handler:?} is full and blocks its informer (Overflow::Pause): feed the rest after wait_room() or room()"
             ),
             Refusal::NoList => {
                 f.write_str("changes were fed before the first list: feed the complete state first, which may be empty")
             }
-            Refusal::Stopped => f.write_str("the informer was stopped: what is fed would reach nobody"),
+            Refusal::Stopped => f.write_str("the informer was stopped and accepts no more input"),
             Refusal::Inside { place } => write!(
                 f,
                 "an informer was fed inside {place}, and might wait for itself: feed it from a handler or another thread"

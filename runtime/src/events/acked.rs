@@ -1,16 +1,13 @@
-//! [`ItemSource`]: an acknowledged stream that several consumers share; [`Item`]: what each of them has in hand.
+//! Acknowledged streams: each changed key is delivered as an [`Item`] until a consumer acknowledges it.
 //!
-//! What is given when is the core's [`Acknowledged`]. Here it stands behind a lock, in front of a handler's
-//! [`Deliveries`]: whoever asks for the next item moves one notification over, and more only until an item comes out. So
-//! what nobody asked for waits in the handler's own bound, merged per key; the keys that wait here are those in hand,
-//! those of retries, and those that changed meanwhile; and retries do not hold up what is new.
+//! The core's [`Acknowledged`] decides what is delivered when. Each request for an item moves one notification out of
+//! the handler's buffer, and more only if no item results. The backlog therefore stays in that bounded buffer, and
+//! retries do not delay new changes.
 //!
-//! A [filtered](ItemSource::filtered) stream has a [`Filter`](informer_core::filter::Filter) in between: the machine is
-//! told what that one lets through, and the filter's memory takes the place of the cache where it is asked for an
-//! object. So who takes an item has the filter meanwhile, and its function is the one code of the user's for which
-//! other consumers wait: to take an item there is refused.
+//! A [filtered](ItemSource::filtered) stream reads objects from its [`Filter`](informer_core::filter::Filter) and not
+//! from the cache. Other consumers wait while the filter function runs, so it must not take an item.
 //!
-//! An adapter for threads uses [`Items`]; one for tasks waits with a timer of its own, as [`NextItem`] says.
+//! Threads use [`Items`]. Async adapters wait with their own timer, as [`NextItem`] directs.
 //!
 //! ```
 //! use informer_runtime::events::acked::{ItemOptions, Items};
@@ -51,24 +48,24 @@ use std::cell::Cell;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// How an acknowledged stream is fed, and how its retries are spaced.
+/// The settings of an acknowledged stream.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ItemOptions {
-    /// As for any handler. [`on_synced`](HandlerOptions::on_synced) is called once each key of the initial state was
-    /// answered, where the last of them is.
+    /// The handler's options. [`on_synced`](HandlerOptions::on_synced) is called by the consumer that acknowledges the
+    /// last key of the initial state.
     pub handler: HandlerOptions,
-    /// The waits before retries; those of a controller by default.
+    /// The delays before retries. The default is the same as a controller's.
     pub limiter: Limiter,
 }
 
 impl ItemOptions {
-    /// The defaults, under a name.
+    /// Creates the default options with a name.
     pub fn named(name: &str) -> Self {
         ItemOptions { handler: HandlerOptions::named(name), ..ItemOptions::default() }
     }
 
-    /// The same with other waits before retries.
+    /// Sets the delays before retries.
     #[must_use]
     pub fn limiter(mut self, limiter: Limiter) -> Self {
         self.limiter = limiter;
@@ -108,8 +105,8 @@ impl<T> Drop for Owner<T> {
     }
 }
 
-/// An acknowledged stream without its waits. Cloning it adds a consumer; dropping the last one removes the handler, and
-/// items that are in hand then can still be answered, to no effect but that they are counted.
+/// The non-blocking core of an acknowledged stream. Cloning adds a consumer, and dropping the last clone removes the
+/// handler. Acknowledging an item after that only updates the counters.
 pub struct ItemSource<T>(Arc<Owner<T>>);
 
 impl<T> Clone for ItemSource<T> {
@@ -120,7 +117,7 @@ impl<T> Clone for ItemSource<T> {
 
 /// What [`ItemSource::next_item`] found.
 pub enum NextItem<T> {
-    /// Deal with it.
+    /// An item to process.
     Item(Item<T>),
     /// Wait past this generation of the signal, or until the instant.
     Wait(u64, Option<Instant>),
@@ -134,13 +131,14 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         ItemSource::over(informer, options, None)
     }
 
-    /// Adds the handler, for the objects for which `keep` holds, by the rules of
-    /// [`Filter`](informer_core::filter::Filter): one that ceases to match is gone to who consumes, and given as that
-    /// if it was given before. An item says what passed last: while changes wait to be taken, the cache may have a
-    /// newer state, which is an item of its own then. What the cache has no more is gone at once.
+    /// Adds a handler for the objects that match `keep`. An object that was delivered and stops matching is delivered
+    /// as gone.
     ///
-    /// A panic of `keep` is counted and reported as a handler's, and the notification passed over. To take an item of a
-    /// filtered stream inside it is such a panic: other consumers wait for it.
+    /// An item holds the last state that passed the filter; a newer state in the cache follows as another item. An
+    /// object that has left the cache is gone at once.
+    ///
+    /// A panic in `keep` is reported as a panic of the handler, and the notification is skipped. Taking an item from a
+    /// filtered stream inside `keep` panics.
     pub fn filtered(
         informer: &InformerHandle<T>,
         options: ItemOptions,
@@ -253,18 +251,18 @@ impl<T> ItemSource<T> {
         self.0.0.channel.signal()
     }
 
-    /// How it stands. It is synced once each key of the initial state was answered, in whatever way. What
-    /// [`pending`](Registration::pending) counts was not moved over yet.
+    /// The handler's registration. It is synced once every key of the initial state was acknowledged in any way.
+    /// [`pending`](Registration::pending) counts the notifications that have not become items yet.
     pub fn registration(&self) -> &Registration {
         &self.0.0.registration
     }
 
-    /// Keys that are in hand or wait for a retry, or changed while they were in hand.
+    /// The number of keys that are in flight, wait for a retry, or changed while in flight.
     pub fn waiting(&self) -> usize {
         self.0.0.machine.lock().waiting()
     }
 
-    /// How often what has happened; `reconciles` are items that were given.
+    /// The stream's counters. `reconciles` is the number of items delivered.
     pub fn counts(&self) -> Counts {
         self.0.0.machine.lock().counts()
     }
@@ -332,12 +330,11 @@ impl<T> Shared<T> {
     }
 }
 
-/// What is to be dealt with of one key, by whoever has it: the newest object, or that it is gone. Until it is answered
-/// nobody else is given this key.
+/// The newest state of one key. No other consumer receives the key until this item is acknowledged.
 ///
-/// One that is dropped without an answer, as a panic does, counts as such in [`Counts::unanswered`] and comes again after
-/// the backoff.
-#[must_use = "dropped without an answer it counts as a failure, and comes again"]
+/// An item that is dropped unacknowledged, for example by a panic, counts in [`Counts::unanswered`] and is retried
+/// after a backoff.
+#[must_use = "an item that is dropped unacknowledged counts as a failure and is retried"]
 pub struct Item<T> {
     /// There until it is answered.
     given: Option<Given<T>>,
@@ -355,8 +352,8 @@ impl<T> Item<T> {
         self.given().key()
     }
 
-    /// The object as the cache had it when this was taken, or as it passed the [filter](ItemSource::filtered) last;
-    /// `None` if it is gone, or does not pass any more.
+    /// The cached object when the item was taken, or the last state that passed the [filter](ItemSource::filtered).
+    /// `None` if it is gone or no longer matches.
     pub fn object(&self) -> Option<&Obj<T>> {
         self.given().object()
     }
@@ -367,8 +364,8 @@ impl<T> Item<T> {
         !self.watched
     }
 
-    /// What this stream gave of the key before. It is always there if the object is gone: nobody is told of the end of
-    /// what was never given. Not the final state, which the server may not have sent.
+    /// The object that this stream last delivered for the key, which need not be its final state. Always set if the
+    /// object is gone, because deletions of undelivered objects are skipped.
     pub fn last(&self) -> Option<&Obj<T>> {
         self.given().last()
     }
@@ -383,22 +380,22 @@ impl<T> Item<T> {
         self.given().attempt()
     }
 
-    /// It is dealt with: the key comes again when it changes.
+    /// Reports success. The key is delivered again when it changes.
     pub fn done(self) {
         self.answer(Verdict::Done);
     }
 
-    /// It is dealt with, and comes again after `span` even if nothing changes.
+    /// Reports success, and delivers the key again after `span` even if it does not change.
     pub fn again_after(self, span: Duration) {
         self.answer(Verdict::RequeueAfter(span));
     }
 
-    /// It could not be dealt with: the key comes again after a backoff, with the newest state then, or when it changes.
+    /// Reports a failure. The key is delivered again with its newest state after a backoff, or when it changes.
     pub fn retry(self, reason: impl fmt::Display) {
         self.answer(Verdict::Retry(reason.to_string()));
     }
 
-    /// It cannot be dealt with: the key comes again when it changes.
+    /// Reports a permanent failure. The key is delivered again only when it changes.
     pub fn give_up(self, reason: impl fmt::Display) {
         self.answer(Verdict::GiveUp(reason.to_string()));
     }
@@ -426,11 +423,11 @@ impl<T> fmt::Debug for Item<T> {
     }
 }
 
-/// An acknowledged stream as a blocking iterator. Clones share the stream: each item goes to one of them. Dropping the
-/// last one removes the handler.
+/// An acknowledged stream as a blocking iterator. Each item goes to one clone, and dropping the last clone removes the
+/// handler.
 ///
-/// The iterator ends when the informer stops or the [registration](ItemSource::registration) is removed; items that were not
-/// given until then, retries among them, are not given.
+/// It ends, discarding pending items and retries, when the informer stops or the
+/// [registration](ItemSource::registration) is removed.
 #[must_use = "changes wait until they are taken, and dropping this removes it"]
 pub struct Items<T>(ItemSource<T>);
 
@@ -461,12 +458,12 @@ impl<T: Send + Sync + 'static> Items<T> {
         Items(ItemSource::filtered(informer, options, keep))
     }
 
-    /// The next item, waiting for it at most for `within`. `None` if none came, or if there will be none any more.
+    /// Waits for the next item. `None` after `within`, or when the iterator has ended.
     pub fn next_within(&mut self, within: Duration) -> Option<Item<T>> {
         self.wait(Some(deadline(Instant::now(), within)))
     }
 
-    /// Its counters, and how it stands.
+    /// The stream's counters and registration.
     pub fn source(&self) -> &ItemSource<T> {
         &self.0
     }

@@ -31,8 +31,8 @@ impl<T> Drop for Filtering<T> {
     }
 }
 
-/// A handler that is told of the objects for which `keep` holds, by the rules of [`Filter`]: one that crosses the border
-/// is added or deleted. A panic of `keep` counts as one of the handler.
+/// Wraps a handler in a [`Filter`]. An object that starts or stops matching `keep` is delivered as added or deleted. A
+/// panic in `keep` counts as a panic of the handler.
 pub fn filtered<T>(
     keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
     function: impl FnMut(&Notification<T>) + Send + 'static,
@@ -48,7 +48,7 @@ where
     }
 }
 
-/// The same for a function that makes a future: none of what it is not to be told of.
+/// Like [`filtered`], for an async handler. No future is created for a notification that is filtered out.
 #[cfg(feature = "async")]
 pub fn filtered_async<T, Fut>(
     keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,

@@ -10,10 +10,10 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::{Duration, Instant};
 
-/// What a handler would be told, as a blocking iterator. Dropping it removes the handler.
+/// An informer's notifications as a blocking iterator. Dropping it removes the handler.
 ///
-/// The iterator ends when the informer stops or the [registration](Self::registration) is removed; what was not taken
-/// until then is not delivered. The registration counts as synced when the event after the initial state is asked for.
+/// It ends, discarding pending events, when the informer stops or the [registration](Self::registration) is removed.
+/// The registration becomes synced when you request the first event after the initial state.
 #[must_use = "notifications pile up until they are taken, and dropping this removes it"]
 pub struct Events<T, E = Notification<T>> {
     feed: Feed<T>,
@@ -21,13 +21,13 @@ pub struct Events<T, E = Notification<T>> {
 }
 
 impl<T: Send + Sync + 'static> Events<T> {
-    /// The events of an informer.
+    /// Adds a handler for all objects of the informer.
     pub fn new(informer: &InformerHandle<T>, options: HandlerOptions) -> Self {
         Events { feed: Feed::new(informer, options, None), event: PhantomData }
     }
 
-    /// The events of the objects for which `keep` holds, by the rules of [`Filter`]: one that crosses the border is
-    /// added or deleted. A panic of `keep` is counted and reported as a handler's, and the notification passed over.
+    /// Adds a handler for the objects that match `keep`. An object that starts or stops matching is delivered as added
+    /// or deleted. A panic in `keep` is reported as a panic of the handler, and the notification is skipped.
     pub fn filtered(
         informer: &InformerHandle<T>,
         options: HandlerOptions,
@@ -37,14 +37,14 @@ impl<T: Send + Sync + 'static> Events<T> {
         Events { feed: Feed::new(informer, options, Some(filter)), event: PhantomData }
     }
 
-    /// The same with [`Delivery::Synced`] in its place, once, also for an empty collection.
+    /// Also yields [`Delivery::Synced`] once, after the initial state, even if that is empty.
     pub fn with_synced(self) -> Events<T, Delivery<T>> {
         Events { feed: self.feed, event: PhantomData }
     }
 }
 
 impl<T, E: Event<T>> Events<T, E> {
-    /// The next event, waiting for it at most for `within`. `None` if none came, or if there will be none any more.
+    /// Waits for the next event. `None` after `within`, or when the iterator has ended.
     pub fn next_within(&mut self, within: Duration) -> Option<E> {
         self.wait(Some(deadline(Instant::now(), within)))
     }
@@ -65,7 +65,7 @@ impl<T, E: Event<T>> Events<T, E> {
 }
 
 impl<T, E> Events<T, E> {
-    /// How it stands.
+    /// The handler's registration.
     pub fn registration(&self) -> &Registration {
         &self.feed.registration
     }

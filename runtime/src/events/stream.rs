@@ -15,11 +15,10 @@ use std::task::{Context, Poll, ready};
 /// Events in a row before other tasks get their turn, even if there are more.
 const BURST: u32 = 64;
 
-/// What a handler would be told, as a [`Stream`]. Dropping it removes the handler.
+/// An informer's notifications as a [`Stream`] for any executor. Dropping it removes the handler.
 ///
-/// The stream ends when the informer stops or the [registration](Self::registration) is removed; what was not taken
-/// until then is not delivered. The registration counts as synced when the event after the initial state is asked for.
-/// It needs no executor in particular.
+/// It ends, discarding pending events, when the informer stops or the [registration](Self::registration) is removed.
+/// The registration becomes synced when you request the first event after the initial state.
 ///
 /// ```
 /// use informer_runtime::events::EventStream;
@@ -41,12 +40,13 @@ pub struct EventStream<T, E = Notification<T>> {
 }
 
 impl<T: Send + Sync + 'static> EventStream<T> {
-    /// The events of an informer.
+    /// Adds a handler for all objects of the informer.
     pub fn new(informer: &InformerHandle<T>, options: HandlerOptions) -> Self {
         EventStream::over(Feed::new(informer, options, None))
     }
 
-    /// The events of the objects for which `keep` holds, as [`Events::filtered`](super::Events::filtered).
+    /// Adds a handler for the objects that match `keep`. An object that starts or stops matching is delivered as added
+    /// or deleted. A panic in `keep` is reported as a panic of the handler, and the notification is skipped.
     pub fn filtered(
         informer: &InformerHandle<T>,
         options: HandlerOptions,
@@ -61,21 +61,21 @@ impl<T, E> EventStream<T, E> {
         EventStream { feed, left: BURST, event: PhantomData }
     }
 
-    /// How it stands.
+    /// The handler's registration.
     pub fn registration(&self) -> &Registration {
         &self.feed.registration
     }
 }
 
 impl<T> EventStream<T> {
-    /// The same with [`Delivery::Synced`] in its place, once, also for an empty collection.
+    /// Also yields [`Delivery::Synced`] once, after the initial state, even if that is empty.
     pub fn with_synced(self) -> EventStream<T, Delivery<T>> {
         EventStream::over(self.feed)
     }
 }
 
 impl<T, E: Event<T>> EventStream<T, E> {
-    /// The next event; `None` if there will be none any more. Nothing is lost if the future is dropped.
+    /// Waits for the next event. `None` when the stream has ended. Dropping the future loses no event.
     pub async fn next(&mut self) -> Option<E> {
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }

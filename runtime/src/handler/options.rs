@@ -6,25 +6,24 @@ use informer_core::listener::{Overflow, Recreated};
 use informer_core::time::Duration;
 use std::fmt;
 
-/// [`HandlerOptions::on_synced`], for who calls it.
+/// The [`HandlerOptions::on_synced`] callback, as an adapter holds it.
 pub type OnSynced = Quiet<Arc<dyn Fn() + Send + Sync>>;
 
-/// How a handler is fed.
+/// The settings of one handler.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct HandlerOptions {
-    /// For reports.
+    /// The name in logs and reports. If it is empty, one is generated.
     pub name: String,
-    /// Repeat everything in this period; the informer's own if `None`. Zero is never.
+    /// The resync period. `None` uses the informer's, and zero turns resync off.
     pub resync: Option<Duration>,
-    /// What happens when the handler does not keep up. Under [`Overflow::Pause`] the informer waits for it:
-    /// [`held_up_by`](crate::informer::InformerHandle::held_up_by) names the handlers for which it does. What a handler has
-    /// taken for its next calls, up to eight notifications, does not count and is merged no more.
+    /// What happens when the handler falls behind. Under [`Overflow::Pause`],
+    /// [`held_up_by`](crate::informer::InformerHandle::held_up_by) names the handlers that block the informer. Up to
+    /// eight notifications that the handler has already claimed are neither counted nor coalesced.
     pub overflow: Overflow,
-    /// What it is told of an object that was deleted and made again unseen.
+    /// How an object that was deleted and recreated unseen is delivered.
     pub recreated: Recreated,
-    /// Called once, between the last notification of the initial state and the first one after it, where the
-    /// notifications are delivered.
+    /// Called once on the handler's thread or task, after the initial state and before any later notification.
     pub on_synced: Option<Arc<dyn Fn() + Send + Sync>>,
     pub(crate) on_quarantine: Option<OnQuarantine>,
 }
@@ -39,12 +38,12 @@ impl fmt::Debug for HandlerOptions {
 }
 
 impl HandlerOptions {
-    /// The defaults, under a name.
+    /// Creates the default options with a name.
     pub fn named(name: &str) -> Self {
         HandlerOptions { name: name.to_string(), ..HandlerOptions::default() }
     }
 
-    /// With another answer to a handler that does not keep up.
+    /// Sets what happens when the handler falls behind.
     ///
     /// ```
     /// use informer_core::listener::Overflow;
@@ -59,7 +58,7 @@ impl HandlerOptions {
         self
     }
 
-    /// With another way to be told of an object that was deleted and made again unseen.
+    /// Sets how an object that was deleted and recreated unseen is delivered.
     ///
     /// ```
     /// use informer_core::listener::Recreated;
@@ -74,7 +73,8 @@ impl HandlerOptions {
         self
     }
 
-    /// Repeats everything in this period; never if it is zero.
+    /// Sets this handler's resync period. Zero turns resync off.
+    #[doc(alias = "AddEventHandlerWithResyncPeriod")]
     #[must_use]
     pub fn with_resync(mut self, period: Duration) -> Self {
         self.resync = Some(period);

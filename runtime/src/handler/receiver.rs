@@ -17,17 +17,17 @@ pub struct Deliveries<T> {
     claimed: usize,
 }
 
-/// What is to be delivered, lent for as long as it is looked at. [`Delivery`](listener::Delivery) is the same for whoever keeps it.
+/// A borrowed delivery. [`Delivery`](listener::Delivery) is the owned form.
 #[derive(Debug)]
 pub enum Lent<'a, T> {
-    /// Tell the handler.
+    /// A change to pass to the handler.
     Notification(&'a Notification<T>),
     /// Everything that belonged to the initial state was delivered before. Comes once.
     Synced,
 }
 
 impl<T> Lent<'_, T> {
-    /// The same for whoever keeps it: two counted pointers.
+    /// Returns the owned form, which clones at most two object handles.
     pub fn to_owned(&self) -> listener::Delivery<T> {
         match self {
             Lent::Notification(notification) => listener::Delivery::Notification((*notification).clone()),
@@ -61,8 +61,7 @@ impl<T> Deliveries<T> {
         Deliveries { channel, walk: None, claimed: 0 }
     }
 
-    /// The next thing, if there is one. Asking for it says that the one before is done with. Takes no lock as long as it
-    /// is of the batch of the one before.
+    /// Finishes the previous delivery and returns the next, without waiting. Takes no lock within a batch.
     pub fn try_next(&mut self) -> Next<'_, T> {
         self.next_keeping(&mut Passed::default())
     }
@@ -177,7 +176,7 @@ impl<T> Deliveries<T> {
         Arc::clone(&self.channel)
     }
 
-    /// The next thing, waiting for it; `None` when the handler is closed.
+    /// Blocks until the next delivery. `None` when the handler is closed.
     pub fn next_blocking(&mut self) -> Option<Lent<'_, T>> {
         loop {
             // Not in the head of the match: it would be kept while this waits.
@@ -204,15 +203,14 @@ impl<T> Deliveries<T> {
         }
     }
 
-    /// Everything of the initial state was delivered, and its calls returned: calls the
-    /// [function](HandlerOptions::on_synced) that is to hear of it, and then says so. Whoever wakes on that finds a
-    /// panic of the function counted, and told by `tell`.
+    /// Calls [`on_synced`](super::HandlerOptions::on_synced), then marks the handler as synced. A panic in the callback
+    /// is counted and passed to `tell` first.
     pub fn synced(&self, on_synced: Option<OnSynced>, tell: impl FnOnce(&Observed<'_>)) {
         self.channel.synced(on_synced, tell);
     }
 
-    /// Counts a panic of the handler about what it was [lent](Self::try_next) last, and has `tell` tell of it; that item is
-    /// passed over.
+    /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `tell`. That delivery is
+    /// not repeated.
     pub fn mark_panic(&self, text: &str, tell: impl FnOnce(&Observed<'_>)) {
         let call = self.walk.as_ref().map_or(HandlerCall::Synced, |walk| HandlerCall::of(walk.current()));
         self.channel.mark_panic(call, text, tell);

@@ -14,7 +14,8 @@ use std::time::Instant;
 type Remove = dyn Fn(HandlerId) + Send + Sync;
 type Count = dyn Fn() -> (usize, RingStats) + Send + Sync;
 
-/// A handler that was added: ask it, or remove it. Dropping it leaves the handler in place.
+/// Inspects or removes a handler. Dropping it leaves the handler running.
+#[doc(alias = "ResourceEventHandlerRegistration")]
 #[derive(Clone)]
 pub struct Registration {
     shared: Arc<Shared>,
@@ -38,13 +39,13 @@ impl Registration {
         Registration { shared, remove, count: Arc::new(count), in_async_runtime }
     }
 
-    /// The name that the handler was given; may be empty.
+    /// The name from the handler's options, or a generated one such as `pods-1`. Never empty.
     pub fn name(&self) -> &str {
         &self.shared.name
     }
 
-    /// True once every `Added` of the initial state was delivered and its call returned; also after a panic in one of
-    /// them, and for an empty collection. It stays true.
+    /// True once the handler has returned or panicked for every object of the initial state, even an empty one. It
+    /// stays true.
     pub fn has_synced(&self) -> bool {
         self.shared.synced.load(Ordering::Acquire)
     }
@@ -54,29 +55,28 @@ impl Registration {
         self.shared.panics.load(Ordering::Relaxed)
     }
 
-    /// Changes that wait for the handler, without the few that it has claimed together with the one that it is told of. The
-    /// initial state and a resync are not counted: they are walks over the cache,
-    /// and no entries; [`has_synced`](Self::has_synced) says when the first is over.
+    /// The number of buffered notifications. It excludes the few that the handler has claimed, and the initial state
+    /// and resyncs, which are read from the cache. See also [`has_synced`](Self::has_synced).
     pub fn pending(&self) -> usize {
         (self.count)().0
     }
 
-    /// Counters of the handler's ring: the most that ever waited, what was merged, how often the informer was paused.
+    /// The buffer's peak length, and how often it coalesced notifications or paused the informer.
     pub fn stats(&self) -> RingStats {
         (self.count)().1
     }
 
-    /// Removes the handler, from anywhere, also from inside it. No notification is taken for it after this returns; the
-    /// call that runs, or whose notification was taken already, completes: [`is_finished`](Self::is_finished) tells
-    /// when. Doing it twice changes nothing.
+    /// Removes the handler. Can be called more than once, and from the handler itself. No further notification is taken
+    /// for it, but a call that has begun completes; [`is_finished`](Self::is_finished) says when.
+    #[doc(alias = "RemoveEventHandler")]
     pub fn remove(&self) {
         if !self.shared.removed.swap(true, Ordering::AcqRel) {
             (self.remove)(self.shared.id);
         }
     }
 
-    /// True once the handler was removed, or its informer stopped, and no call runs any more; of a stream of items, once none
-    /// is in hand. What a loop of one's own does with an event that it has taken is not known here.
+    /// True once the handler [is closed](Self::is_closed), no call is running and no item is unacknowledged. Work that
+    /// your own event loop does with an event is not tracked.
     pub fn is_finished(&self) -> bool {
         self.shared.finished.load(Ordering::Acquire)
     }
@@ -86,12 +86,12 @@ impl Registration {
         self.shared.removed.load(Ordering::Acquire)
     }
 
-    /// Waits on this thread until no call runs any more; for ever if the handler is never removed and its informer
-    /// never stopped, or if this thread has an item in hand.
+    /// Blocks until the handler [is finished](Self::is_finished). Never returns if it is never closed, or if this
+    /// thread holds an unacknowledged item.
     ///
     /// # Errors
     ///
-    /// [`Error::WouldDeadlock`] inside a handler or reconciler: it would wait for itself.
+    /// [`Error::WouldDeadlock`] inside a handler or reconciler, or on an async runtime.
     pub fn wait_finished(&self) -> Result<(), Error> {
         self.refuse_wait("wait_finished()")?;
         loop {
@@ -103,12 +103,12 @@ impl Registration {
         }
     }
 
-    /// Waits on this thread until the handler is synced, at most for `within`. False if the time was over before, or the handler
-    /// was removed, or its informer stopped, whatever call of it still runs.
+    /// Blocks until the handler has synced. Returns false after `within`, or as soon as it [is
+    /// closed](Self::is_closed).
     ///
     /// # Errors
     ///
-    /// [`Error::WouldDeadlock`] inside a handler or reconciler: it may wait for itself.
+    /// [`Error::WouldDeadlock`] inside a handler or reconciler, or on an async runtime.
     pub fn wait_synced(&self, within: Duration) -> Result<bool, Error> {
         self.refuse_wait("wait_synced()")?;
         let deadline = deadline(Instant::now(), within);
@@ -121,8 +121,8 @@ impl Registration {
         }
     }
 
-    /// Waits on a task until the handler is synced. False if it was removed, or its informer stopped, before, whatever call
-    /// of it still runs.
+    /// Waits until the handler has synced. Returns false as soon as it [is closed](Self::is_closed) without having
+    /// synced.
     #[cfg(feature = "async")]
     pub async fn synced(&self) -> bool {
         loop {

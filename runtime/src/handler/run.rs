@@ -1,5 +1,4 @@
-//! [`HandlerLoop`]: what delivers to one handler, a step at a time. Whose thread or task takes the steps, and how it waits,
-//! is an adapter's.
+//! [`HandlerLoop`]: delivers notifications to one handler, a step at a time. The adapter supplies the thread or task.
 
 use super::{Deliveries, Lent, Next, OnSynced};
 use crate::guard::{self, Quiet};
@@ -10,7 +9,7 @@ use informer_core::listener::Notification;
 
 /// The loop of one handler, without its thread or task.
 pub trait HandlerLoop: Send {
-    /// Delivers one thing, if there is one, and with a notification the few that were claimed together with it.
+    /// Delivers the next few notifications or the end of the initial state, without waiting.
     fn step(&mut self) -> Step;
     /// What to wait on after [`Step::Empty`].
     fn signal(&self) -> &Signal;
@@ -20,7 +19,7 @@ pub trait HandlerLoop: Send {
         true
     }
 
-    /// Delivers until the handler ends: the whole life of a thread that has nothing else to do.
+    /// Delivers on this thread until the handler is closed.
     fn run(&mut self) {
         loop {
             match self.step() {

@@ -15,11 +15,10 @@ use informer_core::store::Seen;
 use informer_core::time::Duration;
 use informer_core::{Key, Version};
 
-/// What adapters have of an informer, and whoever drives one by hand. A trait, so that it is not among the methods of an
-/// adapter's informer, which derefs to the handle.
+/// Informer methods for adapters and custom drivers. They are in a trait so that they do not appear on an adapter's
+/// informer, which derefs to the handle.
 pub trait ForAdapters<T> {
-    /// Counts what must end before a stop is done: its driver, requests and handlers. Not a loop of the user's own over
-    /// its events.
+    /// The wait group of the driver, requests and handlers. It does not include the user's own event loops.
     fn lives(&self) -> &Arc<Lives>;
 
     /// Adds a handler's channel; the caller runs the loop that empties it.
@@ -30,27 +29,25 @@ pub trait ForAdapters<T> {
     where
         F: FnMut(&Notification<T>) + Send + 'static;
 
-    /// Begins to wait until the cache stands for `version` or a later one.
+    /// Starts waiting until the cache is synced to `version` or later.
     fn catch_up_to(&self, version: &Version) -> CatchUp<T>;
 
-    /// Begins to wait until the cache has the object of `key` at `version` or a later one, or stands for one.
+    /// Starts waiting until the object at `key`, or the cache, has reached `version`.
     fn catch_up_with(&self, key: &Key, version: &Version) -> CatchUp<T, Seen<T>>;
 
-    /// Waits on this thread, at most for `within`, until the cache stands for `version` or a later one, and gives its lister:
-    /// what it reads is at least as new.
+    /// Blocks until the cache is synced to `version` or later, and returns its lister.
     ///
     /// # Errors
     ///
-    /// [`Error::Behind`] says what it has come to, and why it is of no use to wait on, or that the time is over.
-    /// [`Error::WouldDeadlock`] on a thread of an asynchronous runtime, and inside code that an informer waits for.
+    /// - [`Error::Behind`] after `within`, or as soon as waiting cannot help.
+    /// - [`Error::WouldDeadlock`] on a thread of an async runtime, and inside code that an informer waits for.
     fn wait_at_least(&self, version: &Version, within: Duration) -> Result<Lister<T>, Error>;
 
-    /// Waits on this thread, at most for `within`, until the cache has the object of `key` at `version` or a later one, or
-    /// stands for one: then the object may be gone, and [`Seen`] says so.
+    /// Blocks until the object at `key`, or the cache, has reached `version`. [`Seen`] says whether the object exists.
     ///
     /// # Errors
     ///
-    /// As [`wait_at_least`](Self::wait_at_least).
+    /// The same as [`wait_at_least`](Self::wait_at_least).
     fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error>;
 }
 

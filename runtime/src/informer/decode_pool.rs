@@ -1,16 +1,15 @@
 //! [`DecodePool`]: threads that decode large batches together with the driver.
 //!
-//! Decoding is nine tenths of a sync, and the items of a batch do not depend on one another. So a driver that has a large
-//! batch offers it, takes parts of it itself, and helpers take the others; when all parts are there it goes on. Nothing
-//! that is decided changes: a batch is still one step of one informer, and its items keep their order.
+//! Decoding is nine tenths of a sync, and the items of a batch are independent. The driver offers a large batch to the
+//! pool, decodes parts of it too, and continues when all parts are done. The batch remains one step, and its items keep
+//! their order.
 //!
 //! ```text
 //! driver ── offer ──► batches ◄── take a part ── helper          one part: 1/16 of a list's items
 //!    └─ take a part, take a part … ─► wait for the last part ─► join
 //! ```
 //!
-//! Threads are started by the first batch that could use them and end when the factory stops: an informer of little
-//! things never has one. Each driver offers one batch at a time, so as many batches wait as there are informers.
+//! Threads start with the first large batch, and end when the factory stops. Each driver offers one batch at a time.
 
 #[cfg(all(test, shuttle))]
 mod schedules;

@@ -18,7 +18,7 @@ type TypedTransform<T> = Arc<dyn Fn(&mut T) + Send + Sync>;
 /// Settings for every informer of a factory; see [`FactoryOptions::defaults`](crate::factory::FactoryOptions::defaults).
 ///
 /// A value in an [`InformerSpec`] overrides the default. Selectors and transforms add up.
-/// [`InformerSpec::without_defaults`] opts out. A manually fed informer takes only the resync period.
+/// [`InformerSpec::without_defaults`] opts out. A fed informer or custom source takes only the resync period.
 ///
 /// ```
 /// use informer_runtime::factory::FactoryOptions;

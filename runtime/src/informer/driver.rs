@@ -1,7 +1,6 @@
-//! [`Drive`]: one informer's machine with its store and rings, so that an adapter sees IO and nothing else.
+//! [`Drive`]: runs an informer's state machine, store and handler buffers, and leaves only IO to the adapter.
 //!
-//! An adapter is what stands between this and sockets, a clock, and threads or tasks. One without sockets, whose server
-//! has an answer ready:
+//! An adapter supplies sockets, a clock, and threads or tasks. This one has no sockets and a fixed response:
 //!
 //! ```
 //! use informer_core::reflector::{End, ListStrategy};
@@ -71,7 +70,7 @@ use informer_core::store::{Commit, Snapshot};
 use informer_core::time::{Deadline, Duration, Time};
 use informer_core::wire::{Head, Request, RequestId};
 
-/// What an adapter tells an informer.
+/// An input from the adapter.
 #[derive(Debug)]
 pub enum IoEvent<'a> {
     /// Begin.
@@ -80,13 +79,13 @@ pub enum IoEvent<'a> {
     Stop,
     /// Time passed, or commands wait.
     Tick,
-    /// The connection of a request stands.
+    /// A request's connection is established.
     Connected(RequestId),
-    /// The head of an answer.
+    /// The status and headers of a response.
     Head(RequestId, &'a Head),
-    /// A part of a body.
+    /// A chunk of a response body.
     Body(RequestId, &'a [u8]),
-    /// An answer, or the attempt to get one, is over.
+    /// The response has ended, or the request has failed.
     End(RequestId, &'a End),
 }
 
@@ -105,12 +104,12 @@ pub enum IoAction {
     Wait(Option<Deadline>),
 }
 
-/// The most bytes of a body that an adapter hands over, if they are there already, before it polls: small pieces then are
-/// decoded as one batch. Beyond it timers would wait.
+/// The most body bytes that an adapter passes in before it polls. Small chunks are then decoded as one batch; more
+/// would delay timers.
 pub const GATHER: usize = 256 * 1024;
 
-/// One informer, driven. [`handle`](Drive::handle) an event, then [`poll`](Drive::poll) until it says `Wait`. Parts of one
-/// body that are there already may be handed over together before the poll, up to [`GATHER`].
+/// An informer as its adapter sees it. [`handle`](Drive::handle) an event, then [`poll`](Drive::poll) until it returns
+/// `Wait`. Chunks of one body, up to [`GATHER`] bytes, may be handled together before polling.
 pub trait Drive: Send {
     /// Takes commands that wait, then the event.
     fn handle(&mut self, now: Time, event: IoEvent<'_>);
@@ -118,11 +117,11 @@ pub trait Drive: Send {
     fn poll(&mut self, now: Time) -> IoAction;
     /// True if the informer has stopped and needs no driver any more.
     fn is_stopped(&self) -> bool;
-    /// Counts one that must end before this informer has stopped: a thread or task that carries out a request.
+    /// Returns a guard for a request's thread or task. A stop of the informer waits until it is dropped.
     fn enter(&self) -> Option<Life> {
         None
     }
-    /// Nothing has come, and the adapter is about to wait. What was kept for the next event is let go of.
+    /// Frees what was kept for the next event. Call it before sleeping.
     fn rest(&mut self) {}
     /// The custom source that responds to this informer's requests in place of the server.
     fn source(&self) -> Option<Source> {
@@ -130,8 +129,8 @@ pub trait Drive: Send {
     }
 }
 
-/// The longest that an informer which runs lets its driver sleep: a suspend of the machine stops the clock that drivers
-/// sleep by, and nothing else wakes one whose watch is half-open since. Waking up costs a few microseconds.
+/// The longest that a running informer lets its driver sleep. The monotonic clock stops while the machine is suspended,
+/// and nothing else would reveal the half-open watch afterwards. A wake-up costs a few microseconds.
 pub const WALL_CLOCK_EVERY: Duration = Duration::from_secs(10);
 
 /// How far the wall clock and that of the drivers must part before the machine is told: clocks that are slewed part too,

@@ -28,12 +28,13 @@ impl<T> Clone for InformerHandle<T> {
 }
 
 impl<T: Send + Sync + 'static> InformerHandle<T> {
-    /// The collection.
+    /// The resource that this informer reads.
     pub fn resource(&self) -> &Resource {
         &self.0.resource
     }
 
-    /// Reads the cache.
+    /// Returns a handle that reads the cache.
+    #[doc(alias = "GetStore", alias = "GetIndexer")]
     pub fn lister(&self) -> Lister<T> {
         Lister::new(Arc::clone(&self.0.store))
     }
@@ -45,14 +46,13 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 
     /// Adds an index, before or after the start. It is complete when this returns.
     ///
-    /// The function returns a value, an `Option` or a `Vec`, of text, numbers, `bool`, [`Key`] or a
-    /// type of one's own ([`IndexValue`]); the index then speaks that type.
+    /// The function returns a string, a number, `bool`, a [`Key`](informer_core::Key) or your own [`IndexValue`], or an
+    /// `Option` or `Vec` of them. The index is queried with that type.
     ///
     /// # Panics
     ///
-    /// If there is an index of this name ([`try_index`](Self::try_index) is for those who cannot know), if the function
-    /// panics on an object that is cached already, or if this is called inside an index function or other code that a cache
-    /// calls while it changes.
+    /// Where [`try_index`](Self::try_index) returns an error.
+    #[doc(alias = "AddIndexers")]
     #[track_caller]
     pub fn index<V: IndexValues>(
         &self,
@@ -65,15 +65,13 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         }
     }
 
-    /// Adds an index, before or after the start. It is complete when this returns.
+    /// Like [`index`](Self::index), but returns errors. An object that makes the function panic later is quarantined.
     ///
     /// # Errors
     ///
-    /// If there is an index of this name; if the function panics on an object that is cached already. Later it runs
-    /// where objects are decoded: one on which it panics is quarantined.
-    ///
-    /// [`Error::WouldDeadlock`] inside an index function, and inside other code that a cache calls while it changes, such as
-    /// a comparison of contents: of this informer or another one. Reading the cache is allowed there.
+    /// - [`Error::Index`] if the name is taken, or the function panics on an object that is already cached.
+    /// - [`Error::WouldDeadlock`] inside an index function, or other code that any cache calls while it changes.
+    ///   Reading a cache is allowed there.
     pub fn try_index<V: IndexValues>(
         &self,
         name: &str,
@@ -92,68 +90,67 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         Ok(Index::new(Arc::clone(&self.0.store), name))
     }
 
-    /// Takes an index away.
+    /// Removes an index.
     ///
     /// # Errors
     ///
-    /// If there is none of this name; [`Error::WouldDeadlock`] as for [`try_index`](Self::try_index).
+    /// If no index has this name, and [`Error::WouldDeadlock`] as for [`try_index`](Self::try_index).
     pub fn remove_index(&self, name: &str) -> Result<(), Error> {
         self.0.store.remove_index(name)
     }
 
-    /// Reads an index that was added before, or will be; its values are texts. As long as there is none of this name,
-    /// [`Index::get`] finds nothing, as of a value that nobody has: [`Index::try_get`] tells the two apart, and
-    /// [`by_index_of`](Self::by_index_of) looks at once.
+    /// Returns a handle that queries the index `name` with strings. The index need not exist yet: until it does,
+    /// [`Index::get`] finds nothing and [`Index::try_get`] fails. [`by_index_of`](Self::by_index_of) checks at once.
     pub fn by_index(&self, name: &str) -> Index<T> {
         Index::new(Arc::clone(&self.0.store), name.to_string())
     }
 
-    /// Reads an index that was added before, with values of its type.
+    /// Returns a handle to an existing index with values of type `V`.
     ///
     /// # Errors
     ///
-    /// If there is none of this name, or its values are of another type.
+    /// If no index has this name, or its values have another type.
     pub fn by_index_of<V: IndexValue>(&self, name: &str) -> Result<Index<T, V>, Error> {
         self.0.store.inspect(|store| store.check_value_type::<V>(name))?;
         Ok(Index::new(Arc::clone(&self.0.store), name.to_string()))
     }
 
-    /// True once the first complete list is in the cache. It stays true.
+    /// True once the first complete list is in the cache. It stays true. A multi-namespace informer can be synced while
+    /// a namespace is not; see [`Namespaces::status`](super::Namespaces::status).
+    #[doc(alias = "HasSynced")]
     pub fn has_synced(&self) -> bool {
         self.0.status.synced.load(Ordering::Acquire)
     }
 
-    /// Where the informer stands.
+    /// What the informer is doing, such as listing, watching or backing off.
     pub fn phase(&self) -> Phase {
         *self.0.status.phase.lock()
     }
 
-    /// What failed since the last success, if anything.
+    /// The last failure since a watch was last opened.
     pub fn last_failure(&self) -> Option<Failure> {
         self.0.status.failure.lock().clone()
     }
 
-    /// When the server last sent anything to this informer, if it ever did: for a liveness probe of a program. A quiet
-    /// collection hears of a bookmark about once a minute, if its server sends any; [`phase`](Self::phase) says whether a
-    /// watch is open.
+    /// When the server last sent anything to this informer, for a liveness probe. A quiet collection gets a bookmark
+    /// about once a minute, if the server sends bookmarks. [`phase`](Self::phase) says whether a watch is open.
     pub fn last_contact(&self) -> Option<Instant> {
         self.instant(&self.0.status.health.last_contact)
     }
 
-    /// When the last event of a watch came, if any did. In a quiet collection that was days ago: no sign of a fault.
+    /// When the last watch event arrived. In a quiet collection, an old value does not indicate a fault.
     pub fn last_event(&self) -> Option<Instant> {
         self.instant(&self.0.status.health.last_event)
     }
 
-    /// Since when the cache is not kept up to date, if it is not: the first failure since a watch was last open.
-    /// [`last_failure`](Self::last_failure) says why. What is cached can be read all the same.
+    /// The time of the first failure since a watch was last open. The cache stays readable but may be stale;
+    /// [`last_failure`](Self::last_failure) says why.
     pub fn degraded_since(&self) -> Option<Instant> {
         self.instant(&self.0.status.health.degraded_since)
     }
 
-    /// The handlers that the informer waits for: more waits for each of them than its
-    /// [`Overflow::Pause`](informer_core::listener::Overflow::Pause) allows. While there is one, no event is taken, and the
-    /// cache stands still: for all handlers and readers. Empty otherwise.
+    /// The names of the handlers whose [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
+    /// While there is one, the cache is not updated for any handler or reader.
     pub fn held_up_by(&self) -> Vec<String> {
         self.0.status.held_up_by()
     }
@@ -162,16 +159,16 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         super::health::instant(cell, self.clock())
     }
 
-    /// Reads the store under its lock: `f` must be short and must not call user code. It must read nothing but what it is
-    /// given: a lister may wait for whoever waits to write, who waits for `f`. What would change a cache or wait for one is
-    /// refused inside, as inside an index function.
+    /// Calls `f` with the store under its read lock. Keep `f` short, and read only from its argument: a lister may
+    /// deadlock there behind a waiting writer. Calls that change a cache or wait for one return an error inside `f`.
     pub fn read<R>(&self, f: impl FnOnce(&Store<T>) -> R) -> R {
         let _store = lock_order::enter(Held::Store(Arc::clone(&self.0.status.subject)));
         self.0.store.read(f)
     }
 
-    /// The cache as it is now, for [`InformerSpec::preloaded`] of a later run; [`Saved::lines`] writes it. `None` before
-    /// there is anything.
+    /// Returns the current cache, for [`InformerSpec::preloaded`](super::InformerSpec::preloaded) in a later run;
+    /// [`Saved::lines`] serializes it. `None` while the cache has no resource version, and for a multi-namespace
+    /// informer.
     pub fn saved(&self) -> Option<Saved<T>> {
         let (snapshot, version) = self.read(|store| (store.snapshot(), store.version().to_version()));
         if version.is_empty() || self.0.namespaces.is_some() {
@@ -181,22 +178,24 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         Some(saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema))
     }
 
-    /// Lists the newest state again, whatever is cached: after a change of a conversion that changed no object.
+    /// Lists and decodes every object again, and delivers each as an update. Use it after a conversion webhook has
+    /// changed.
     pub fn refresh(&self) {
         _ = self.0.post(Command::Refresh);
     }
 
-    /// Stops this informer alone, and does not wait: its request is cancelled, and what is cached can be read as
-    /// before. Its handlers end when the driver has seen it: until then what waits may still be delivered. Asked for
-    /// again, the factory gives a fresh one, which the next start starts. May be called anywhere, and again. A
-    /// controller that has it among its sources stops, too: it would act on a cache that stands still.
+    /// Asks only this informer to stop, without waiting. Can be called anywhere, and more than once.
+    ///
+    /// Its request is cancelled, and the cache stays readable. Handlers may receive pending notifications until the
+    /// driver sees the stop. Controllers that use it as a source stop too. Requesting it from the factory again creates
+    /// a new informer.
     pub fn request_stop(&self) {
         if let Some(owner) = self.0.owner.upgrade() {
             owner.stop(&self.0);
         }
     }
 
-    /// True once the informer has stopped, or its factory.
+    /// True once the informer has stopped, alone or with its factory.
     pub fn is_stopped(&self) -> bool {
         self.0.status.stopped.load(Ordering::Acquire)
     }
@@ -211,13 +210,12 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 }
 
 impl<T: Object> InformerHandle<T> {
-    /// Adds an index of one label, before or after the start, and makes selectors that ask for this label cost the size
-    /// of their answer: [`Lister::matching`] uses it by itself. It is complete when this returns.
+    /// Indexes a label, before or after the start. [`Lister::matching`] then uses the index, so a selector that
+    /// requires the label takes time proportional to its result. The index is complete when this returns.
     ///
     /// # Panics
     ///
-    /// If the label is indexed already: [`try_label_index`](Self::try_label_index) is for those who cannot know. Where
-    /// [`index`](Self::index) would.
+    /// Where [`try_label_index`](Self::try_label_index) returns an error.
     #[track_caller]
     pub fn label_index(&self, label: &str) -> Index<T> {
         match self.try_label_index(label) {
@@ -226,11 +224,11 @@ impl<T: Object> InformerHandle<T> {
         }
     }
 
-    /// The same for a label that may be indexed already.
+    /// Like [`label_index`](Self::label_index), but returns errors.
     ///
     /// # Errors
     ///
-    /// If there is an index called `label:` and this name; [`Error::WouldDeadlock`] as for [`try_index`](Self::try_index).
+    /// If the index `label:<label>` exists, and [`Error::WouldDeadlock`] as for [`try_index`](Self::try_index).
     pub fn try_label_index(&self, label: &str) -> Result<Index<T>, Error> {
         self.add_index(IndexDef::label(label))
     }

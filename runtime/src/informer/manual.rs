@@ -1,31 +1,28 @@
-//! [`Feeder`]: an informer that is given its objects by hand, and reads no server.
+//! [`Feeder`]: populates an informer manually, without a server.
 //!
-//! For a cache of what is no Kubernetes API, for a store that threads share, and for the test of a controller. What users
-//! hold is the same [`InformerHandle`] as ever: listers, indexes, handlers of all forms, resync; a controller takes it for
-//! a source.
+//! Use it to cache data from outside Kubernetes, to share a store between threads, or to test a controller. The
+//! informer is an ordinary [`InformerHandle`] with listers, indexes, handlers and resync, and can be a controller's
+//! source.
+//!
+//! The calling thread applies the change: when a call returns, the cache and every handler's buffer have it. This works
+//! before the start too. The adapter attaches handlers, resyncs and stops while nothing is being fed. It never waits
+//! for a feeder, and a feeder waits only for another feeder or the adapter to finish a step.
+//!
+//! Input that is rejected is returned in [`Refused`]. In these cases the call succeeds:
+//!
+//! - An object that makes an index function panic is [quarantined](informer_core::reflector::Failure::quarantined) and
+//!   reported once per version. The last good object stays, marked stale, and the cache's version advances.
+//! - An object without a name is skipped and reported each time. The rest of the call is applied.
+//! - Deleting a key that is not cached, or has no name, does nothing.
+//!
+//! After a call with [`COMMIT_EVENTS`] or more changes, the replaced objects are dropped by the next call, which is
+//! cheaper than dropping them in a handler, or by the adapter after a few idle seconds.
 //!
 //! ```text
 //!  Feeder ── list, apply ──► ┌──────┐
 //!                            │ Seat │ ── whoever has it drives: commits, notifies, fires timers
 //!  adapter ── Drive ───────► └──────┘
 //! ```
-//!
-//! Whoever feeds carries out: when a call returns, the cache has what was fed, and each handler's ring has been told. It
-//! works before the start, too; the adapter is needed for what happens while nobody feeds: handlers that come and go,
-//! resyncs, the stop. It never waits for a feeder, and a feeder waits only while another one, or the adapter, drives.
-//!
-//! Nothing that is fed gets lost unseen. What is not taken comes back with the error ([`Refused`]). What is taken and cannot
-//! be an object of the cache is put aside, the call succeeds, and observers are told why
-//! ([`Failure::quarantined`](informer_core::reflector::Failure::quarantined)):
-//!
-//! - an object on which an index function panics, once per version. The last good object of its key stays, and counts as
-//!   stale until a newer one comes; the version of the cache moves on;
-//! - an object without a name, each time: nobody can ask for it. The rest of its call is applied;
-//! - a deletion of what the cache does not have, which includes one without a name, changes nothing, and nobody is told.
-//!
-//! What changes have replaced is dropped by whoever feeds next, in place of the handler that was told of it last: that is
-//! cheaper, as long as many come. After a call of fewer than [`COMMIT_EVENTS`] changes nothing is kept for that, and after
-//! a larger one until an adapter has had a turn without work, which is some seconds.
 //!
 //! ```
 //! use informer_core::fed::Change;
@@ -72,19 +69,16 @@ use informer_core::{Key, Obj, Version};
 use std::fmt;
 use std::time::Instant;
 
-/// Feeds one informer; its [`FactoryCore::fed`](crate::factory::FactoryCore::fed) made it. May be called from several
-/// threads, and from handlers, of this informer too: each call is whole before the next one begins.
+/// Populates an informer from [`FactoryCore::fed`](crate::factory::FactoryCore::fed). Several threads may call it,
+/// including the informer's own handlers; calls do not interleave. Dropping it leaves the informer running.
 ///
-/// Dropping it leaves the informer as it is.
+/// The input is trusted:
 ///
-/// The source is believed, so what it feeds decides, and not what the cache has:
-///
-/// - a change of an older version replaces the newer one, and handlers are told of it as of any other;
-/// - an object of [`list`](Self::list) at the uid and version that the cache has is the same one: the cache keeps its own,
-///   and nobody is told. A source that changes an object must give it another version, or [`apply`](Self::apply) it;
-/// - an object without a version always counts as changed, and the version for which the cache stands stays. That one, and
-///   of a whole list without a version, cannot be waited for;
-/// - another uid under the same key is another object: handlers are told of a deletion, then of an addition.
+/// - A change with an older version replaces a newer object, and is delivered like any other.
+/// - A [`list`](Self::list) ignores an object whose uid and version are already cached. To change an object, give it a
+///   new version or [`apply`](Self::apply) it.
+/// - An object without a version always counts as changed, does not move the cache's version, and cannot be waited for.
+/// - A new uid under the same key is delivered as a deletion and an addition.
 pub struct Feeder<T> {
     seat: Arc<Seat<T>>,
     inner: Arc<Inner<T>>,
@@ -97,13 +91,14 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         (Feeder { seat, inner }, drive)
     }
 
-    /// The complete state, which stands for `version`: what the cache has and the list has not is deleted, with an unknown
-    /// final state. An object at the uid and version that the cache has is the same one, and nobody is told of it. May be
-    /// empty, and so may the version: then it cannot be waited for.
+    /// Replaces the cache with `objects` at `version`. Missing objects are deleted with an unknown final state, and
+    /// those with an unchanged uid and version cause no notification. The list may be empty. So may the version, which
+    /// then cannot be waited for.
     ///
     /// # Errors
     ///
-    /// With all objects; nothing has changed then. See [`Refusal`].
+    /// Returns all objects and the [`Refusal`]. Nothing has changed.
+    #[doc(alias = "Replace")]
     pub fn list(
         &self,
         objects: impl IntoIterator<Item = Obj<T>>,
@@ -124,11 +119,11 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         }
     }
 
-    /// One change.
+    /// Applies one change.
     ///
     /// # Errors
     ///
-    /// With the change, which was not applied. See [`Refusal`].
+    /// Returns the change and the [`Refusal`].
     pub fn apply(&self, change: Change<T>) -> Result<(), Refused<Change<T>>> {
         let mut turn = match self.seat.wait() {
             Ok(turn) => turn,
@@ -143,23 +138,23 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         }
     }
 
-    /// That the object of `key` is gone, for a source that does not know its last state. Handlers are told of the deletion
-    /// with what the cache had (`final_state_known` is false); the version for which the cache stands stays. Of a key that
-    /// the cache does not have it changes nothing. Of a cluster-scoped object the name alone counts.
+    /// Deletes an object whose final state is unknown. Handlers receive the cached object with `final_state_known:
+    /// false`, and the cache's version stays. An unknown key is ignored, and so is the namespace of a cluster-scoped
+    /// object.
     ///
     /// # Errors
     ///
-    /// With the change, which was not applied. See [`Refusal`].
+    /// Returns the change and the [`Refusal`].
     pub fn delete(&self, key: &Key) -> Result<(), Refused<Change<T>>> {
         self.apply(Change::DeletedKey(key.clone()))
     }
 
-    /// Changes, in their order; cheaper than one by one. They are taken in parts of [`COMMIT_EVENTS`], and after each one
-    /// it is seen whether a handler is full.
+    /// Applies changes in order, faster than one by one. It checks for a full handler after every [`COMMIT_EVENTS`]
+    /// changes.
     ///
     /// # Errors
     ///
-    /// With the changes that were not applied, in their order; those before them were. See [`Refusal`].
+    /// Returns the remaining changes and the [`Refusal`]. The earlier ones were applied.
     pub fn apply_all(&self, changes: impl IntoIterator<Item = Change<T>>) -> Result<(), Refused<Vec<Change<T>>>> {
         // Whatever the iterator does, it does before this thread has the driver. The memory is not kept for the next
         // call: where nothing large is allocated for long, glibc merges all that was freed since at once, and the
@@ -183,7 +178,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         Refused { fed, informer: self.inner.status.subject.to_string(), why }
     }
 
-    /// What the cache stands for: the version of the last list, or of the last change that had one.
+    /// The cache's version: that of the last list, or of the last change that had one.
     pub fn version(&self) -> Version {
         self.inner.store.read(|store| store.version().to_version())
     }
@@ -193,13 +188,11 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         InformerHandle(Arc::clone(&self.inner))
     }
 
-    /// Waits on this thread until no handler is full, or the informer has stopped, at most for `within`; whether the next
-    /// call is taken is seen there.
+    /// Blocks until no handler is full, the informer stops, or `within` has passed. The next call may still be refused.
     ///
     /// # Errors
     ///
-    /// [`Error::WouldDeadlock`] inside a handler or reconciler, which may be the one that is full, and inside an
-    /// asynchronous runtime, where `room()` can be awaited.
+    /// [`Error::WouldDeadlock`] inside a handler or reconciler, and on an async runtime, where you can await `room()`.
     pub fn wait_room(&self, within: Duration) -> Result<(), Error> {
         guard::refuse_inside("wait_room()")?;
         if self.inner.in_async_runtime() {
@@ -216,7 +209,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         }
     }
 
-    /// The same for a task, for as long as its future is kept.
+    /// Waits until no handler is full or the informer stops, without a timeout.
     #[cfg(feature = "async")]
     pub async fn room(&self) {
         loop {
@@ -239,13 +232,13 @@ impl<T> fmt::Debug for Feeder<T> {
     }
 }
 
-/// What was not taken, and why.
+/// Input that a [`Feeder`] rejected, and the reason.
 pub struct Refused<F> {
-    /// What comes back.
+    /// The input that was not applied.
     pub fed: F,
-    /// What the informer keeps that did not take it, as in `lights.example.com`.
+    /// The informer's resource, as in `lights.example.com`.
     pub informer: String,
-    /// Why.
+    /// The reason.
     pub why: Refusal,
 }
 
@@ -264,7 +257,7 @@ impl<F> fmt::Debug for Refused<F> {
 impl<F> std::error::Error for Refused<F> {}
 
 impl<F> From<Refused<F>> for Error {
-    /// Lets go of what was not taken.
+    /// Drops the rejected input.
     fn from(refused: Refused<F>) -> Self {
         Error::NotFed { informer: refused.informer, why: refused.why }
     }

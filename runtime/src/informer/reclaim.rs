@@ -1,15 +1,13 @@
-//! [`Replaced`]: objects that events have replaced, until the threads that decode drop them.
+//! [`Replaced`]: defers dropping replaced objects to the threads that decode.
 //!
-//! Dropping a Pod gives back some 250 allocations, and decoding one takes as many. Done by one thread right after the
-//! other, the second uses the memory that the first has just had in its cache. Left to whoever holds an object last, which
-//! is a handler's thread, it is the other way round: cold memory, and two threads in each other's way at the allocator. A
-//! fifth of all time that an event of a watch takes is in that.
+//! Dropping a Pod frees about 250 allocations, and decoding one makes as many. A thread that does both reuses memory
+//! that is still in its processor cache. Dropping on a handler's thread instead causes cache misses and allocator
+//! contention, worth a fifth of the time of a watch event.
 //!
-//! So the driver keeps a handle of each batch that it hands to handlers ([`Batches`]). One that all of them have passed is
-//! taken apart, and objects that nobody else holds any more go to
-//! [`DecodePool::decode`](crate::informer::decode_pool::DecodePool::decode). Nothing is kept by a driver at rest. A busy one keeps alive as many
-//! objects as some batches have, and those that handlers have still to be told of: if it let go of these, a handler that is
-//! late would drop them itself, and that makes it later.
+//! The driver therefore keeps a handle to each batch ([`Batches`]). When all handlers have passed a batch, its unshared
+//! objects go to [`DecodePool::decode`](crate::informer::decode_pool::DecodePool::decode). An idle driver keeps
+//! nothing. A busy one keeps a few batches, plus those that handlers have not reached, so that a slow handler is not
+//! slowed further by dropping them.
 
 use crate::guard::{drop_each, drop_quietly};
 use informer_core::Obj;

@@ -73,7 +73,7 @@ impl<T: Object> InformerSpec<T> {
     /// Describes an informer for all objects of `T`.
     #[allow(clippy::new_without_default)] // what it reads depends on the type; nobody wants it by default
     pub fn new() -> Self {
-        const { assert!(!T::DYNAMIC, "this type stands for many resources: use InformerSpec::of(resource)") };
+        const { assert!(!T::DYNAMIC, "this type has no resource of its own: use InformerSpec::of(resource)") };
         InformerSpec::of(T::resource())
     }
 
@@ -287,15 +287,15 @@ impl<T: 'static> InformerSpec<T> {
         self
     }
 
-    /// A name of one's own for the form in which objects are saved, in place of the name of their type. To be changed with
-    /// the fields of the type, or with what the transform leaves of an object: what was saved before is then refused.
+    /// Names the format of saved objects, in place of the name of their type. Change it when the type's fields or the
+    /// transform change, so that older saved state is rejected.
     pub fn schema(mut self, schema: &str) -> Self {
         self.schema = Some(schema.to_string());
         self
     }
 
-    /// Reads the lines that [`Saved::lines`] of an earlier run of this informer gave, for [`preloaded`](Self::preloaded).
-    /// `build` makes a value of its JSON. To be called when scope, transform and schema are set.
+    /// Parses the output of [`Saved::lines`] for [`preloaded`](Self::preloaded). `build` creates a value from its JSON.
+    /// Call this after setting the namespace, selectors, transforms, schema and [defaults](Self::with_defaults).
     ///
     /// ```
     /// use informer_core::{DynamicObject, Object, Resource};
@@ -316,7 +316,7 @@ impl<T: 'static> InformerSpec<T> {
     ///
     /// # Errors
     ///
-    /// [`SavedError`] says which line is of no use, or that it is the state of another collection or form, and of which.
+    /// [`SavedError`] names the invalid line, or the other collection or schema that the state belongs to.
     pub fn read_saved<'a>(
         &self,
         lines: impl IntoIterator<Item = &'a str>,

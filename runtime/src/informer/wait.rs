@@ -1,16 +1,14 @@
-//! [`CatchUp`]: waiting until a cache has a write that we know of, for threads and tasks.
+//! [`CatchUp`]: waits on a thread or task until a cache has reached a resource version.
 //!
-//! Whether it has is the core's decision ([`Goal`]); here is what wakes the waiter: each change of the store, and the end
-//! of the informer. Adapters add the clock. A wait ends in one of these ways, and none of them is silence (I26):
+//! The core's [`Goal`] decides whether it has. This module wakes the waiter when the store changes or the informer
+//! stops, and adapters add the timeout. A wait fails with [`Behind`] if:
 //!
-//! - the cache stands for the version;
-//! - the informer is not started, unless it is fed by hand, or stops;
-//! - the versions cannot be compared, or the server was set back while we waited;
-//! - the time is over: [`Behind`] then says for what the cache stands, and what failed last.
+//! - the informer stops, or is neither started nor manually fed;
+//! - the versions cannot be compared, or the server is rolled back during the wait;
+//! - the timeout expires.
 //!
-//! It may be used inside a handler or a reconciler: the cache goes on without them. On tokio a callback is no task, and
-//! `Handle::current().block_on(informer.at_least(..))` waits there. Inside a decoder, a transform, an index function or an
-//! observer, for which an informer waits, time would pass in vain: what the cache has not yet is refused there.
+//! Handlers and reconcilers may wait; a callback on tokio uses `Handle::current().block_on(informer.at_least(..))`. The
+//! informer waits for decoders, transforms, index functions and observers, so waiting inside those is an error.
 
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -28,7 +26,7 @@ use std::time::{Duration, Instant};
 
 type Look<T, R> = Box<dyn FnMut(&Store<T>) -> Result<Option<R>, Unreachable> + Send>;
 
-/// A wait that has begun. While it exists, each change of the cache costs a wake-up; dropping it ends that.
+/// A wait in progress. Until it is dropped, each change of the cache costs a wake-up.
 #[must_use = "it does not wait by itself"]
 pub struct CatchUp<T, R = ()> {
     inner: Arc<Inner<T>>,
@@ -66,11 +64,11 @@ impl<T, R> CatchUp<T, R> {
         CatchUp { inner: Arc::clone(inner), wanted, look }
     }
 
-    /// What was waited for, or the generation of the informer's signal to wait past.
+    /// Returns the result, or the generation of the informer's signal to wait past.
     ///
     /// # Errors
     ///
-    /// [`Error::Behind`] if waiting is of no use; [`Error::WouldDeadlock`] inside code that an informer waits for.
+    /// [`Error::Behind`] if waiting cannot help, and [`Error::WouldDeadlock`] inside code that an informer waits for.
     pub fn check(&mut self) -> Result<Result<R, u64>, Error> {
         let status = &self.inner.status;
         let seen = status.moved.generation();
@@ -91,11 +89,11 @@ impl<T, R> CatchUp<T, R> {
         Err(self.behind(why))
     }
 
-    /// The end of a wait whose time is over: one more look.
+    /// Checks one last time after the timeout.
     ///
     /// # Errors
     ///
-    /// [`Error::Behind`] if that finds nothing, too.
+    /// [`Error::Behind`] if the version has still not arrived.
     pub fn late(&mut self) -> Result<R, Error> {
         self.check()?.map_err(|_| self.behind(Why::Late))
     }
@@ -142,12 +140,11 @@ impl<T, R> CatchUp<T, R> {
         }
     }
 
-    /// Waits on a task, for as long as its future is kept: the adapter has the clock, and calls [`late`](Self::late) in
-    /// the end.
+    /// Waits without a timeout. The adapter adds one, and calls [`late`](Self::late) when it expires.
     ///
     /// # Errors
     ///
-    /// As [`check`](Self::check).
+    /// The same as [`check`](Self::check).
     #[cfg(feature = "async")]
     pub async fn found(&mut self) -> Result<R, Error> {
         loop {

@@ -164,7 +164,7 @@ fn what_is_wrong_with_an_informer_that_is_fed_is_said_in_its_words() {
     let error = informer.catch_up_to(&at("7")).late().unwrap_err();
     assert_eq!(
         error.to_string(),
-        "the cache of lights.example.com has not come to version 7: the time is over; it stands for no version"
+        "the cache of lights.example.com has not reached version 7: timed out; it has no version"
     );
 }
 
@@ -182,7 +182,7 @@ fn what_is_fed_before_the_start_can_be_waited_for() {
     let error = informer.wait_at_least(&at("9"), Duration::from_secs(600)).err().unwrap();
     assert_eq!(
         error.to_string(),
-        "the cache of lights.example.com has not come to version 9: it was stopped; it stands for version 7"
+        "the cache of lights.example.com has not reached version 9: it was stopped; it is at version 7"
     );
 }
 

@@ -32,7 +32,7 @@ fn a_wait_on_an_informer_that_was_not_started_or_was_stopped_fails_at_once() {
     let error = behind(informer.wait_at_least(&version("7"), PATIENCE));
     assert_eq!(
         error.to_string(),
-        "the cache of pods has not come to version 7: it is not started; call start() after asking for an informer; it \
+        "the cache of pods has not reached version 7: it is not started; call start() after asking for an informer; it \
          has no complete list yet"
     );
     let mut hand = Hand::take(&factory);
@@ -43,7 +43,7 @@ fn a_wait_on_an_informer_that_was_not_started_or_was_stopped_fails_at_once() {
     let error = behind(informer.wait_for(&key("a"), &version("7"), PATIENCE));
     assert_eq!(
         error.to_string(),
-        "the cache of pods has not come to web/a at version 7: it was stopped; it stands for version 5"
+        "the cache of pods has not reached web/a at version 7: it was stopped; it is at version 5"
     );
 }
 
@@ -123,7 +123,7 @@ fn a_wait_whose_time_is_over_says_what_for_where_the_cache_stands_and_what_faile
     let error = behind(informer.wait_for(&key("a"), &version("7"), Duration::ZERO));
     assert_eq!((error.why.clone(), error.stands_for.as_str()), (Why::Late, "5"));
     let text = error.to_string();
-    for part in ["pods", "web/a at version 7", "the time is over", "stands for version 5", "that belongs to the test"] {
+    for part in ["pods", "web/a at version 7", "timed out", "is at version 5", "that belongs to the test"] {
         assert!(text.contains(part), "{part:?} is in {text:?}");
     }
 }

@@ -24,7 +24,7 @@ impl<T: Object> FedSpec<T> {
     /// Describes an informer for objects of `T`.
     #[allow(clippy::new_without_default)] // what it is of depends on the type; nobody wants it by default
     pub fn new() -> Self {
-        const { assert!(!T::DYNAMIC, "this type stands for many resources: use FedSpec::of(resource)") };
+        const { assert!(!T::DYNAMIC, "this type has no resource of its own: use FedSpec::of(resource)") };
         FedSpec::of(T::resource())
     }
 }

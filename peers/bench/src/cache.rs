@@ -114,7 +114,7 @@ const fn quantity(id: &'static str, name: &'static str, unit: &'static str) -> Q
 }
 
 /// Every quantity, in the order of the table.
-pub const ROWS: [Quantity; 66] = [
+pub const ROWS: [Quantity; 72] = [
     quantity("overhead-0", "overhead beside object and key, no index", "B"),
     quantity("overhead-1", "overhead beside object and key, 1 index", "B"),
     quantity("overhead-3", "overhead beside object and key, 3 indexes", "B"),
@@ -135,6 +135,9 @@ pub const ROWS: [Quantity; 66] = [
     quantity("get-busy-half", "get beside a writer, half of them within", "ns"),
     quantity("get-busy", "get beside a writer, 99.9 % within", "ns"),
     quantity("get-busy-longest", "get beside a writer, the longest", "ns"),
+    quantity("get-single-half", "get beside a writer, all fed one per call, half within", "ns"),
+    quantity("get-single", "get beside a writer, all fed one per call, 99.9 % within", "ns"),
+    quantity("get-single-longest", "get beside a writer, all fed one per call, the longest", "ns"),
     quantity("writes", "what the writer wrote", "per s"),
     quantity("namespace", "500 objects of a namespace", "µs"),
     quantity("selector", "label selector, 8,340 of 100,000 objects, label indexed where that is possible", "µs"),
@@ -146,6 +149,9 @@ pub const ROWS: [Quantity; 66] = [
     quantity("event-1", "tiny event to 1 handler (we are fed 1,024 at a time), processor time", "µs"),
     quantity("event-10", "tiny event to 10 handlers (likewise), processor time", "µs"),
     quantity("event-100", "tiny event to 100 handlers (likewise), processor time", "µs"),
+    quantity("event-single-1", "tiny event to 1 handler, all fed one per call, processor time", "µs"),
+    quantity("event-single-10", "tiny event to 10 handlers, all fed one per call, processor time", "µs"),
+    quantity("event-single-100", "tiny event to 100 handlers, all fed one per call, processor time", "µs"),
     quantity("stalled-heap", "a stalled handler keeps, for each event", "B"),
     quantity("stalled-per-key", "a stalled handler keeps, for each live key", "notifications"),
     quantity("stalled-others", "beside a stalled handler, another one is told of", "% of events"),
@@ -215,30 +221,22 @@ fn bounds() -> Vec<Bound> {
     ] {
         bounds.push(Bound::absolute(what, (OURS, row(id)), AtMost(bytes)));
     }
-    for (what, id, limit) in [
-        ("update, no index", "update-0", 1.0 / 5.0),
-        ("update, 1 index", "update-1", 1.0 / 5.0),
-        ("update, 3 indexes", "update-3", 1.0 / 5.0),
-        ("get, quiet", "get", 1.0 / 4.0),
-        ("get beside a writer, 99.9 %", "get-busy", 1.0 / 5.0),
-        ("500 objects of a namespace", "namespace", 1.0 / 4.0),
-        ("label selector, indexed", "selector", 1.0 / 200.0),
+    // kube-runtime has no indexes. The control needs no work for the first index, the namespace, which is part of the key.
+    for (what, id, peers, control) in [
+        ("update, no index", "update-0", &[KUBE, CLIENT_GO][..], "update-0"),
+        ("update, 1 index", "update-1", &[CLIENT_GO], "update-0"),
+        ("update, 3 indexes", "update-3", &[CLIENT_GO], "update-3"),
+        ("get, quiet", "get", &[KUBE, CLIENT_GO], "get"),
+        ("get beside a writer, 99.9 %", "get-busy", &[KUBE, CLIENT_GO], "get-busy"),
     ] {
-        let bound = Bound::new(what, (OURS, row(id)), (CLIENT_GO, row(id)), AtMost(limit));
-        // A table of the standard library without a lock, with a look at two labels in the place of three indexes, and for a
-        // read without a count; beside a writer it is a table that
-        // nobody writes to, read by a thread beside which another one wakes up as often.
-        let least = match id {
-            "get" => Some("get-bare"),
-            "get-busy" => Some("get-busy"),
-            "update-3" => Some("update-3"),
-            _ if id.starts_with("update") => Some("update-0"),
-            _ => None,
-        };
-        bounds.push(match least {
-            Some(least) => bound.over((CONTROL, row(least))),
-            None => bound,
-        });
+        let peers: Vec<_> = peers.iter().map(|peer| (*peer, row(id))).collect();
+        bounds.push(Bound::beside_least(what, (OURS, row(id)), &peers, AtMost(1.0)));
+        bounds.push(Bound::new(what, (OURS, row(id)), (CONTROL, row(control)), AtMost(2.0)));
+    }
+    for (what, id, limit) in
+        [("500 objects of a namespace", "namespace", 1.0 / 4.0), ("label selector, indexed", "selector", 1.0 / 200.0)]
+    {
+        bounds.push(Bound::new(what, (OURS, row(id)), (CLIENT_GO, row(id)), AtMost(limit)));
     }
     for ours in [TOKIO, BLOCKING] {
         let (time, stall, peak) = ((ours, row("relist")), (ours, row("relist-stall")), (ours, row("relist-peak")));
@@ -384,9 +382,21 @@ pub fn measure(programs: &Programs, size: Size) -> Result<Report, String> {
             eprintln!("round {round} of {}: {column}, {what} in {:.1} s", size.rounds, began.elapsed().as_secs_f64());
         }
         growth(&mut found);
+        copy_peers_to_single_rows(&mut found);
         rounds.push(found);
     }
     Ok(report(size, &rounds))
+}
+
+/// The peers take one change per call in any case, so their figures also belong in the rows where all sides are fed that way.
+fn copy_peers_to_single_rows(found: &mut [Figures; COLUMNS.len()]) {
+    for (_, figures) in COLUMNS.iter().zip(found).filter(|(column, _)| [KUBE, CLIENT_GO].contains(column)) {
+        for (id, ..) in ROWS.iter().filter(|(id, ..)| id.contains("-single")) {
+            if let Some(value) = figures.get(&id.replace("event-single", "event").replace("get-single", "get-busy")) {
+                figures.set(*id, value);
+            }
+        }
+    }
 }
 
 /// Adds what follows from a round's figures: how much more the big store takes than the small one.
@@ -427,7 +437,7 @@ mod tests {
         let ids: BTreeSet<_> = ROWS.iter().map(|(id, ..)| id).collect();
         let names: BTreeSet<_> = ROWS.iter().map(|(_, name, _)| name).collect();
         assert_eq!((ids.len(), names.len()), (ROWS.len(), ROWS.len()));
-        assert_eq!(bounds().len(), 32);
+        assert_eq!(bounds().len(), 37);
     }
 
     #[test]

@@ -10,7 +10,7 @@
 //! sides of one run, or a number of bytes or of things; one of them is a time, of which users must not see more.
 //!
 //! Here is the one home of tables, bounds and files of results; [`wire`] adds what is measured over the wire, [`cache`]
-//! what a cache costs that is read, indexed and listened to.
+//! what a cache costs that is read, indexed and listened to, and [`queue`] the work queue and reconciles.
 
 pub mod build;
 pub mod cache;
@@ -18,6 +18,7 @@ pub mod heap;
 pub mod latency;
 pub mod meter;
 pub mod pace;
+pub mod queue;
 pub mod report;
 pub mod run;
 pub mod side;

@@ -1,11 +1,11 @@
-//! `peers/run wire|cache [--quick]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
+//! `peers/run wire|cache|queue [--quick]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
 //! failed, 3 a peer cannot be built here.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, wire};
+use informer_peers::{Report, cache, queue, wire};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|cache [--quick]";
+const USAGE: &str = "usage: peers/run wire|cache|queue [--quick]";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -15,6 +15,8 @@ fn main() -> ExitCode {
         ["wire", "--quick"] => run_wire(wire::Size::QUICK),
         ["cache"] => run_cache(cache::Size::WHOLE),
         ["cache", "--quick"] => run_cache(cache::Size::QUICK),
+        ["queue"] => run_queue(queue::Size::WHOLE),
+        ["queue", "--quick"] => run_queue(queue::Size::QUICK),
         _ => {
             eprintln!("{USAGE}");
             return ExitCode::from(2);
@@ -49,4 +51,8 @@ fn run_wire(size: wire::Size) -> Result<Result<Report, String>, Unbuilt> {
 fn run_cache(size: cache::Size) -> Result<Result<Report, String>, Unbuilt> {
     let programs = cache::build()?;
     Ok(cache::measure(&programs, size))
+}
+
+fn run_queue(size: queue::Size) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(queue::measure(&queue::build()?, size))
 }

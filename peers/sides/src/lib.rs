@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `peers/run wire` | `ours-tokio`, `ours-blocking` | `bare` |
 //! | `peers/run cache` | `ours-cache`, `ours-heap` | `control` |
+//! | `peers/run queue` | `ours-queue` | `control-queue` |
 
 pub mod handlers;
 pub mod idle;

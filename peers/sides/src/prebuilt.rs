@@ -70,6 +70,11 @@ impl Prebuilt {
         self.feeder.apply_all(changes.map(Change::Applied)).expect("nobody is full");
     }
 
+    /// Feeds changes one per call, as the peers receive them.
+    pub fn apply_singly(&self, changes: impl Iterator<Item = Obj<TinyObject>>) {
+        changes.for_each(|object| self.feeder.apply(Change::Applied(object)).expect("no handler is full"));
+    }
+
     /// The number of the object that change `change` is of: scattered, and going round.
     pub fn of(&self, change: usize) -> usize {
         change % self.live * Tiny::STRIDE % self.live

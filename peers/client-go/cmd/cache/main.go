@@ -1,9 +1,10 @@
-// Command cache is client-go's cache in the jobs of `peers/run cache`:
+// Command cache is client-go's side of `peers/run cache` and `peers/run queue`:
 //
 //	cache overhead|store OBJECTS | scale SMALL BIG | events TO-1 TO-10 TO-100 | stalled EVENTS
 //	cache idle SERVER INFORMERS | relist SERVER OBJECTS
+//	cache cycle CALLS WAITING | delayed KEYS | reconcile OBJECTS
 //
-// It prints one line of JSON: a number for each row of the table in peers/bench/src/cache.rs that it measured.
+// It prints one line of JSON: a number for each row of the table in peers/bench/src/cache.rs or queue.rs that it measured.
 package main
 
 import (
@@ -38,6 +39,13 @@ func main() {
 		idle(found, args[1], side.Number(args[2]))
 	case is("relist", 2):
 		relist(found, args[1], side.Number(args[2]))
+	case is("cycle", 2):
+		found["cycle-empty"] = cycle(side.Number(args[1]), 0)
+		found["cycle-backlog"] = cycle(side.Number(args[1]), side.Number(args[2]))
+	case is("delayed", 1):
+		delayed(found, side.Number(args[1]))
+	case is("reconcile", 1):
+		reconcile(found, side.Number(args[1]))
 	default:
 		log.Fatal("usage: the head of cmd/cache/main.go")
 	}

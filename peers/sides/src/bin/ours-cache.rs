@@ -17,6 +17,7 @@ use informer_sides::prebuilt::{AT_ONCE, Prebuilt};
 use informer_sides::tiny::{TinyObject, key, object};
 use informer_sides::{PATIENCE, idle, relist};
 use std::hint::black_box;
+use std::sync::Arc;
 use std::sync::mpsc::channel;
 
 /// Updates and reads of one mean.
@@ -65,7 +66,7 @@ fn store(objects: usize) -> Figures {
         figures.set(format!("update-all-{indexes}"), versions.updates_together(indexes, objects));
     }
     drop(versions);
-    let fed = Prebuilt::new(objects);
+    let fed = Arc::new(Prebuilt::new(objects));
     fed.informer().label_index(Tiny::PART);
     fed.list();
     let lister = fed.informer().lister();
@@ -94,8 +95,14 @@ fn store(objects: usize) -> Figures {
     figures.set("selector", mean_ns(LONG_LISTS, select) / 1e3);
 
     let changes = 0..2 * WRITES * BUSY.as_secs() as usize;
-    let mut changes = changes.map(|change| object(fed.of(change), 2)).collect::<Vec<_>>().into_iter();
-    figures.add(busy(get, move |from, to| fed.apply(changes.by_ref().take(to - from))));
+    let build = || changes.clone().map(|change| object(fed.of(change), 2)).collect::<Vec<_>>().into_iter();
+    let (mut batched, writer) = (build(), Arc::clone(&fed));
+    figures.add(busy(get, move |from, to| writer.apply(batched.by_ref().take(to - from))));
+    let mut single = build();
+    let single = busy(get, move |from, to| fed.apply_singly(single.by_ref().take(to - from)));
+    for part in ["-half", "", "-longest"] {
+        figures.set(format!("get-single{part}"), single.get(&format!("get-busy{part}")).expect("it was measured"));
+    }
     figures
 }
 
@@ -233,7 +240,7 @@ fn scattered_names(size: usize, each: usize, name: fn(usize) -> String) -> impl 
 /// replaced; nothing is merged.
 fn events(runs: [(usize, usize); 3]) -> Figures {
     let mut figures = Figures::new();
-    for (handlers, events) in runs {
+    for ((handlers, events), single) in runs.into_iter().flat_map(|run| [(run, false), (run, true)]) {
         let fed = Prebuilt::new(LIVE);
         let (told, all_told) = channel();
         let registrations: Vec<_> = (0..handlers)
@@ -249,13 +256,17 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
         let changes: Vec<_> = (0..events).map(|change| object(fed.of(change), 2 + change as u64)).collect();
         let mut changes = changes.into_iter();
         let meter = Meter::start();
+        if single {
+            fed.apply_singly(&mut changes);
+        }
         while changes.len() > 0 {
             fed.apply(changes.by_ref().take(AT_ONCE));
         }
         for _ in 0..handlers {
             all_told.recv_timeout(PATIENCE).expect("every handler is told of every event");
         }
-        figures.set(format!("event-{handlers}"), meter.cpu().as_secs_f64() * 1e6 / events as f64);
+        let row = if single { "event-single" } else { "event" };
+        figures.set(format!("{row}-{handlers}"), meter.cpu().as_secs_f64() * 1e6 / events as f64);
     }
     figures
 }

@@ -1,0 +1,91 @@
+//! kube-runtime's scheduler and controller in the jobs of `peers/run queue`.
+
+use futures_util::stream::{self, LocalBoxStream};
+use futures_util::{FutureExt, StreamExt};
+use informer_peers::meter::Meter;
+use informer_peers::queue::{Queue, WORKERS, cycle, delayed, reconciles};
+use informer_peers::side::Figures;
+use kube::runtime::controller::{Action, Config, Controller};
+use kube::runtime::scheduler::{ScheduleRequest, scheduler};
+use kube::runtime::watcher::Event;
+use kube::runtime::{WatchStreamExt, reflector};
+use peer_kube_runtime::tiny::object;
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::future::ready;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+use tokio::time::Instant;
+
+fn main() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+    let _entered = runtime.enter();
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let words: Vec<&str> = args.iter().map(String::as_str).collect();
+    let number = |word: &str| word.parse().expect("a number");
+    let figures = match words[..] {
+        ["cycle", calls, waiting] => cycle::<Scheduler>(number(calls), number(waiting)),
+        ["delayed", keys] => delayed(number(keys), Scheduler::add_after),
+        ["reconcile", objects] => reconcile(number(objects)),
+        _ => panic!("usage: kube-runtime-queue cycle CALLS WAITING | delayed KEYS | reconcile OBJECTS"),
+    };
+    figures.print_and_exit()
+}
+
+struct Scheduler {
+    requests: Rc<RefCell<VecDeque<ScheduleRequest<Arc<str>>>>>,
+    due: LocalBoxStream<'static, Arc<str>>,
+    /// A key scheduled for "now" would wait for the timer's next millisecond.
+    past: Instant,
+}
+
+impl Default for Scheduler {
+    fn default() -> Self {
+        let (requests, past) = (Rc::new(RefCell::new(VecDeque::new())), Instant::now());
+        let source = Rc::clone(&requests);
+        // No waker is needed: requests are added only between polls.
+        let source = stream::poll_fn(move |_| {
+            source.borrow_mut().pop_front().map_or(Poll::Pending, |next| Poll::Ready(Some(next)))
+        });
+        Scheduler { requests, due: scheduler(source).boxed_local(), past }
+    }
+}
+
+impl Scheduler {
+    fn add_after(&mut self, message: Arc<str>, delay: Duration) {
+        self.requests.borrow_mut().push_back(ScheduleRequest { message, run_at: Instant::now() + delay });
+    }
+}
+
+impl Queue for Scheduler {
+    fn add(&mut self, message: Arc<str>) {
+        self.requests.borrow_mut().push_back(ScheduleRequest { message, run_at: self.past });
+    }
+
+    fn take(&mut self) -> Arc<str> {
+        let key = self.due.next().now_or_never();
+        let key = key.unwrap_or_else(|| tokio::runtime::Handle::current().block_on(self.due.next()));
+        // The buffer of requests is not the scheduler's memory.
+        self.requests.borrow_mut().shrink_to(16);
+        key.expect("the stream does not end")
+    }
+}
+
+fn reconcile(objects: usize) -> Figures {
+    let ((reader, writer), (count, wait)) = (reflector::store(), reconciles(objects));
+    let added = (0..objects).map(|n| Event::Apply(object(n, 2 + n)));
+    let events: Vec<_> = [Event::Init, Event::InitDone].into_iter().chain(added).map(Ok).collect();
+    let triggers = reflector(writer, stream::iter(events).chain(stream::pending())).applied_objects();
+    let reconciler = move |_, _| {
+        count();
+        ready(Ok::<_, Infallible>(Action::await_change()))
+    };
+    let controller =
+        Controller::for_stream(triggers, reader).with_config(Config::default().concurrency(WORKERS as u16));
+    let meter = Meter::start();
+    tokio::spawn(controller.run(reconciler, |_, _, _| Action::await_change(), Arc::new(())).count());
+    wait(meter)
+}

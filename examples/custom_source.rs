@@ -8,7 +8,7 @@
 //! so it lists again and finds the deletion that it missed. The source has no retry logic of its own.
 
 use informer_blocking::{InformerSpec, ListerWatcher, Object, ObjectMeta, Resource, RunningInformer};
-use informer_blocking::{SourceError, SourceEvent, Version};
+use informer_blocking::{Notification, SourceError, SourceEvent, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -103,11 +103,16 @@ impl ListerWatcher for Database {
     }
 }
 
-fn main() -> Result<(), informer_blocking::Error> {
+fn main() -> Result<(), Box<dyn std::error::Error>> {
     let database = Database::default();
     database.write(|table| table.set("attic", 24));
-    let sensors =
-        RunningInformer::start_from(database.clone(), InformerSpec::<Sensor>::new(), |event| println!("{event}"))?;
+    let (sender, deletions) = channel();
+    let sensors = RunningInformer::start_from(database.clone(), InformerSpec::<Sensor>::new(), move |event| {
+        println!("{event}");
+        if let Notification::Deleted { .. } = event {
+            _ = sender.send(event.key().to_string());
+        }
+    })?;
     sensors.synced(TIMEOUT)?;
     sensors.at_least(&database.write(|table| table.set("cellar", 11)), TIMEOUT)?;
 
@@ -123,6 +128,7 @@ fn main() -> Result<(), informer_blocking::Error> {
         table.log.clear();
     });
     let cached = sensors.at_least(&relisted, TIMEOUT)?.list();
+    assert_eq!(deletions.recv_timeout(TIMEOUT)?, "attic");
     sensors.stop(TIMEOUT)?;
 
     let cached: Vec<_> = cached.iter().map(|sensor| (sensor.metadata.name.as_str(), sensor.celsius)).collect();

@@ -10,7 +10,9 @@ use std::time::Duration;
 /// What `synced` says once something has failed.
 fn failure_of<T: Send + Sync + 'static>(watcher: &Watcher<T>) -> String {
     eventually(&format!("{} fails", watcher.name), || {
-        watcher.informer().last_failure().ok_or_else(|| format!("{}", watcher.informer().phase()))
+        // A rejected streaming list is followed at once by a paged list. Wait for that one to fail too.
+        let failure = watcher.informer().last_failure().filter(|failure| failure.retry_in != Some(Duration::ZERO));
+        failure.ok_or_else(|| format!("{}", watcher.informer().phase()))
     });
     let error = watcher.synced(Duration::from_millis(10)).expect_err("an informer without a list is not synced");
     println!("{}: {error}", watcher.name);

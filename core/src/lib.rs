@@ -48,6 +48,7 @@ mod event;
 pub mod fifo;
 mod guard;
 pub mod informer;
+pub mod leader;
 pub mod listener;
 pub mod lister;
 pub mod object;

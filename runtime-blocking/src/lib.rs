@@ -107,6 +107,7 @@ mod controller;
 mod driver;
 mod factory;
 mod informer;
+mod manager;
 mod request;
 mod shared;
 mod standalone;
@@ -116,6 +117,7 @@ pub use client::{Api, Client, EventRecorder};
 pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
+pub use manager::Manager;
 pub use runtime::informer::source::ListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -128,6 +130,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_blocking::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer};
+    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer, Manager};
     pub use informer_runtime::prelude::*;
 }

@@ -135,6 +135,7 @@ mod controller;
 mod factory;
 mod informer;
 mod items;
+mod manager;
 mod standalone;
 mod time;
 mod transport;
@@ -144,6 +145,7 @@ pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use items::ItemStream;
+pub use manager::Manager;
 pub use runtime::informer::source::AsyncListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -155,6 +157,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_tokio::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer};
+    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer, Manager};
     pub use informer_runtime::prelude::*;
 }

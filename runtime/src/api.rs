@@ -33,6 +33,7 @@ pub use condition::set_condition;
 pub use delete_options::{DeleteOptions, Preconditions, PropagationPolicy};
 pub use deletion::Deletion;
 pub use discovery::{ApiResource, Discovery, DiscoveryFailure, ResolveError};
+pub(crate) use event::micro_time;
 pub use list::{ListOptions, ObjectList};
 pub use operation::Operation;
 pub use options::{FieldValidation, PatchType};

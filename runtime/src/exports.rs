@@ -19,6 +19,9 @@ pub use crate::informer::manual::{FedSpec, Feeder, Refused};
 pub use crate::informer::source::{SourceError, SourceEvent};
 pub use crate::informer::{Health, InformerHealth};
 pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec, Namespaces};
+pub use crate::leader::LeaderElection;
+pub use crate::manager::{ManagerError, ManagerHandle, ManagerOptions, StopReason};
+pub use crate::observe::ElectionEvent;
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
 pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
 pub use crate::{Behind, Config, Error, Lagging};
@@ -49,3 +52,5 @@ pub use informer_core::saved::{Saved, SavedError};
 pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
 pub use informer_core::store::{IndexError, IndexValue, IndexValues, Lookup, Seen, Snapshot, Store, Undecodable};
 pub use informer_core::wire::{Limits, Request, Status, Verb};
+#[cfg(feature = "metrics")]
+pub use prometheus_client;

@@ -67,6 +67,7 @@ impl FactoryCore {
                 wake: Signal::new(),
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
+                on_response: options.on_response,
                 seed: options.seed.unwrap_or_else(random_seed),
                 defaults: options.defaults,
                 fixed_seed: options.seed,

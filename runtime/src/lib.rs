@@ -21,6 +21,8 @@ pub mod factory;
 pub mod guard;
 pub mod handler;
 pub mod informer;
+pub mod leader;
+pub mod manager;
 pub mod observe;
 pub mod prelude;
 #[cfg(all(test, shuttle))]

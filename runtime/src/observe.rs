@@ -1,11 +1,13 @@
 //! What can be seen from outside: requests, phases, failures, panics; and the clock.
 
+mod election;
 mod event;
 pub(crate) mod tracing;
 
 pub use crate::clock::WallClock;
 #[doc(hidden)]
 pub use crate::clock::{AsyncRuntime, Clock, random_seed};
+pub use election::ElectionEvent;
 pub use event::{Awaited, HandlerCall, Observed};
 
 use crate::guard;
@@ -29,3 +31,6 @@ pub type Observer = Arc<dyn Fn(&Observed<'_>) + Send + Sync>;
 
 /// Asked before each request; an error, or a panic, is taken for a connection that was refused. For fault injection in tests.
 pub type Gate = Arc<dyn Fn(&Request) -> io::Result<()> + Send + Sync>;
+
+/// Receives the status code of each response to an informer.
+pub(crate) type ResponseHook = Arc<dyn Fn(u16) + Send + Sync>;

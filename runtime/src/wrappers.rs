@@ -16,6 +16,7 @@ mod controller;
 mod factory;
 mod informer;
 mod items;
+mod manager;
 mod standalone;
 
 /// Expands to a `use` line for a doc example that names the adapter being compiled.

@@ -19,6 +19,7 @@ mod shared {
     pub(crate) mod front;
     mod informer;
     mod leave;
+    mod manager;
     mod panics;
     mod reconciles;
     mod sockets;

@@ -14,6 +14,7 @@ mod front;
 mod http2;
 mod informer;
 mod leave;
+mod manager;
 mod panics;
 mod paused;
 mod reconciles;

@@ -115,7 +115,7 @@ impl Reporter {
     }
 }
 
-fn micro_time(unix: Duration) -> String {
+pub(crate) fn micro_time(unix: Duration) -> String {
     format!("{}.{:06}Z", rfc3339(unix.as_secs()).trim_end_matches('Z'), unix.subsec_micros())
 }
 

@@ -2,7 +2,7 @@
 
 use crate::clock::{AsyncRuntime, WallClock};
 use crate::informer::InformerDefaults;
-use crate::observe::{Gate, Observer};
+use crate::observe::{Gate, Observer, ResponseHook};
 
 /// Options of a factory.
 #[derive(Clone, Default)]
@@ -25,6 +25,7 @@ pub struct FactoryOptions {
     /// The asynchronous runtime whose tasks drive the informers. For adapters.
     #[doc(hidden)]
     pub async_runtime: Option<AsyncRuntime>,
+    pub(crate) on_response: Option<ResponseHook>,
 }
 
 impl FactoryOptions {

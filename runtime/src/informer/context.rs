@@ -3,7 +3,7 @@
 use super::defaults::InformerDefaults;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
-use crate::observe::{Observed, Observer, tell};
+use crate::observe::{Observed, Observer, ResponseHook, tell};
 use crate::sync::{Arc, Signal};
 
 /// What all parts of one factory share.
@@ -13,6 +13,7 @@ pub(crate) struct Shared {
     /// Something that a waiter may be waiting for has changed.
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
+    pub(crate) on_response: Option<ResponseHook>,
     pub(crate) defaults: InformerDefaults,
     pub(crate) seed: u64,
     pub(crate) fixed_seed: Option<u64>,

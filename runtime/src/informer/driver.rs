@@ -412,6 +412,9 @@ impl<T: Send + Sync + 'static> Drive for InformerDriver<T> {
         self.begin();
         self.wall_clock(now);
         self.commands(now);
+        if let (IoEvent::Head(_, head), Some(hook)) = (&event, &self.shared.on_response) {
+            hook(head.status);
+        }
         let input = match event {
             IoEvent::Start => Input::Start,
             IoEvent::Stop => Input::Stop,

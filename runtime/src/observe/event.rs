@@ -1,5 +1,6 @@
 //! [`Observed`]: the events that an observer receives.
 
+use super::election::ElectionEvent;
 use crate::error::Lagging;
 use informer_core::Escaped;
 use informer_core::controller::{Finished, Overdue, OwnerScopeError, Verdict};
@@ -108,6 +109,13 @@ pub enum Observed<'a> {
     /// A setting has no effect: one from [the environment](crate::Config::ignored), reported when the factory is
     /// created, or one in an [`InformerSpec`](crate::informer::InformerSpec), reported when the informer is requested.
     Ignored(&'a str),
+    /// Something changed in a leader election.
+    Election {
+        /// The Lease.
+        lease: KeyRef<'a>,
+        /// What changed.
+        event: &'a ElectionEvent,
+    },
     /// A key was enqueued, but is not reconciled until its object decodes or is deleted. Reported once each time the key is held.
     ReconcileSkipped {
         /// The controller's name.
@@ -204,6 +212,7 @@ impl Observed<'_> {
             | Observed::FactoryDropped { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
+            Observed::Election { event, .. } => event.is_failure(),
             Observed::Request(_) | Observed::HeldUp { .. } | Observed::Resumed { .. } => false,
         }
     }
@@ -274,6 +283,7 @@ impl Observed<'_> {
                 "the factory was dropped, which stops {informers} informer(s) and {controllers} controller(s); \
                  keep it alive, or call stop() first"
             ),
+            Observed::Election { lease, event } => write!(f, "Lease {lease}: {event}"),
             Observed::Ignored(line) => f.write_str(line),
         }
     }

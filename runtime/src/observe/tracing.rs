@@ -25,7 +25,9 @@ pub(crate) fn observed(observed: &Observed<'_>) {
     match observed {
         Observed::Request(_) | Observed::Notice { .. } => {} // in the informer's span
         Observed::HeldUp { .. } | Observed::Resumed { .. } => quietly(|| tracing::info!(target: TARGET, "{observed}")),
+        Observed::Election { .. } if !observed.is_failure() => quietly(|| tracing::info!(target: TARGET, "{observed}")),
         Observed::Reconcile(_)
+        | Observed::Election { .. }
         | Observed::Overdue(_)
         | Observed::ControllerWaits { .. }
         | Observed::ControllerStopped { .. }

@@ -1,0 +1,194 @@
+//! The manager's probes, metrics and status page.
+
+use crate::support::*;
+use informer_blocking::ManagerHandle;
+use informer_blocking::prelude::*;
+use informer_blocking::prometheus_client::metrics::counter::ConstCounter;
+use informer_blocking::prometheus_client::registry::Registry;
+use informer_sim::Served;
+use serde_json::json;
+use std::io::{self, Write};
+use std::net::TcpStream;
+use std::process::Command;
+use std::{env, fs, thread};
+
+const MARKUP: &str = "the registry returned <h1>503</h1><script>document.title='x'</script> &amp;";
+const CONTENT: &str = "confidential";
+
+#[derive(serde::Deserialize)]
+struct StrictWidget {
+    metadata: Metadata,
+    size: u32,
+}
+
+impl Object for StrictWidget {
+    type Meta = Metadata;
+    fn resource() -> Resource {
+        Widget::resource()
+    }
+    fn metadata(&self) -> &Metadata {
+        &self.metadata
+    }
+}
+
+fn options() -> ManagerOptions {
+    ManagerOptions::new().handle_signals(false).listen(([127, 0, 0, 1], 0))
+}
+
+fn get(manager: &ManagerHandle, path: &str) -> (u16, String) {
+    let mut stream = TcpStream::connect(manager.local_addr().unwrap()).unwrap();
+    write!(stream, "GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
+    let response = io::read_to_string(stream).unwrap();
+    (response[9..12].parse().unwrap(), response.split_once("\r\n\r\n").unwrap().1.into())
+}
+
+/// Runs `check` on a leader with one key in each state: done, retrying, given up and undecodable.
+fn with_leader(options: ManagerOptions, check: impl FnOnce(&ManagerHandle, &Served)) {
+    let served = serve(server());
+    for (name, size) in [("shop", json!(1)), ("search", json!(2)), ("billing", json!(0)), ("legacy", json!(CONTENT))] {
+        let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"namespace": "web", "name": name}, "size": size});
+        served.with(|server, _| server.put(&StrictWidget::resource(), &widget.to_string()).unwrap());
+        put_in(&served, "web", name, CONTENT);
+    }
+    let election = LeaderElection::new("widget-operator").identity("replica-1");
+    let manager = Manager::new(client(&served.url()), options.leader_election(election)).unwrap();
+    let widgets =
+        Controller::new(manager.factory().informer::<StrictWidget>()).named("widget").start(|key, cx| {
+            match cx.get(&key).unwrap().size {
+                0 => Err(ReconcileError::give_up("size must be at least 1")),
+                1 => Ok(Outcome::done()),
+                _ => Err(ReconcileError::retry_after(MARKUP, Duration::from_secs(600))),
+            }
+        });
+    // Equal names must not produce duplicate series.
+    let others = ["web", "jobs"].map(|namespace| {
+        let maps = manager.factory().informer_with(impatient().namespace(namespace));
+        Controller::new(maps).named("config \"v2\"").start(|_, _| Ok(Outcome::done()))
+    });
+    let handle = manager.handle();
+    let run = thread::spawn(|| manager.run());
+    let finished = "workqueue_work_duration_seconds_count{controller=\"widget\",name=\"widget\"} 3";
+    eventually("all keys are reconciled", || {
+        widgets.is_idle() && others[0].is_idle() && get(&handle, "/metrics").1.contains(finished)
+    });
+    check(&handle, &served);
+    handle.stop();
+    run.join().unwrap().unwrap();
+}
+
+/// Returns the tool's standard output, or `None` if it is not installed.
+fn run_tool(command: &mut Command) -> Option<String> {
+    let result = command.output();
+    if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+        println!("skipped: {:?} is not on the PATH", command.get_program());
+        return None;
+    }
+    let output = result.unwrap();
+    assert!(output.status.success(), "{output:?}");
+    Some(String::from_utf8(output.stdout).unwrap())
+}
+
+#[test]
+fn probes_follow_the_manager_and_the_status_page_is_opt_in() {
+    let served = serve(server());
+    let manager = Manager::new(client(&served.url()), options()).unwrap();
+    manager.factory().informer::<ConfigMap>();
+    let handle = manager.handle();
+    let codes = || ["/healthz", "/readyz", "/metrics", "/status"].map(|path| get(&handle, path).0);
+    assert_eq!(codes(), [200, 503, 200, 404]);
+    let run = thread::spawn(|| manager.run());
+    eventually("ready", || codes() == [200, 200, 200, 404]);
+
+    let address = handle.local_addr().unwrap();
+    let error = |options| Manager::new(client(&served.url()), options).unwrap_err().to_string();
+    assert!(error(options().listen(address)).starts_with(&format!("cannot listen on {address}")));
+    assert!(error(ManagerOptions::new().status_page(true)).contains("require listen()"));
+    handle.stop();
+    run.join().unwrap().unwrap();
+}
+
+#[test]
+fn metrics_have_the_expected_values() {
+    let mut registry = Registry::default();
+    registry.register("own", "The user's metric", ConstCounter::new(7_u64));
+    with_leader(options().registry(registry), |manager, served| {
+        let (_, metrics) = get(manager, "/metrics");
+        let value = |series: &str| {
+            let values: Vec<_> = metrics.lines().filter_map(|line| line.strip_prefix(series)).collect();
+            assert_eq!(values.len(), 1, "{series} in\n{metrics}");
+            values[0].trim().parse::<f64>().unwrap()
+        };
+        let requests = |labels: &str| format!("rest_client_requests_total{{host=\"{}\",{labels}}}", served.addr());
+        for (series, expected) in [
+            ("own_total", 7),
+            (r#"controller_runtime_reconcile_total{controller="widget",result="success"}"#, 1),
+            (r#"controller_runtime_reconcile_total{controller="widget",result="error"}"#, 2),
+            (r#"controller_runtime_terminal_reconcile_errors_total{controller="widget"}"#, 1),
+            (r#"controller_runtime_reconcile_time_seconds_count{controller="widget"}"#, 3),
+            (r#"controller_runtime_max_concurrent_reconciles{controller="config \"v2\""}"#, 8),
+            (r#"workqueue_depth{controller="widget",name="widget"}"#, 0),
+            (r#"workqueue_retries_total{controller="widget",name="widget"}"#, 1),
+            (r#"informer_cache_objects{resource="configmaps"}"#, 4),
+            (r#"informer_quarantined_objects{resource="widgets.example.com"}"#, 1),
+            (r#"informer_relists_total{resource="configmaps"}"#, 0),
+            (r#"informer_staleness_seconds{resource="configmaps"}"#, 0),
+            (r#"leader_election_master_status{name="widget-operator"}"#, 1),
+            (&requests(r#"code="201",method="POST""#), 1),
+        ] {
+            assert_eq!(value(series), f64::from(expected), "{series}");
+        }
+        assert!(value(&requests(r#"code="200",method="GET""#)) >= 3.0, "the informers' requests count too");
+    });
+}
+
+#[test]
+fn metrics_pass_promtool() {
+    with_leader(options(), |manager, _| {
+        let folder = Folder::new("promtool");
+        let metrics = fs::File::open(folder.write("metrics", &get(manager, "/metrics").1)).unwrap();
+        run_tool(Command::new("promtool").args(["check", "metrics"]).stdin(metrics));
+    });
+}
+
+fn check_page(html: &str) {
+    for expected in [
+        "This replica is reconciling.",
+        "<td>web/billing</td><td>widgets.example.com</td><td>1</td><td>size must be at least 1</td><td>after a change</td>",
+        "&lt;h1&gt;503&lt;/h1&gt;&lt;script&gt;document.title='x'&lt;/script&gt; &amp;amp;</td><td>in ",
+        "<td>web/legacy</td>",
+        "<td>default/widget-operator</td><td>replica-1</td><td>replica-1</td>",
+    ] {
+        assert!(html.contains(expected), "{expected} in\n{html}");
+    }
+    for unexpected in [CONTENT, "<script", "web/shop"] {
+        assert!(!html.contains(unexpected), "{unexpected} in\n{html}");
+    }
+}
+
+#[test]
+fn status_page_explains_failing_keys_as_text_without_object_contents() {
+    with_leader(options().status_page(true), |manager, _| check_page(&get(manager, "/status").1));
+}
+
+/// `INFORMER_SCREENSHOT=$PWD/docs/status-page.png` also updates the picture in the manual.
+#[test]
+#[cfg(unix)]
+fn status_page_renders_in_chromium() {
+    use std::os::unix::fs::MetadataExt;
+    with_leader(options().status_page(true), |manager, _| {
+        let folder = Folder::new("chromium");
+        let own_file = folder.write("owner", "");
+        let mut chromium = Command::new("chromium");
+        chromium.args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync"]);
+        chromium.args(["--disable-background-networking", "--disable-component-update", "--window-size=1200,820"]);
+        chromium.arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1");
+        chromium.arg(format!("--user-data-dir={}", own_file.with_file_name("profile").display()));
+        // Chromium does not start with its sandbox as root.
+        chromium.args((own_file.metadata().unwrap().uid() == 0).then_some("--no-sandbox"));
+        chromium.args(env::var("INFORMER_SCREENSHOT").map(|file| format!("--screenshot={file}")));
+        chromium.arg("--dump-dom").arg(format!("http://{}/status", manager.local_addr().unwrap()));
+        if let Some(dom) = run_tool(&mut chromium) {
+            check_page(&dom);
+        }
+    });
+}

@@ -1,0 +1,3 @@
+//! [`Manager`]: runs an operator until SIGTERM.
+
+informer_runtime::manager!(async);

@@ -1,0 +1,11 @@
+//! Leader election over a Lease: its settings, and the driver of [`informer_core::leader`].
+
+mod elector;
+mod lease;
+mod options;
+
+#[doc(hidden)]
+pub use elector::{Elector, ElectorStep};
+#[doc(hidden)]
+pub use lease::{LEASES, LeaseCall};
+pub use options::LeaderElection;

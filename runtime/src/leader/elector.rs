@@ -1,0 +1,205 @@
+//! [`Elector`]: one election, shared by its request loop, its watch and the code that it guards.
+
+use super::lease::{LEASES, Lease, LeaseCall};
+use super::options::LeaderElection;
+use crate::clock::{Clock, random_seed, system_wall_clock};
+use crate::error::Error;
+use crate::factory::FactoryCore;
+use crate::informer::InformerSpec;
+use crate::observe::{ElectionEvent, Observed, Observer, tell};
+use crate::sync::{Arc, Mutex, Signal};
+use informer_core::leader::{Election, End, Input, Output, Response};
+use informer_core::listener::Notification;
+use informer_core::selector::FieldSelector;
+use informer_core::{DynamicObject, Key};
+use std::mem;
+use std::time::{Duration, Instant};
+
+/// A candidate for one Lease. A process can have several, and they can share one watch.
+pub struct Elector {
+    key: Key,
+    identity: String,
+    clock: Clock,
+    observer: Option<Observer>,
+    /// The clock is read under this lock, so that leadership cannot be renewed after somebody saw it expire.
+    state: Mutex<State>,
+    /// Wakes the request loop.
+    wake: Signal,
+    /// Notified when leadership starts and when the election ends.
+    changed: Arc<Signal>,
+}
+
+struct State {
+    election: Election,
+    lease: Lease,
+    has_led: bool,
+    is_writing: bool,
+    /// The last error, and whether it was a write's. A successful read does not clear the error of a write.
+    error: Option<(String, bool)>,
+}
+
+/// What the request loop does next.
+#[derive(Debug)]
+pub enum ElectorStep {
+    /// Make the call with this timeout, and pass its result to [`Elector::finish`].
+    Call(LeaseCall, Duration),
+    /// Wait past this generation of [`Elector::signal`], or until the instant.
+    Wait(u64, Option<Instant>),
+}
+
+impl Elector {
+    /// Creates a candidate that uses the clock, the observer and the `changed` signal of `factory`.
+    pub(crate) fn new(options: LeaderElection, factory: &FactoryCore) -> Result<Self, String> {
+        let (key, identity, timing) = options.resolve(&factory.config().namespace)?;
+        if factory.config().is_offline() {
+            return Err("the client is offline".into());
+        }
+        let election = Election::new(&identity, timing, random_seed());
+        Ok(Elector {
+            key,
+            identity,
+            clock: factory.clock(),
+            observer: factory.observer(),
+            state: Mutex::new(State {
+                election,
+                lease: Lease::default(),
+                has_led: false,
+                is_writing: false,
+                error: None,
+            }),
+            wake: Signal::new(),
+            changed: Arc::clone(factory.changed()),
+        })
+    }
+
+    /// The Lease's namespace and name.
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// This candidate's `holderIdentity`.
+    pub fn identity(&self) -> &str {
+        &self.identity
+    }
+
+    /// What the request loop waits on.
+    pub fn signal(&self) -> &Signal {
+        &self.wake
+    }
+
+    /// Returns the next step of the request loop, or `None` once the election has ended.
+    pub fn step(&self) -> Option<ElectorStep> {
+        let seen = self.wake.generation();
+        self.handle(Input::Tick);
+        let mut state = self.state.lock();
+        match state.election.poll_output() {
+            Output::Send { request, timeout } => {
+                let call = state.lease.call(self.key.name(), request, system_wall_clock());
+                state.is_writing = !matches!(call, LeaseCall::Get);
+                Some(ElectorStep::Call(call, timeout))
+            }
+            Output::Wait(until) => Some(ElectorStep::Wait(seen, until.and_then(|until| self.clock.instant(until)))),
+            Output::Ended(_) => None,
+        }
+    }
+
+    /// Takes the result of the last call.
+    pub fn finish(&self, result: Result<DynamicObject, Error>) {
+        let mut state = self.state.lock();
+        let response = match result.map(|object| object.parse::<Lease>()) {
+            Ok(Ok(lease)) => {
+                state.lease = lease;
+                Ok(Response::Lease(state.lease.record()))
+            }
+            Ok(Err(error)) => Err(format!("the response is not a valid Lease: {error}")),
+            Err(error) if error.is_not_found() => Ok(Response::NotFound),
+            Err(error) if error.is_conflict() => Ok(Response::Conflict),
+            Err(error) => Err(error.to_string()),
+        };
+        let is_write = state.is_writing;
+        match &response {
+            Ok(_) => _ = state.error.take_if(|(_, of_write)| is_write || !*of_write),
+            Err(error) => state.error = Some((error.clone(), is_write)),
+        }
+        drop(state);
+        self.handle(Input::Response(response.unwrap_or_else(|error| {
+            self.report(&ElectionEvent::RequestFailed(error));
+            Response::Failed
+        })));
+    }
+
+    /// Describes an informer of this Lease alone.
+    pub fn watch_spec(&self) -> InformerSpec<DynamicObject> {
+        let name = FieldSelector::eq("metadata.name", self.key.name()).expect("the name was validated");
+        InformerSpec::of(LEASES).namespace(self.key.namespace()).fields(&name)
+    }
+
+    /// Takes a notification from a Lease informer. Other Leases are ignored.
+    pub fn watched(&self, notification: &Notification<DynamicObject>) {
+        if notification.key() != self.key.borrowed() {
+            return;
+        }
+        if matches!(notification, Notification::Deleted { .. }) {
+            self.handle(Input::Watched(""));
+        } else if let Ok(lease) = notification.object().parse::<Lease>() {
+            self.handle(Input::Watched(&lease.record().holder));
+        }
+    }
+
+    /// Compares the clock with the renew deadline.
+    pub(crate) fn is_leader(&self) -> bool {
+        let state = self.state.lock();
+        state.election.is_leader(self.clock.now())
+    }
+
+    /// Returns when leadership expires (`None` if not leading), or why the election has ended.
+    pub(crate) fn check(&self) -> Result<Option<Instant>, End> {
+        self.handle(Input::Tick);
+        let election = &self.state.lock().election;
+        election.ended().map_or_else(|| Ok(election.leading_until().and_then(|until| self.clock.at(until))), Err)
+    }
+
+    pub(crate) fn holder(&self) -> Option<String> {
+        self.state.lock().election.holder().map(String::from)
+    }
+
+    pub(crate) fn last_error(&self) -> Option<String> {
+        self.state.lock().error.clone().map(|(error, _)| error)
+    }
+
+    pub(crate) fn handle(&self, input: Input<'_>) {
+        let is_tick = input == Input::Tick;
+        let mut state = self.state.lock();
+        let State { election, has_led, error, .. } = &mut *state;
+        if election.ended().is_some() {
+            return;
+        }
+        let previous = election.holder().map(String::from);
+        election.handle(self.clock.now(), input);
+        let ended = election.ended();
+        let event = if let Some(end) = ended {
+            has_led.then_some(ElectionEvent::StoppedLeading(end))
+        } else if election.leading_until().is_some() {
+            (!mem::replace(has_led, true)).then_some(ElectionEvent::StartedLeading)
+        } else if election.holder() != previous.as_deref() {
+            *error = None;
+            election.holder().map(|holder| ElectionEvent::NewLeader(holder.into()))
+        } else {
+            None
+        };
+        drop(state);
+        if ended.is_some() || !is_tick {
+            self.wake.notify();
+        }
+        if ended.is_some() || event.is_some() {
+            self.changed.notify();
+        }
+        if let Some(event) = event {
+            self.report(&event);
+        }
+    }
+
+    fn report(&self, event: &ElectionEvent) {
+        tell(self.observer.as_ref(), &Observed::Election { lease: self.key.borrowed(), event });
+    }
+}

@@ -1,0 +1,99 @@
+//! Converts between the election's records and the JSON of a Lease.
+
+use crate::api::micro_time;
+use informer_core::leader::{Record, Request};
+use informer_core::object::Metadata;
+use informer_core::{Resource, Version};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use std::time::Duration;
+
+/// The Lease resource.
+pub const LEASES: Resource = Resource::namespaced("coordination.k8s.io", "v1", "leases", "Lease");
+
+/// An API call on the Lease, with its body.
+#[derive(Debug)]
+pub enum LeaseCall {
+    /// `Api::get`.
+    Get,
+    /// `Api::create`.
+    Create(Value),
+    /// `Api::update`.
+    Update(Value),
+}
+
+/// A Lease. Fields that the election does not use are written back unchanged.
+#[derive(Clone, Default, Deserialize)]
+pub(super) struct Lease {
+    metadata: Metadata,
+    #[serde(default)]
+    spec: Spec,
+}
+
+#[derive(Clone, Default, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Spec {
+    holder_identity: Option<String>,
+    lease_duration_seconds: Option<u64>,
+    lease_transitions: Option<i32>,
+    acquire_time: Option<String>,
+    renew_time: Option<String>,
+    #[serde(flatten)]
+    other: Map<String, Value>,
+}
+
+impl Lease {
+    pub(super) fn record(&self) -> Record {
+        Record {
+            version: Version::new(&self.metadata.resource_version),
+            holder: self.spec.holder_identity.clone().unwrap_or_default(),
+            duration: Duration::from_secs(self.spec.lease_duration_seconds.unwrap_or_default()),
+        }
+    }
+
+    /// Builds the call for `request`. `self` is the Lease in the last response.
+    pub(super) fn call(&self, name: &str, request: Request, unix_now: Duration) -> LeaseCall {
+        match request {
+            Request::Get => LeaseCall::Get,
+            Request::Create(record) => LeaseCall::Create(Lease::default().body(name, record, unix_now)),
+            Request::Update(record) => LeaseCall::Update(self.clone().body(name, record, unix_now)),
+        }
+    }
+
+    fn body(self, name: &str, record: Record, unix_now: Duration) -> Value {
+        let Lease { mut metadata, mut spec } = self;
+        let now = micro_time(unix_now);
+        if spec.holder_identity.as_ref() != Some(&record.holder) {
+            let is_takeover = !record.version.is_empty() && !record.holder.is_empty();
+            spec.lease_transitions = Some(spec.lease_transitions.unwrap_or(0).saturating_add(is_takeover.into()));
+            spec.acquire_time = Some(now.clone());
+        }
+        spec.holder_identity = Some(record.holder);
+        spec.lease_duration_seconds = Some(record.duration.as_secs());
+        spec.renew_time = Some(now);
+        metadata.name = name.into();
+        json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec})
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn update_keeps_other_fields_and_counts_only_takeovers() {
+        let (before, now) = ("1970-01-01T00:00:00.000000Z", "1970-01-01T00:00:01.000042Z");
+        let metadata = json!({"name": "lock", "resourceVersion": "7", "labels": {"team": "a"}});
+        let spec = json!({"holderIdentity": "a", "leaseTransitions": 3, "acquireTime": before, "strategy": "x"});
+        let lease: Lease = serde_json::from_str(&json!({"metadata": metadata, "spec": spec}).to_string()).unwrap();
+        for (holder, transitions, acquired) in [("a", 3, before), ("b", 4, now), ("", 3, now)] {
+            let record = Record { holder: holder.into(), duration: Duration::from_secs(15), ..lease.record() };
+            let body = lease.clone().body("lock", record, Duration::from_micros(1_000_042));
+            let expected = json!({
+                "holderIdentity": holder, "leaseDurationSeconds": 15, "leaseTransitions": transitions,
+                "acquireTime": acquired, "renewTime": now, "strategy": "x",
+            });
+            assert_eq!((&body["metadata"], &body["spec"]), (&metadata, &expected));
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! [`LeaderElection`]: the settings of an election.
+
+use crate::clock::random_seed;
+use informer_core::Key;
+use informer_core::leader::{Timing, TimingError};
+use std::time::Duration;
+
+/// The Lease that the replicas of an operator compete for.
+///
+/// The operator needs the verbs `get`, `create`, `update`, `list` and `watch` on `leases.coordination.k8s.io`. Invalid
+/// settings are reported by `Manager::new`.
+#[derive(Clone, Debug)]
+#[must_use]
+#[doc(alias = "LeaderElectionConfig", alias = "LeaseLock")]
+pub struct LeaderElection {
+    name: String,
+    namespace: Option<String>,
+    identity: Option<String>,
+    timing: Result<Timing, TimingError>,
+}
+
+impl LeaderElection {
+    /// Uses the Lease called `name`, and creates it if necessary.
+    #[doc(alias = "LeaderElectionID")]
+    pub fn new(name: &str) -> Self {
+        LeaderElection { name: name.into(), namespace: None, identity: None, timing: Ok(Timing::default()) }
+    }
+
+    /// Sets the Lease's namespace. The default is the client's: that of the Pod, or of the kubeconfig context.
+    pub fn namespace(mut self, namespace: &str) -> Self {
+        self.namespace = Some(namespace.into());
+        self
+    }
+
+    /// Sets this replica's `holderIdentity`, which must be unique. The default is `$HOSTNAME` with a random suffix.
+    pub fn identity(mut self, identity: &str) -> Self {
+        self.identity = Some(identity.into());
+        self
+    }
+
+    /// Sets the durations described in [`Timing::new`]. The defaults are 15 s, 10 s and 2 s.
+    #[doc(alias = "LeaseDuration", alias = "RenewDeadline", alias = "RetryPeriod")]
+    pub fn timing(mut self, lease_duration: Duration, renew_deadline: Duration, retry_period: Duration) -> Self {
+        self.timing = Timing::new(lease_duration, renew_deadline, retry_period);
+        self
+    }
+
+    /// Validates the settings, and returns the Lease's key, the identity and the durations.
+    pub(super) fn resolve(self, default_namespace: &str) -> Result<(Key, String, Timing), String> {
+        let (name, namespace) = (&self.name, self.namespace.as_deref().unwrap_or(default_namespace));
+        if name.len() > 253 || !name.split('.').all(is_dns_label) {
+            return Err(format!("the Lease name {name:?} is not a lowercase DNS subdomain of at most 253 characters"));
+        }
+        if namespace.len() > 63 || !is_dns_label(namespace) {
+            return Err(format!("the namespace {namespace:?} is not a lowercase DNS label of at most 63 characters"));
+        }
+        let identity = self.identity.unwrap_or_else(|| {
+            let host = std::env::var("HOSTNAME").unwrap_or_else(|_| format!("pid-{}", std::process::id()));
+            format!("{host}_{:016x}", random_seed())
+        });
+        if identity.is_empty() {
+            return Err("the identity is empty".into());
+        }
+        Ok((Key::new(namespace, name), identity, self.timing.map_err(|error| error.to_string())?))
+    }
+}
+
+fn is_dns_label(label: &str) -> bool {
+    let alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    label.starts_with(alphanumeric)
+        && label.ends_with(alphanumeric)
+        && label.chars().all(|c| alphanumeric(c) || c == '-')
+}

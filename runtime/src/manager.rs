@@ -1,0 +1,24 @@
+//! The parts of a manager that are the same on every runtime: options, start and stop order, probes and metrics.
+
+mod exit;
+mod handle;
+mod hooks;
+#[cfg(feature = "http-server")]
+mod http;
+mod lifecycle;
+#[cfg(feature = "metrics")]
+mod metrics;
+mod options;
+#[cfg(feature = "metrics")]
+mod recorder;
+mod signals;
+
+pub use exit::{ManagerError, StopReason};
+#[doc(hidden)]
+pub use handle::ManagedFactory;
+pub use handle::ManagerHandle;
+#[doc(hidden)]
+pub use hooks::Hooks;
+#[doc(hidden)]
+pub use lifecycle::{ManagerCore, ManagerStep};
+pub use options::ManagerOptions;

@@ -1,0 +1,80 @@
+//! Why a manager stopped, or could not start.
+
+use crate::error::Error;
+use informer_core::Key;
+use informer_core::leader::End;
+use std::net::SocketAddr;
+use std::time::Duration;
+use std::{fmt, io};
+
+/// What caused a graceful shutdown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StopReason {
+    /// The process received SIGTERM or SIGINT.
+    Signal,
+    /// [`ManagerHandle::stop`](super::ManagerHandle::stop) was called, or the manager's factory was stopped.
+    Requested,
+}
+
+impl fmt::Display for StopReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            StopReason::Signal => "stopped by a signal",
+            StopReason::Requested => "stopped on request",
+        })
+    }
+}
+
+/// Why a manager failed. The process should exit with a non-zero status, so that Kubernetes restarts it.
+///
+/// `Debug` prints the same text as `Display`, so `main` can return this error.
+#[non_exhaustive]
+pub enum ManagerError {
+    /// The options are invalid, for this reason.
+    InvalidOptions(String),
+    /// The HTTP server could not listen on this address.
+    Listen(SocketAddr, io::Error),
+    /// The signal handlers could not be installed.
+    Signals(io::Error),
+    /// The caches did not sync within the sync timeout.
+    NotSynced(Error),
+    /// The informer of this collection panicked, so its cache is no longer updated.
+    InformerDied(String),
+    /// This replica was the leader and lost its Lease. Running reconciles were cancelled.
+    #[non_exhaustive]
+    LeaseLost {
+        /// The Lease.
+        lease: Key,
+        /// How it was lost.
+        cause: End,
+        /// The error of the last failed request for it, if there is one.
+        last_error: Option<String>,
+    },
+    /// Reconciles or handlers were still running after this shutdown timeout. The reconciles were cancelled, and the Lease
+    /// was left to expire.
+    ShutdownTimeout(Duration),
+}
+
+impl fmt::Display for ManagerError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ManagerError::InvalidOptions(reason) => write!(f, "invalid manager options: {reason}"),
+            ManagerError::Listen(address, error) => write!(f, "cannot listen on {address}: {error}"),
+            ManagerError::Signals(error) => write!(f, "cannot install the SIGTERM and SIGINT handlers: {error}"),
+            ManagerError::NotSynced(error) => write!(f, "{error}"),
+            ManagerError::InformerDied(subject) => write!(f, "the informer of {subject} panicked"),
+            ManagerError::LeaseLost { lease, cause, last_error } => {
+                write!(f, "lost the Lease {lease}: {cause}")?;
+                last_error.iter().try_for_each(|error| write!(f, "; last error: {error}"))
+            }
+            ManagerError::ShutdownTimeout(timeout) => {
+                write!(f, "reconciles or handlers were still running after the shutdown timeout of {timeout:?}")
+            }
+        }
+    }
+}
+
+informer_core::debug_is_display!(ManagerError);
+
+impl std::error::Error for ManagerError {}

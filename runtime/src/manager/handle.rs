@@ -1,0 +1,99 @@
+//! [`ManagerHandle`]: stops a manager and reads its state from other threads and tasks.
+
+use super::exit::{ManagerError, StopReason};
+use super::hooks::Hooks;
+use crate::factory::FactoryCore;
+use crate::leader::Elector;
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, OnceLock};
+use informer_core::leader::End;
+use std::fmt;
+use std::net::SocketAddr;
+
+/// An adapter's factory.
+pub trait ManagedFactory: Send + Sync {
+    /// Its informers and controllers.
+    fn core(&self) -> &FactoryCore;
+    /// `Factory::request_stop`.
+    fn request_stop(&self);
+}
+
+/// Stops a manager and reads its state. It is cheap to clone, and no method waits.
+#[derive(Clone)]
+pub struct ManagerHandle(pub(super) Arc<Shared>);
+
+pub(super) struct Shared {
+    pub(super) factory: Box<dyn ManagedFactory>,
+    pub(super) hooks: Arc<Hooks>,
+    pub(super) stop: OnceLock<StopReason>,
+    pub(super) address: OnceLock<SocketAddr>,
+}
+
+impl ManagerHandle {
+    /// Starts a graceful shutdown, as SIGTERM does. It can be called before `run`, and from a reconciler.
+    pub fn stop(&self) {
+        self.stop_for(StopReason::Requested);
+    }
+
+    /// Returns true if this replica holds the Lease at this moment. Without leader election, it is true from when the caches
+    /// have synced until the manager has stopped.
+    #[doc(alias = "Elected")]
+    pub fn is_leader(&self) -> bool {
+        self.0.hooks.may_reconcile()
+    }
+
+    /// Returns the identity of the Lease's holder, as last read from the server.
+    #[doc(alias = "GetLeader")]
+    pub fn leader(&self) -> Option<String> {
+        self.elector()?.holder()
+    }
+
+    /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too.
+    pub fn is_ready(&self) -> bool {
+        self.0.hooks.synced.load(Ordering::Acquire) && self.stop_reason().is_none() && self.is_healthy()
+    }
+
+    /// Returns the result of `/healthz`: false if an informer has panicked or the Lease was lost.
+    pub fn is_healthy(&self) -> bool {
+        self.lease_lost().or_else(|| self.informer_died()).is_none()
+    }
+
+    /// Returns the address of the HTTP server, if there is one. Use it to find the port after listening on port 0.
+    pub fn local_addr(&self) -> Option<SocketAddr> {
+        self.0.address.get().copied()
+    }
+
+    pub(super) fn factory(&self) -> &FactoryCore {
+        self.0.factory.core()
+    }
+
+    pub(super) fn elector(&self) -> Option<&Arc<Elector>> {
+        self.0.hooks.elector.get()
+    }
+
+    pub(super) fn stop_for(&self, reason: StopReason) {
+        self.0.stop.get_or_init(|| reason);
+        self.factory().changed().notify();
+    }
+
+    pub(super) fn stop_reason(&self) -> Option<StopReason> {
+        self.0.stop.get().copied().or_else(|| self.factory().is_stopping().then_some(StopReason::Requested))
+    }
+
+    pub(super) fn lease_lost(&self) -> Option<ManagerError> {
+        let elector = self.elector()?;
+        let cause = elector.check().err().filter(|end| !matches!(end, End::Released | End::Abandoned))?;
+        Some(ManagerError::LeaseLost { lease: elector.key().clone(), cause, last_error: elector.last_error() })
+    }
+
+    pub(super) fn informer_died(&self) -> Option<ManagerError> {
+        let dead = self.factory().lagging().into_iter().find(|informer| informer.dead)?;
+        Some(ManagerError::InformerDied(dead.subject))
+    }
+}
+
+impl fmt::Debug for ManagerHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ManagerHandle").field("is_leader", &self.is_leader()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,53 @@
+//! [`Hooks`]: what a manager installs in its client and its factory.
+
+use super::options::ManagerOptions;
+use crate::api::RequestHook;
+use crate::factory::FactoryOptions;
+use crate::leader::Elector;
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, OnceLock};
+use crate::transport::send_gate::WriteFence;
+
+/// The state behind the write fence, the run condition and the metrics. It is created before the factory.
+#[derive(Default)]
+pub struct Hooks {
+    pub(super) elector: OnceLock<Arc<Elector>>,
+    /// The caches have synced once.
+    pub(super) synced: AtomicBool,
+    /// The manager has stopped or is cancelling its reconciles.
+    pub(super) closed: AtomicBool,
+    #[cfg(feature = "metrics")]
+    pub(super) recorder: Arc<super::recorder::Recorder>,
+}
+
+impl Hooks {
+    /// The fence for the factory's client.
+    pub fn write_fence(self: &Arc<Self>) -> WriteFence {
+        let hooks = Arc::clone(self);
+        Arc::new(move || hooks.may_write())
+    }
+
+    /// The hook that measures API calls, if metrics are compiled in.
+    pub fn request_hook(&self) -> Option<RequestHook> {
+        #[cfg(feature = "metrics")]
+        return Some(self.recorder.request_hook());
+        #[cfg(not(feature = "metrics"))]
+        None
+    }
+
+    /// The user's factory options, extended to record metrics.
+    pub fn factory_options(&self, options: &ManagerOptions) -> FactoryOptions {
+        #[cfg(feature = "metrics")]
+        return self.recorder.instrument(options.factory.clone());
+        #[cfg(not(feature = "metrics"))]
+        options.factory.clone()
+    }
+
+    pub(super) fn may_reconcile(&self) -> bool {
+        self.synced.load(Ordering::Acquire) && self.may_write()
+    }
+
+    fn may_write(&self) -> bool {
+        !self.closed.load(Ordering::Acquire) && self.elector.get().is_none_or(|elector| elector.is_leader())
+    }
+}

@@ -1,0 +1,211 @@
+//! [`Server`]: sockets and threads around the HTTP/1.1 server of `ureq-proto`. Each connection serves one request.
+
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Weak};
+use http::{Method, Response, StatusCode, header};
+use std::collections::VecDeque;
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+use ureq_proto::server::{RecvRequestResult, Reply, SendResponseResult};
+
+/// One more connection closes the oldest, so that idle clients cannot make a liveness probe fail.
+const MAX_CONNECTIONS: usize = 64;
+const MAX_HEAD_BYTES: usize = 16 * 1024;
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause after `accept` fails, as it does while the process has no free file descriptor.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// Returns the content for a path.
+type Route = dyn Fn(&str) -> Content + Send + Sync;
+
+pub(super) struct Content {
+    status: StatusCode,
+    media_type: &'static str,
+    body: String,
+}
+
+impl Content {
+    pub(super) fn ok(media_type: &'static str, body: String) -> Self {
+        Content { status: StatusCode::OK, media_type, body }
+    }
+
+    pub(super) fn text(status: StatusCode, line: &str) -> Self {
+        Content { status, media_type: "text/plain; charset=utf-8", body: format!("{line}\n") }
+    }
+}
+
+/// Listens until it is dropped.
+pub(in crate::manager) struct Server {
+    address: SocketAddr,
+    closing: Arc<AtomicBool>,
+    acceptor: Option<JoinHandle<()>>,
+}
+
+impl Server {
+    pub(super) fn start(
+        address: SocketAddr,
+        route: impl Fn(&str) -> Content + Send + Sync + 'static,
+    ) -> io::Result<Self> {
+        let listener = TcpListener::bind(address)?;
+        let (address, closing) = (listener.local_addr()?, Arc::new(AtomicBool::new(false)));
+        let flag = Arc::clone(&closing);
+        let acceptor = spawn(move || accept(&listener, &flag, Arc::new(route)))?;
+        Ok(Server { address, closing, acceptor: Some(acceptor) })
+    }
+
+    pub(super) fn address(&self) -> SocketAddr {
+        self.address
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.closing.store(true, Ordering::Release);
+        let mut address = self.address;
+        if address.ip().is_unspecified() {
+            address.set_ip(if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
+        }
+        // A connection is the only portable way to interrupt `accept`.
+        if TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok() {
+            _ = self.acceptor.take().map(JoinHandle::join);
+        }
+    }
+}
+
+fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
+    thread::Builder::new().name("informer-http".into()).spawn(work)
+}
+
+fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
+    let close = |stream: Weak<TcpStream>| _ = stream.upgrade().map(|stream| stream.shutdown(Shutdown::Both));
+    let mut open: VecDeque<(Weak<TcpStream>, JoinHandle<()>)> = VecDeque::new();
+    for stream in listener.incoming().take_while(|_| !closing.load(Ordering::Acquire)) {
+        let Ok(stream) = stream.map(Arc::new) else {
+            thread::sleep(ACCEPT_BACKOFF);
+            continue;
+        };
+        open.retain(|(_, thread)| !thread.is_finished());
+        if open.len() >= MAX_CONNECTIONS
+            && let Some((oldest, thread)) = open.pop_front()
+        {
+            close(oldest);
+            _ = thread.join();
+        }
+        let (weak, route) = (Arc::downgrade(&stream), Arc::clone(&route));
+        // An error affects only this connection, which is closed.
+        open.extend(spawn(move || _ = respond(&stream, &*route)).map(|thread| (weak, thread)));
+    }
+    open.into_iter().for_each(|(stream, _)| close(stream));
+}
+
+fn respond(mut stream: &TcpStream, route: &Route) -> Result<(), Box<dyn std::error::Error>> {
+    stream.set_read_timeout(Some(IO_TIMEOUT))?;
+    stream.set_write_timeout(Some(IO_TIMEOUT))?;
+    let (mut reply, mut buffer, mut filled) = (Reply::new()?, vec![0; MAX_HEAD_BYTES], 0);
+    let request = loop {
+        match stream.read(&mut buffer[filled..])? {
+            0 => return Ok(()),
+            read => filled += read,
+        }
+        match reply.try_request(&buffer[..filled]) {
+            Ok((_, Some(request))) => break request,
+            Ok((_, None)) if filled < MAX_HEAD_BYTES => {}
+            Ok((_, None)) => return Ok(reject(stream, StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE)?),
+            Err(_) => return Ok(reject(stream, StatusCode::BAD_REQUEST)?),
+        }
+    };
+    let reply = match reply.proceed().ok_or("incomplete request")? {
+        RecvRequestResult::ProvideResponse(reply) => reply,
+        RecvRequestResult::RecvBody(reply) => reply.abandon(),
+        RecvRequestResult::Send100(reply) => reply.reject(),
+    };
+    let content = match [Method::GET, Method::HEAD].contains(request.method()) {
+        true => route(request.uri().path()),
+        false => Content::text(StatusCode::METHOD_NOT_ALLOWED, "only GET and HEAD are allowed"),
+    };
+    let mut reply = reply.provide(head(&content)?)?;
+    while !reply.is_finished() {
+        let length = reply.write(&mut buffer)?;
+        stream.write_all(&buffer[..length])?;
+    }
+    if let SendResponseResult::SendBody(_) = reply.proceed() {
+        stream.write_all(content.body.as_bytes())?;
+    }
+    Ok(finish(stream)?)
+}
+
+fn head(content: &Content) -> http::Result<Response<()>> {
+    Response::builder()
+        .status(content.status)
+        .header(header::CONTENT_TYPE, content.media_type)
+        .header(header::CONTENT_LENGTH, content.body.len())
+        .header(header::CONNECTION, "close")
+        .header(header::ALLOW, "GET, HEAD")
+        .header(header::CACHE_CONTROL, "no-store")
+        .header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
+        .header(
+            header::CONTENT_SECURITY_POLICY,
+            "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
+        )
+        .body(())
+}
+
+/// Responds to a request that could not be parsed, for which `ureq-proto` has no state.
+fn reject(mut stream: &TcpStream, status: StatusCode) -> io::Result<()> {
+    write!(stream, "HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")?;
+    finish(stream)
+}
+
+/// Closing a socket with unread input resets it, and the client could lose the response.
+fn finish(stream: &TcpStream) -> io::Result<()> {
+    stream.shutdown(Shutdown::Write)?;
+    io::copy(&mut stream.take(MAX_HEAD_BYTES as u64), &mut io::sink()).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn echo_server() -> Server {
+        Server::start((Ipv4Addr::LOCALHOST, 0).into(), |path| Content::text(StatusCode::OK, path)).unwrap()
+    }
+
+    /// Returns the status code followed by the body.
+    fn send(server: &Server, request: &str) -> String {
+        let mut stream = TcpStream::connect(server.address()).unwrap();
+        stream.write_all(request.as_bytes()).unwrap();
+        let response = io::read_to_string(stream).unwrap();
+        format!("{}{}", &response[9..12], response.split_once("\r\n\r\n").unwrap().1)
+    }
+
+    #[test]
+    fn server_routes_get_and_head_and_rejects_other_requests() {
+        let server = echo_server();
+        for (request, expected) in [
+            ("GET /a?verbose HTTP/1.1\r\nhost: x\r\n\r\n", "200/a\n"),
+            ("GET /a HTTP/1.0\r\n\r\n", "200/a\n"),
+            ("HEAD /a HTTP/1.1\r\nhost: x\r\n\r\n", "200"),
+            (
+                "POST /a HTTP/1.1\r\nhost: x\r\ncontent-length: 99999999999\r\n\r\nab",
+                "405only GET and HEAD are allowed\n",
+            ),
+            ("\x16\x03\x01\r\n\r\n", "400"),
+            (&format!("GET /a HTTP/1.1\r\ncookie: {}\r\n\r\n", "a".repeat(MAX_HEAD_BYTES)), "431"),
+        ] {
+            assert_eq!(send(&server, request), expected, "{request:.40}");
+        }
+    }
+
+    #[test]
+    fn idle_connections_do_not_block_requests_and_drop_frees_the_port() {
+        let server = echo_server();
+        let address = server.address();
+        let mut idle: Vec<_> = (0..MAX_CONNECTIONS).map(|_| TcpStream::connect(address).unwrap()).collect();
+        assert_eq!(send(&server, "GET /a HTTP/1.0\r\n\r\n"), "200/a\n");
+        assert_eq!(idle[0].read(&mut [0]).unwrap(), 0);
+        drop(server);
+        TcpListener::bind(address).unwrap();
+    }
+}

@@ -1,0 +1,151 @@
+//! The status page: why an object is, or is not, being reconciled.
+
+use crate::controller::{ControllerCore, KeyProblem};
+use crate::informer::InformerHealth;
+use crate::manager::handle::ManagerHandle;
+use crate::manager::metrics::errors;
+use std::fmt::Display;
+use std::time::{Duration, Instant};
+
+/// Per controller.
+const MAX_KEYS: usize = 200;
+/// Per table cell.
+const MAX_CHARS: usize = 1_000;
+
+const HEAD: &str = concat!(
+    "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">",
+    "<title>Operator status</title><style>",
+    include_str!("status_page.css"),
+    "</style>",
+);
+
+pub(super) fn render(manager: &ManagerHandle) -> String {
+    let (factory, mut page) = (manager.factory(), Page(HEAD.into()));
+    let controllers = factory.controllers();
+    page.element("h1", "Operator status");
+    page.element("p", summary(manager));
+
+    let problems: Vec<_> = controllers.iter().map(|one| (one.name(), one.problems(MAX_KEYS + 1))).collect();
+    page.table(
+        "Failing and waiting keys",
+        ["Controller", "Key", "Trigger", "Failures", "Last error", "Next retry"],
+        problems.iter().flat_map(|(name, keys)| keys.iter().take(MAX_KEYS).map(|key| problem_row(name, key))),
+    );
+    for (name, _) in problems.iter().filter(|(_, keys)| keys.len() > MAX_KEYS) {
+        page.element("p", format_args!("Only the first {MAX_KEYS} keys of {name} are shown."));
+    }
+    page.table(
+        "Controllers",
+        ["Name", "State", "Queued", "Delayed", "Busy workers", "Longest running", "Reconciles", "Errors"],
+        controllers.iter().map(|controller| controller_row(controller, manager.is_leader())),
+    );
+    page.table(
+        "Informers",
+        ["Scope", "State", "Objects", "Undecodable", "Relists", "Last contact", "Last error"],
+        factory.health().informers.iter().map(|informer| informer_row(informer, factory.clock().instant_now())),
+    );
+    page.table(
+        "Leader election",
+        ["Lease", "This replica", "Leader", "Last error"],
+        manager.elector().map(|elector| {
+            let leader = elector.holder().unwrap_or_else(|| "unknown".into());
+            [elector.key().to_string(), elector.identity().into(), leader, elector.last_error().unwrap_or_default()]
+        }),
+    );
+    page.0
+}
+
+fn summary(manager: &ManagerHandle) -> &'static str {
+    if manager.stop_reason().is_some() || !manager.is_healthy() {
+        "This replica is stopping and starts no more reconciles."
+    } else if !manager.is_ready() {
+        "This replica does not reconcile until all informers have synced."
+    } else if !manager.is_leader() {
+        "This replica is a standby and does not reconcile. Failing keys are listed on the leader's page."
+    } else {
+        "This replica is reconciling."
+    }
+}
+
+fn problem_row(controller: &str, problem: &KeyProblem) -> [String; 6] {
+    let KeyProblem { key, trigger, attempts, message, retry_in, .. } = problem;
+    let retry = retry_in.map_or("after a change".into(), |delay| format!("in {}", seconds(delay)));
+    [controller.into(), key.to_string(), trigger.clone(), attempts.to_string(), message.clone(), retry]
+}
+
+fn controller_row(controller: &ControllerCore, is_leader: bool) -> [String; 8] {
+    let status = controller.status();
+    let state = match (controller.is_stopping(), status.started, is_leader) {
+        (true, _, _) => "stopped",
+        (false, false, _) => "waiting for informers",
+        (false, true, false) => "standby",
+        (false, true, true) => "running",
+    };
+    [
+        controller.name().into(),
+        state.into(),
+        status.depth.to_string(),
+        status.delayed.to_string(),
+        format!("{} of {}", status.active, status.workers),
+        if status.active > 0 { seconds(status.longest_running) } else { String::new() },
+        status.counts.reconciles.to_string(),
+        errors(&status.counts).to_string(),
+    ]
+}
+
+fn informer_row(informer: &InformerHealth, now: Instant) -> [String; 7] {
+    let age = |since| seconds(now.saturating_duration_since(since));
+    let state = match informer.degraded_since {
+        _ if !informer.synced => format!("not synced ({})", informer.phase),
+        _ if !informer.blocked_by.is_empty() => format!("blocked by {}", informer.blocked_by.join(", ")),
+        Some(since) => format!("stale for {} ({})", age(since), informer.phase),
+        None => informer.phase.to_string(),
+    };
+    // Other messages, such as decode errors, may quote an object.
+    let error = informer.failure.as_ref().map(|failure| match failure.code {
+        400..500 => format!("{} {}: {}", failure.code, failure.reason, failure.message),
+        _ => format!("{}; see the log", failure.reason),
+    });
+    [
+        informer.subject.clone(),
+        state,
+        informer.objects.to_string(),
+        informer.quarantined.to_string(),
+        informer.lists.saturating_sub(1).to_string(),
+        informer.last_contact.map_or("never".into(), |at| format!("{} ago", age(at))),
+        error.unwrap_or_default(),
+    ]
+}
+
+fn seconds(duration: Duration) -> String {
+    format!("{:.1} s", duration.as_secs_f64())
+}
+
+/// HTML under construction. All variable text goes through [`element`](Self::element), and none into attributes.
+struct Page(String);
+
+impl Page {
+    fn element(&mut self, tag: &'static str, text: impl Display) {
+        let mut text = text.to_string();
+        if let Some((end, _)) = text.char_indices().nth(MAX_CHARS) {
+            text.replace_range(end.., "…");
+        }
+        let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+        self.0 += &format!("<{tag}>{text}</{tag}>");
+    }
+
+    fn table<const N: usize>(&mut self, title: &str, columns: [&str; N], rows: impl IntoIterator<Item = [String; N]>) {
+        self.element("h2", title);
+        let mut rows = rows.into_iter().peekable();
+        if rows.peek().is_none() {
+            return self.element("p", "None.");
+        }
+        self.0 += "<div><table><tr>";
+        columns.iter().for_each(|column| self.element("th", column));
+        for row in rows {
+            self.0 += "</tr>\n<tr>";
+            row.iter().for_each(|cell| self.element("td", cell));
+        }
+        self.0 += "</tr></table></div>\n";
+    }
+}

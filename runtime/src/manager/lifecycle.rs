@@ -1,0 +1,229 @@
+//! [`ManagerCore`]: the order in which a manager starts and stops.
+//!
+//! ```text
+//! New ─► Syncing ─► Running ─► Draining ─► Releasing ─► done
+//!           └──────────┼──────────▲│
+//!                  Lease lost      │ Lease lost, or shutdown timeout
+//!                      └───────────┴─► Aborting ─► done
+//! ```
+
+use super::exit::{ManagerError, StopReason};
+use super::handle::{ManagedFactory, ManagerHandle, Shared};
+use super::hooks::Hooks;
+use super::options::ManagerOptions;
+use super::signals::Subscription;
+use crate::error::Error;
+use crate::leader::Elector;
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, OnceLock, deadline};
+use informer_core::leader::Input;
+use std::mem;
+use std::time::{Duration, Instant};
+
+/// How often a shutdown checks whether the work has ended. Controllers and wait groups each have their own signal.
+const SHUTDOWN_POLL: Duration = Duration::from_millis(10);
+
+/// How long cancelled reconciles get to return. It is short because the process should exit before another leader starts.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A manager without its thread or task. Dropping it aborts the controllers.
+pub struct ManagerCore {
+    handle: ManagerHandle,
+    phase: Phase,
+    result: Result<StopReason, ManagerError>,
+    sync_timeout: Duration,
+    shutdown_timeout: Duration,
+    handle_signals: bool,
+    signals: Option<Subscription>,
+    #[cfg(feature = "http-server")]
+    _server: Option<super::http::Server>,
+}
+
+/// Each instant is the deadline of its phase.
+#[derive(Clone, Copy)]
+enum Phase {
+    New,
+    Syncing(Instant),
+    Running { is_leader: bool },
+    Draining(Instant),
+    Releasing,
+    Aborting(Instant),
+}
+
+/// What `Manager::run` does next.
+pub enum ManagerStep {
+    /// Start the watch and the request loop of this candidate.
+    Campaign(Arc<Elector>),
+    /// Wait past this generation of the factory's `changed` signal, or until the instant.
+    Wait(u64, Option<Instant>),
+    /// Return.
+    Done(Result<StopReason, ManagerError>),
+}
+
+impl ManagerCore {
+    /// Implements `Manager::new`. `factory` and its client were created with `hooks`.
+    pub fn new(
+        options: ManagerOptions,
+        hooks: Arc<Hooks>,
+        factory: Box<dyn ManagedFactory>,
+    ) -> Result<Self, ManagerError> {
+        if let Some(election) = options.election {
+            let invalid = |reason| ManagerError::InvalidOptions(format!("leader election: {reason}"));
+            let elector = Elector::new(election, factory.core()).map_err(invalid)?;
+            hooks.elector.get_or_init(|| Arc::new(elector));
+        }
+        let condition = Arc::clone(&hooks);
+        factory.core().set_run_condition(Arc::new(move || condition.may_reconcile()));
+        let handle =
+            ManagerHandle(Arc::new(Shared { factory, hooks, stop: OnceLock::new(), address: OnceLock::new() }));
+        Ok(ManagerCore {
+            #[cfg(feature = "http-server")]
+            _server: super::http::serve(options.http, &handle)?,
+            handle,
+            phase: Phase::New,
+            result: Ok(StopReason::Requested),
+            sync_timeout: options.sync_timeout,
+            shutdown_timeout: options.shutdown_timeout,
+            handle_signals: options.handle_signals,
+            signals: None,
+        })
+    }
+
+    /// Implements `Manager::handle`.
+    pub fn handle(&self) -> &ManagerHandle {
+        &self.handle
+    }
+
+    /// Advances as far as possible. The factory must have been started.
+    pub fn step(&mut self) -> ManagerStep {
+        // Each round that returns no step moves to a later phase.
+        loop {
+            let factory = self.handle.factory();
+            let (seen, now) = (factory.changed().generation(), factory.clock().instant_now());
+            let step = match self.phase {
+                Phase::New => self.start(now),
+                Phase::Syncing(until) => self.sync(seen, now, until),
+                Phase::Running { is_leader } => self.run(seen, now, is_leader),
+                Phase::Draining(until) => self.drain(seen, now, until),
+                Phase::Releasing => {
+                    self.done_if(self.handle.elector().is_none_or(|one| one.check().is_err()), seen, now)
+                }
+                Phase::Aborting(until) => self.done_if(factory.lives().count() == 0 || now >= until, seen, now),
+            };
+            if let Some(step) = step {
+                return step;
+            }
+        }
+    }
+
+    fn start(&mut self, now: Instant) -> Option<ManagerStep> {
+        match self.handle_signals.then(|| Subscription::new(&self.handle)).transpose() {
+            Ok(signals) => self.signals = signals,
+            Err(error) => return self.begin_drain(now, Err(ManagerError::Signals(error))),
+        }
+        self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
+        None
+    }
+
+    /// The election starts after the sync, so that a replica that cannot work does not take the Lease.
+    fn sync(&mut self, seen: u64, now: Instant, until: Instant) -> Option<ManagerStep> {
+        if let Some(result) = self.reason_to_drain() {
+            return self.begin_drain(now, result);
+        }
+        let lagging = self.handle.factory().lagging();
+        if lagging.is_empty() {
+            self.handle.0.hooks.synced.store(true, Ordering::Release);
+            self.phase = Phase::Running { is_leader: false };
+            self.handle.elector().cloned().map(ManagerStep::Campaign)
+        } else if now >= until {
+            self.begin_drain(now, Err(ManagerError::NotSynced(Error::NotSynced(lagging))))
+        } else {
+            Some(ManagerStep::Wait(seen, Some(until)))
+        }
+    }
+
+    fn run(&mut self, seen: u64, now: Instant, was_leader: bool) -> Option<ManagerStep> {
+        if let Some(error) = self.handle.lease_lost() {
+            return self.begin_abort(now, error);
+        }
+        if let Some(result) = self.reason_to_drain() {
+            return self.begin_drain(now, result);
+        }
+        if !was_leader && self.handle.is_leader() {
+            self.phase = Phase::Running { is_leader: true };
+            self.handle.factory().controllers().iter().for_each(|controller| controller.signal().notify());
+        }
+        Some(ManagerStep::Wait(seen, self.handle.elector().and_then(|elector| elector.check().ok()?)))
+    }
+
+    /// The caches stay current and the Lease is renewed until the last reconcile has returned.
+    fn drain(&mut self, seen: u64, now: Instant, until: Instant) -> Option<ManagerStep> {
+        if let Some(error) = self.handle.lease_lost() {
+            return self.begin_abort(now, error);
+        }
+        let factory = self.handle.factory();
+        let controllers = factory.controllers();
+        controllers.iter().for_each(|controller| controller.stop());
+        if !factory.is_stopping() && controllers.iter().all(|controller| controller.is_stopped()) {
+            self.handle.0.factory.request_stop();
+            // Informers need a moment to end, even if the shutdown timeout is zero or nearly over.
+            self.phase = Phase::Draining(until.max(now + ABORT_TIMEOUT));
+            return None;
+        }
+        if factory.is_stopping() && factory.lives().count() == 0 {
+            self.close(Input::Release);
+            self.phase = Phase::Releasing;
+            None
+        } else if now >= until {
+            self.begin_abort(now, ManagerError::ShutdownTimeout(self.shutdown_timeout))
+        } else {
+            Some(ManagerStep::Wait(seen, Some(now + SHUTDOWN_POLL)))
+        }
+    }
+
+    fn done_if(&mut self, is_done: bool, seen: u64, now: Instant) -> Option<ManagerStep> {
+        Some(match is_done {
+            true => ManagerStep::Done(mem::replace(&mut self.result, Ok(StopReason::Requested))),
+            false => ManagerStep::Wait(seen, Some(now + SHUTDOWN_POLL)),
+        })
+    }
+
+    fn reason_to_drain(&self) -> Option<Result<StopReason, ManagerError>> {
+        self.handle.informer_died().map(Err).or_else(|| self.handle.stop_reason().map(Ok))
+    }
+
+    fn begin_drain(&mut self, now: Instant, result: Result<StopReason, ManagerError>) -> Option<ManagerStep> {
+        self.result = result;
+        self.phase = Phase::Draining(deadline(now, self.shutdown_timeout));
+        None
+    }
+
+    fn begin_abort(&mut self, now: Instant, error: ManagerError) -> Option<ManagerStep> {
+        self.abort();
+        if self.result.is_ok() {
+            self.result = Err(error);
+        }
+        self.phase = Phase::Aborting(now + ABORT_TIMEOUT);
+        None
+    }
+
+    /// The Lease is not released, because a cancelled reconcile may still be running or have a request in flight.
+    fn abort(&self) {
+        self.close(Input::Abandon);
+        self.handle.factory().abort();
+        self.handle.0.factory.request_stop();
+    }
+
+    fn close(&self, end_election: Input<'_>) {
+        self.handle.0.hooks.closed.store(true, Ordering::Release);
+        if let Some(elector) = self.handle.elector() {
+            elector.handle(end_election);
+        }
+    }
+}
+
+impl Drop for ManagerCore {
+    fn drop(&mut self) {
+        self.abort();
+    }
+}

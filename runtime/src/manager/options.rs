@@ -1,0 +1,110 @@
+//! [`ManagerOptions`]: the settings of a manager.
+
+use crate::factory::FactoryOptions;
+use crate::leader::LeaderElection;
+use std::time::Duration;
+#[cfg(feature = "http-server")]
+use {prometheus_client::registry::Registry, std::net::SocketAddr};
+
+/// The settings of a manager. By default there is no leader election and no HTTP server.
+#[derive(Debug)]
+#[must_use]
+pub struct ManagerOptions {
+    pub(super) factory: FactoryOptions,
+    pub(super) election: Option<LeaderElection>,
+    pub(super) sync_timeout: Duration,
+    pub(super) shutdown_timeout: Duration,
+    pub(super) handle_signals: bool,
+    #[cfg(feature = "http-server")]
+    pub(super) http: HttpOptions,
+}
+
+#[cfg(feature = "http-server")]
+#[derive(Debug, Default)]
+pub(super) struct HttpOptions {
+    pub(super) address: Option<SocketAddr>,
+    pub(super) registry: Option<Registry>,
+    pub(super) status_page: bool,
+}
+
+impl ManagerOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        ManagerOptions {
+            factory: FactoryOptions::default(),
+            election: None,
+            sync_timeout: Duration::from_secs(120),
+            shutdown_timeout: Duration::from_secs(30),
+            handle_signals: true,
+            #[cfg(feature = "http-server")]
+            http: HttpOptions::default(),
+        }
+    }
+
+    /// Runs the controllers only while this replica holds a Lease.
+    pub fn leader_election(mut self, election: LeaderElection) -> Self {
+        self.election = Some(election);
+        self
+    }
+
+    /// Sets the options of the manager's factory, such as an observer.
+    pub fn factory(mut self, options: FactoryOptions) -> Self {
+        self.factory = options;
+        self
+    }
+
+    /// Sets how long `run` waits for the caches to sync before it fails. The default is 2 minutes.
+    #[doc(alias = "CacheSyncTimeout")]
+    pub fn sync_timeout(mut self, timeout: Duration) -> Self {
+        self.sync_timeout = timeout;
+        self
+    }
+
+    /// Sets how long a shutdown waits for running reconciles before it cancels them. The default is 30 s.
+    #[doc(alias = "GracefulShutdownTimeout")]
+    pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
+        self.shutdown_timeout = timeout;
+        self
+    }
+
+    /// Sets whether SIGTERM and SIGINT stop the manager. The default is true.
+    ///
+    /// A second signal, or one that arrives after `run` has returned, ends the process at once. Pass false if your program
+    /// handles these signals, and call [`ManagerHandle::stop`](super::ManagerHandle::stop).
+    #[doc(alias = "SetupSignalHandler", alias = "shutdown_on_signal")]
+    pub fn handle_signals(mut self, enabled: bool) -> Self {
+        self.handle_signals = enabled;
+        self
+    }
+}
+
+/// These options need the feature `http-server`.
+#[cfg(feature = "http-server")]
+impl ManagerOptions {
+    /// Serves `/healthz`, `/readyz` and `/metrics` on `address`, over plain HTTP and without authentication.
+    #[doc(alias = "HealthProbeBindAddress", alias = "BindAddress")]
+    pub fn listen(mut self, address: impl Into<SocketAddr>) -> Self {
+        self.http.address = Some(address.into());
+        self
+    }
+
+    /// Adds the manager's metrics to `registry` and serves all of it at `/metrics`. Requires [`listen`](Self::listen).
+    pub fn registry(mut self, registry: Registry) -> Self {
+        self.http.registry = Some(registry);
+        self
+    }
+
+    /// Sets whether `/status` serves the status page. The default is false. Requires [`listen`](Self::listen).
+    ///
+    /// Anyone who can reach the address can read the names of failing objects and their error messages.
+    pub fn status_page(mut self, enabled: bool) -> Self {
+        self.http.status_page = enabled;
+        self
+    }
+}
+
+impl Default for ManagerOptions {
+    fn default() -> Self {
+        ManagerOptions::new()
+    }
+}

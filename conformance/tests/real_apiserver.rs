@@ -38,6 +38,8 @@ mod kubectl;
 mod namespaces;
 #[path = "real_apiserver/network.rs"]
 mod network;
+#[path = "real_apiserver/operator.rs"]
+mod operator;
 #[path = "real_apiserver/outage.rs"]
 mod outage;
 #[path = "real_apiserver/programs.rs"]

@@ -1,5 +1,6 @@
-//! One controller, three ways.
+//! The code that the examples share.
 //!
+//! - [`operator`]: a complete operator, which the examples `operator` and `operator_threads` run.
 //! - [`reconcile`]: what the controller wants, as a pure function. Both runtimes share it, line for line.
 //! - [`world`]: the people and machines around it: they make, change and delete parents, restart the server, and check
 //!   at the end that every child is as it should be.
@@ -8,6 +9,7 @@
 //! `indexer_tour` no network either.
 #![forbid(unsafe_code)]
 
+pub mod operator;
 pub mod reconcile;
 pub mod world;
 

@@ -18,3 +18,5 @@ page!(getting_started, "getting-started.md");
 page!(controllers, "controllers.md");
 page!(workqueue, "workqueue.md");
 page!(informers, "informers.md");
+page!(metrics, "metrics.md");
+page!(operator, "operator.md");

@@ -42,8 +42,12 @@ fn ended(child: &mut Child, patience: Duration) -> Option<std::process::ExitStat
     None
 }
 
+fn runs_twice(controller: &str) {
+    prints_twice(controller, "each with the text and the uid of its widget");
+}
+
 /// Runs the example twice: the second run must not trip over what the first one left.
-fn runs_twice(example: &str) {
+fn prints_twice(example: &str, success: &str) {
     let Some(cluster) = required_cluster() else { return };
     let kubeconfig = cluster.kubeconfig("admin");
     let kubeconfig = kubeconfig.to_str().expect("the path is text");
@@ -54,7 +58,7 @@ fn runs_twice(example: &str) {
         let status = ended(&mut child, PROGRAM_PATIENCE);
         let lines = lines.lock().unwrap().join("\n");
         assert!(status.is_some_and(|status| status.success()), "{example}, run {run}: {status:?}: {lines}");
-        assert!(lines.contains("each with the text and the uid of its widget"), "{example}, run {run}: {lines}");
+        assert!(lines.contains(success), "{example}, run {run}: {lines}");
     }
 }
 
@@ -78,6 +82,13 @@ fn the_controller_on_tokio_does_its_job_twice() {
 #[test]
 fn the_controller_on_threads_does_its_job_twice() {
     runs_twice("controller_threads");
+}
+
+#[test]
+fn operator_demos_pass_twice() {
+    for example in ["operator", "operator_threads"] {
+        prints_twice(example, "every check passed");
+    }
 }
 
 /// `informer watch`, stopped by SIGTERM after some changes.

@@ -1,0 +1,31 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: app-operator
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: app-operator
+rules:
+  # `patch` adds and removes the finalizer.
+  - {apiGroups: [example.com], resources: [apps], verbs: [list, watch, patch]}
+  - {apiGroups: [example.com], resources: [apps/status], verbs: [patch]}
+  # For blockOwnerDeletion, on clusters with the OwnerReferencesPermissionEnforcement admission plugin.
+  - {apiGroups: [example.com], resources: [apps/finalizers], verbs: [update]}
+  # Server-side apply needs `patch`, and `create` for a new object.
+  - {apiGroups: [apps], resources: [deployments], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [""], resources: [services], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [""], resources: [secrets], verbs: [list, watch]}
+  - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
+  # Leader election. `create` cannot be restricted by name.
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [app-operator], verbs: [get, list, watch, update]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: app-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: app-operator}
+subjects:
+  - {kind: ServiceAccount, name: app-operator}

@@ -1,0 +1,122 @@
+//! The demo around the operator: two replicas, of which the leader is stopped midway.
+
+use super::cluster::{Cluster, Result, wait_until};
+use clap::Parser;
+use informer_blocking::{Config, FactoryOptions, LeaderElection, ManagerError, ManagerHandle, ManagerOptions};
+use informer_blocking::{Observed, StopReason};
+use informer_sim::Server;
+use informer_sim::serve::Served;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Instant;
+
+/// A running replica, and the thread that returns the result of its manager.
+pub type Replica = (ManagerHandle, JoinHandle<Result<StopReason, ManagerError>>);
+
+/// Starts a replica in the namespace of the configuration.
+pub type Start = fn(&Config, ManagerOptions) -> Result<Replica>;
+
+/// Runs two replicas of an operator, stops the leader midway, and checks the result.
+#[derive(Parser)]
+struct Arguments {
+    /// Use this cluster instead of the simulator. Creates a CRD and a namespace, and deletes them afterwards
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// The kubeconfig context
+    #[arg(long, requires = "kubeconfig")]
+    context: Option<String>,
+    /// The number of Apps to create. Each requests up to two pause Pods
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..=5_000))]
+    apps: u16,
+    /// Skip the demo and run one replica until SIGTERM, on the cluster of the Pod or the default kubeconfig
+    #[arg(long, exclusive = true)]
+    replica: bool,
+}
+
+/// Parses the command line, and runs `replica_main` or the demo.
+pub fn main(replica_main: fn() -> Result<()>, start: Start) -> ExitCode {
+    let arguments = Arguments::parse();
+    let result = if arguments.replica { replica_main() } else { run(&arguments, start) };
+    result.inspect_err(|error| eprintln!("error: {error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+fn run(arguments: &Arguments, start: Start) -> Result<()> {
+    let (mut config, simulator) = match &arguments.kubeconfig {
+        Some(file) => (Config::from_kubeconfig(file, arguments.context.as_deref())?, None),
+        None => {
+            let mut server = Server::new(informer_sim::Config::default());
+            server.register_common();
+            let served = Served::start(server, (Ipv4Addr::LOCALHOST, 0).into())?;
+            (Config::from_url(&served.url())?, Some(served))
+        }
+    };
+    config.namespace = format!("app-operator-demo-{}", std::process::id());
+    let kind = if simulator.is_some() { "the simulator" } else { "the cluster" };
+    println!("using namespace {} on {kind} at {}", config.namespace, config.server);
+
+    let mut cluster = Cluster::connect(config.clone())?;
+    let result = cluster
+        .install()
+        .and_then(|()| scenario(&mut cluster, arguments.apps.into(), |name| start(&config, options(name))));
+    result.and(cluster.uninstall())?;
+    println!("ok: every check passed");
+    Ok(())
+}
+
+fn options(name: &'static str) -> ManagerOptions {
+    let log = FactoryOptions::observed(Arc::new(move |observed| {
+        if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
+            println!("  {name}: {observed}");
+        }
+    }));
+    let election = LeaderElection::new("app-operator").identity(name);
+    ManagerOptions::new().leader_election(election).factory(log).handle_signals(false)
+}
+
+fn scenario(cluster: &mut Cluster, apps: usize, start: impl Fn(&'static str) -> Result<Replica>) -> Result<()> {
+    let leads = |replica: &Replica| wait_until(|| replica.0.is_leader().then_some(()).ok_or("no leader".into()));
+    let first = start("replica-1")?;
+    leads(&first)?;
+    let second = start("replica-2")?;
+    wait_until(|| second.0.leader().ok_or("the standby has not read the Lease".into()))?;
+
+    (0..apps).try_for_each(|app| cluster.set_app(app, 1))?;
+    wait_until(|| cluster.check())?;
+    println!("created {apps} Apps: each reports that its Secret is missing");
+
+    cluster.set_secret("first")?;
+    wait_until(|| cluster.check())?;
+    wait_until(|| cluster.check_events())?;
+    println!("created the Secret: each App has its Deployment, Service, condition, finalizer and events");
+
+    println!("changing the Secret, and stopping the leader while it works");
+    cluster.set_secret("second")?;
+    let stopped = Instant::now();
+    first.0.stop();
+    leads(&second)?;
+    println!("the standby took over after {} ms", stopped.elapsed().as_millis());
+    stop(first)?;
+
+    (0..apps).try_for_each(|app| match app % 4 {
+        0 => cluster.set_app(app, 2),
+        1 => cluster.delete_app(app),
+        2 => cluster.damage_children(app),
+        _ => Ok(()),
+    })?;
+    wait_until(|| cluster.check())?;
+    println!("scaled and deleted some Apps, and damaged the children of others: all are correct again");
+
+    (0..apps).try_for_each(|app| cluster.delete_app(app))?;
+    wait_until(|| cluster.check())?;
+    println!("deleted all Apps: the finalizer removed their children");
+    stop(second)
+}
+
+fn stop((handle, thread): Replica) -> Result<()> {
+    handle.stop();
+    thread.join().map_err(|_| "the replica panicked")??;
+    Ok(())
+}

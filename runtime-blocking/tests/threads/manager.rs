@@ -4,7 +4,7 @@ use crate::support::*;
 use informer_blocking::core::leader::End;
 use informer_blocking::prelude::*;
 use informer_blocking::runtime::leader::LEASES;
-use informer_blocking::{ManagerError, ManagerHandle, StopReason};
+use informer_blocking::{InformerDefaults, ManagerError, ManagerHandle, StopReason};
 use informer_sim::Served;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -15,7 +15,9 @@ use std::thread::{self, JoinHandle};
 fn election(identity: &str) -> ManagerOptions {
     let [lease, renew, retry] = [3_600, 3_000, 1_000].map(Duration::from_secs);
     let election = LeaderElection::new("lock").namespace("ns").identity(identity).timing(lease, renew, retry);
-    ManagerOptions::new().leader_election(election)
+    // The ConfigMap has this label. The Lease does not, and must be watched anyway.
+    let defaults = InformerDefaults::new().labels(&"parity".parse().unwrap());
+    ManagerOptions::new().leader_election(election).factory(FactoryOptions::default().with_defaults(defaults))
 }
 
 /// A manager whose reconciler waits until it is unblocked or cancelled, and then tries to write.

@@ -128,10 +128,10 @@ impl Elector {
         })));
     }
 
-    /// Describes an informer of this Lease alone.
+    /// Describes an informer of this Lease alone. A factory-wide selector or transform could hide it.
     pub fn watch_spec(&self) -> InformerSpec<DynamicObject> {
         let name = FieldSelector::eq("metadata.name", self.key.name()).expect("the name was validated");
-        InformerSpec::of(LEASES).namespace(self.key.namespace()).fields(&name)
+        InformerSpec::of(LEASES).without_defaults().namespace(self.key.namespace()).fields(&name)
     }
 
     /// Takes a notification from a Lease informer. Other Leases are ignored.

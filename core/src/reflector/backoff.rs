@@ -4,7 +4,8 @@
 //! step doubles up to its cap. Refused connections count steps of their own, with a lower cap.
 //!
 //! A server that restarts fails requests in several ways and then expires our version. Those failures must delay
-//! neither the list that follows nor the recovery from the next restart: see `watch_opened` and `Wait::Expired`.
+//! neither the list that follows nor the recovery from the next restart: see `watch_opened`, `watch_lost` and
+//! `Wait::Expired`.
 
 use super::tuning::{Tuning, why};
 use super::{Phase, Reflector, State};
@@ -36,6 +37,8 @@ pub(super) struct Backoff {
     pub(super) is_resuming: bool,
     /// A watch has expired since the server was last healthy or unreachable.
     has_expired: bool,
+    /// The server rejected an attempt to resume or sent `Retry-After`, as it does after a restart.
+    had_outage: bool,
 }
 
 impl Backoff {
@@ -46,6 +49,7 @@ impl Backoff {
             was_unreachable: false,
             is_resuming: false,
             has_expired: false,
+            had_outage: false,
         }
     }
 
@@ -58,6 +62,23 @@ impl Backoff {
         if core::mem::take(&mut self.was_unreachable) {
             self.step = tuning.backoff;
         }
+    }
+
+    /// The server responded to a watch with an error.
+    pub(super) fn watch_rejected(&mut self) {
+        self.had_outage |= self.is_resuming;
+    }
+
+    /// An open watch ended without an error from the server. Returns the wait, if that counts as a failure.
+    ///
+    /// If that watch ended an outage, this is the start of another one. A fast restart can pass without a refused
+    /// connection, so the loss itself counts as one.
+    pub(super) fn watch_lost(&mut self, tuning: &Tuning) -> Wait {
+        if !core::mem::take(&mut self.had_outage) {
+            return Wait::Step;
+        }
+        (self.step, self.has_expired) = (tuning.backoff, false);
+        Wait::Refused
     }
 
     pub(super) fn next(&mut self, wait: Wait, tuning: &Tuning, rng: &mut Rng) -> Duration {
@@ -80,6 +101,7 @@ impl Backoff {
                 draw(&mut self.step, tuning.backoff_cap, rng)
             }
             Wait::Asked(asked) => {
+                self.had_outage = true;
                 // The step moves on too, so that a server which stops asking finds us patient.
                 draw(&mut self.step, tuning.backoff_cap, rng);
                 let asked = asked.min(tuning.retry_after_cap);

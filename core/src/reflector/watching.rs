@@ -145,16 +145,17 @@ impl Reflector {
 
     pub(super) fn watching_end(&mut self, now: Time, watching: Watching, end: &End) {
         self.note_health(now, &watching);
+        let wait = self.backoff.watch_lost(&self.config.tuning);
         match end {
-            End::Closed => self.watching_closed(now, &watching),
+            End::Closed => self.watching_closed(now, &watching, wait),
             End::Broken(text) | End::Refused(text) | End::Unsent { message: text, .. } => {
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), Wait::Step, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
             }
         }
     }
 
     /// A clean end is normal (C16); a cut last frame is read again by the next watch.
-    fn watching_closed(&mut self, now: Time, watching: &Watching) {
+    fn watching_closed(&mut self, now: Time, watching: &Watching, wait: Wait) {
         let open_for = now.since(watching.exchange.opened_at);
         if watching.seen == 0 && open_for < self.config.tuning.short_watch {
             self.memory.short_watches += 1;
@@ -165,7 +166,7 @@ impl Reflector {
                 Next::Watch
             };
             let text = format!("the watch ended after {} ms without an event", open_for.as_millis());
-            self.fail(now, Phase::Watching, Fault::new(reason::SHORT_WATCH, text), Wait::Step, next);
+            self.fail(now, Phase::Watching, Fault::new(reason::SHORT_WATCH, text), wait, next);
             return;
         }
         (self.memory.short_watches, self.memory.internal_errors) = (0, 0);

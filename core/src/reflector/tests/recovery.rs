@@ -20,28 +20,49 @@ impl World {
 
 #[test]
 fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
-    for (seed, uptime) in (0..30).zip([0, 2_000, 20_000].into_iter().cycle()) {
-        let mut world = World::with(config(ListStrategy::Paged), seed);
+    for case in 0..96 {
+        let [graceful, slow, starting, expires] = [1, 2, 4, 8].map(|bit| case & bit != 0);
+        let uptime = [0, 2_000, 20_000][case as usize / 16 % 3];
+        let mut world = World::with(config(ListStrategy::Paged), case);
         world.input(Input::Start);
         world.answer(200, &list("5", &[]));
+        world.head(200);
+        let next_request = |world: &mut World| {
+            if world.phase() == Phase::Backoff {
+                assert!(world.wake() < Duration::from_millis(6_400), "case {case}");
+            }
+        };
         for version in 10..20 {
-            world.head(200);
             world.pass(uptime);
-            world.broken();
-            for _ in 0..8 {
-                assert!(world.wake() < Duration::from_secs(6));
+            if graceful {
+                world.close()
+            } else {
+                world.broken()
+            }
+            // Three short watches in a row cause a list, which gets the same responses.
+            for _ in 0..if slow { 8 } else { 0 } {
+                next_request(&mut world);
                 world.connected();
                 world.close();
             }
+            if starting {
+                next_request(&mut world);
+                world.answer_later(503, "5");
+            }
             let ready = world.now;
-            world.wake();
+            next_request(&mut world);
             world.answer_later(429, "1");
-            world.wake();
-            world.answer(200, &error_event(410, "Expired"));
-            world.wake();
-            world.answer(200, &list(&version.to_string(), &[]));
-            assert_eq!(world.store.version().as_str(), version.to_string());
-            assert!(world.now.since(ready) < Duration::from_secs(10), "seed {seed}");
+            next_request(&mut world);
+            if expires && world.phase() == Phase::Opening {
+                world.answer(200, &error_event(410, "Expired"));
+                next_request(&mut world);
+            }
+            if world.phase() == Phase::Listing {
+                world.answer(200, &list(&version.to_string(), &[]));
+            }
+            world.head(200);
+            assert_eq!(world.phase(), Phase::Watching);
+            assert!(world.now.since(ready) < Duration::from_secs(10), "case {case}");
         }
     }
 }

@@ -8,9 +8,9 @@ use std::path::PathBuf;
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// The scenario, as in conformance/scenarios
+    /// Scenario file; conformance/scenarios has examples
     file: PathBuf,
-    /// The bare core in virtual time (virtual; virtual-delta-fifo with the other queue), or an adapter in real time
+    /// Where to play it: in virtual time (virtual, or virtual-delta-fifo to use that queue) or in real time
     /// (tokio, smol, blocking)
     #[arg(long, default_value = "virtual")]
     runtime: Runtime,

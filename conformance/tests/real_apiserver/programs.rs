@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// A program that takes longer than this hangs. It may have to be compiled first, on a busy machine.
+/// A program that takes longer than this hangs.
 const PROGRAM_PATIENCE: Duration = Duration::from_secs(600);
 
 fn required_cluster() -> Option<std::sync::MutexGuard<'static, Cluster>> {
@@ -22,10 +22,21 @@ fn required_cluster() -> Option<std::sync::MutexGuard<'static, Cluster>> {
     None
 }
 
-fn cargo(arguments: &[&str]) -> Command {
-    let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(env!("CARGO_MANIFEST_DIR")).arg("run").arg("-q").args(arguments);
-    cargo
+/// The command or an example, from the same build as this test.
+fn program(path: &str, arguments: &[&str]) -> Command {
+    let mut build = Command::new(env!("CARGO"));
+    // ring's build script would run again because of the variables that cargo sets for a test.
+    for (name, _) in
+        std::env::vars().filter(|(name, _)| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"))
+    {
+        build.env_remove(name);
+    }
+    build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["build", "-q", "--bins", "--examples"]);
+    assert!(build.status().expect("cargo runs").success());
+    let mut command =
+        Command::new(std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug").join(path));
+    command.args(arguments);
+    command
 }
 
 /// Waits for its end, and ends it if it hangs.
@@ -52,7 +63,7 @@ fn prints_twice(example: &str, success: &str) {
     let kubeconfig = cluster.kubeconfig("admin");
     let kubeconfig = kubeconfig.to_str().expect("the path is text");
     for run in 1..=2 {
-        let mut command = cargo(&["--release", "-p", "informer-examples", "--example", example, "--"]);
+        let mut command = program(&format!("examples/{example}"), &[]);
         let mut child = command.args(["--kubeconfig", kubeconfig]).stdout(Stdio::piped()).spawn().expect("cargo runs");
         let lines = collect(&mut child);
         let status = ended(&mut child, PROGRAM_PATIENCE);
@@ -100,7 +111,7 @@ fn watches(runtime: &str) {
         maps.create(name);
     }
     let kubeconfig = cluster.kubeconfig("admin");
-    let mut command = cargo(&["-p", "informer", "--", "watch", "configmaps", "--output", "json", "--runtime", runtime]);
+    let mut command = program("informer", &["watch", "configmaps", "--output", "json", "--runtime", runtime]);
     command.args(["--namespace", &namespace, "--kubeconfig"]).arg(kubeconfig);
     let mut child = command.stdout(Stdio::piped()).spawn().expect("cargo runs");
     let lines = collect(&mut child);

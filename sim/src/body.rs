@@ -207,6 +207,10 @@ impl WatchBody {
         self.bookmark_due || self.end.is_some()
     }
 
+    pub(crate) fn request_bookmark(&mut self) {
+        self.bookmark_due = self.bookmarks;
+    }
+
     /// Ends the watch once everything before is out.
     pub(crate) fn end(&mut self, how: WatchEnd) {
         self.end = Some(how);
@@ -224,7 +228,8 @@ impl WatchBody {
         if let Some(version) = self.end_of_initial.take() {
             push_bookmark(&mut out, table, version, true);
         }
-        for change in table.changes_after(self.cursor) {
+        let version = table.hold.as_ref().map_or(version, |hold| hold.version);
+        for change in table.changes_after(self.cursor).take_while(|change| change.version <= version) {
             if out.len() >= CHUNK {
                 return (out, Left::More);
             }

@@ -48,6 +48,7 @@
 mod body;
 mod common;
 mod config;
+mod fault;
 pub mod fill;
 mod gzip;
 mod kinds;
@@ -70,6 +71,7 @@ mod token;
 mod validate;
 
 pub use config::{Config, Options};
+pub use fault::{Fault, is_background};
 pub use fill::{Churn, Fill};
 pub use message::{CallId, HttpRequest, Input, Output};
 pub use object::StoredObject;

@@ -122,12 +122,17 @@ pub enum Output {
     },
     /// Nothing more to do until an input comes or this moment does.
     Wait(Option<Deadline>),
+    /// Close the connection without a response. Only a [`Fault`](crate::Fault) causes this.
+    Abort {
+        /// The call.
+        id: CallId,
+    },
 }
 
 impl Output {
     pub(crate) fn id(&self) -> Option<CallId> {
         match self {
-            Output::Head { id, .. } | Output::Body { id, .. } | Output::End { id } => Some(*id),
+            Output::Head { id, .. } | Output::Body { id, .. } | Output::End { id } | Output::Abort { id } => Some(*id),
             Output::Wait(_) => None,
         }
     }

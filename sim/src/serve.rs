@@ -107,6 +107,11 @@ impl Shared {
                         connection.end();
                     }
                 }
+                Output::Abort { id } => {
+                    if let Some(connection) = state.calls.remove(&id) {
+                        connection.shut();
+                    }
+                }
                 Output::Wait(deadline) => break deadline,
             }
         };

@@ -15,7 +15,9 @@
 mod crd;
 mod delete;
 mod discovery;
+mod faults;
 mod garbage;
+mod inspect;
 mod patch;
 mod prepare;
 mod read;
@@ -25,6 +27,7 @@ mod write;
 
 use crate::body::{Left, ListBody, WatchBody, WatchEnd, push_error};
 use crate::config::{Config, Options};
+use crate::fault::{Fault, is_background};
 use crate::message::{CallId, HttpRequest, Input, Output};
 use crate::object::{Draft, StoredObject};
 use crate::shape::Shape;
@@ -69,6 +72,8 @@ pub struct Server {
     outputs: VecDeque<Output>,
     /// Tables that `register_common` added and that `register` may still replace.
     replaceable: BTreeSet<usize>,
+    faults: Vec<Fault>,
+    client_writes: u64,
     collector: Option<garbage::Collector>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
     dry_run: bool,
@@ -88,6 +93,11 @@ struct Call {
 enum Work {
     List(ListBody),
     Watch(WatchBody),
+    /// Held back by a fault rule.
+    Delayed {
+        request: HttpRequest,
+        until: Time,
+    },
     /// Asked again when the server has reached `version`, refused at `until`.
     Waiting {
         request: HttpRequest,
@@ -131,6 +141,8 @@ impl Server {
             ready: VecDeque::new(),
             outputs: VecDeque::new(),
             replaceable: BTreeSet::new(),
+            faults: Vec::new(),
+            client_writes: 0,
             collector: None,
             dry_run: false,
             warnings: Vec::new(),
@@ -206,7 +218,7 @@ impl Server {
         match input {
             Input::Request { id, request } => {
                 assert!(!self.calls.contains_key(&id), "handle: {id:?} is still open; mint a new id for each request");
-                self.serve(id, request);
+                self.receive(id, request);
             }
             Input::Closed { id } => {
                 self.forget(id);
@@ -253,7 +265,7 @@ impl Server {
                 (bytes, if last { Left::Ended } else { Left::More })
             }
             Work::Watch(watch) => watch.next(&self.tables[watch.table], self.version),
-            Work::Waiting { .. } => return,
+            Work::Waiting { .. } | Work::Delayed { .. } => return,
         };
         if !bytes.is_empty() {
             self.outputs.push_back(Output::Body { id, bytes });
@@ -283,7 +295,7 @@ impl Server {
             Work::Waiting { .. } => {
                 self.waiting.insert(id);
             }
-            Work::List(_) => {}
+            Work::List(_) | Work::Delayed { .. } => {}
         }
         self.calls.insert(id, Call { work, paused: false, queued: false });
         self.make_ready(id);
@@ -303,6 +315,7 @@ impl Server {
     fn next_deadline(&self) -> Option<Deadline> {
         let timers = self.calls.values().filter_map(|call| match &call.work {
             Work::List(_) => None,
+            Work::Delayed { until, .. } => Some((*until, "injected delay")),
             Work::Watch(watch) => watch.timer(),
             Work::Waiting { until, .. } => Some((*until, "wait for a version")),
         });
@@ -319,7 +332,7 @@ impl Server {
                         due.push(id);
                     }
                 }
-                Work::Waiting { until, .. } => {
+                Work::Waiting { until, .. } | Work::Delayed { until, .. } => {
                     if *until <= now {
                         due.push(id);
                     }
@@ -327,6 +340,12 @@ impl Server {
             }
         }
         for id in due {
+            if let Some(Work::Delayed { request, .. }) = self.calls.get_mut(&id).map(|call| &mut call.work) {
+                let request = std::mem::take(request);
+                self.forget(id);
+                self.serve(id, request);
+                continue;
+            }
             let Some(Work::Waiting { version, watch, .. }) = self.calls.get(&id).map(|call| &call.work) else {
                 self.make_ready(id);
                 continue;
@@ -357,8 +376,16 @@ impl Server {
     }
 
     fn serve(&mut self, id: CallId, request: HttpRequest) {
+        let before = self.version;
         let answer = self.route(&request);
         self.dry_run = false;
+        if self.version > before {
+            let background = self.target(&request.path).is_ok_and(|it| is_background(&self.tables[it.table].resource));
+            self.client_writes += u64::from(!background);
+            if self.lose_response(id, &request) {
+                return;
+            }
+        }
         self.answer(id, &request, answer);
     }
 
@@ -548,7 +575,8 @@ impl Server {
         let version = self.version;
         let open: Vec<CallId> = self.calls.keys().copied().collect();
         for id in open {
-            self.outputs.push_back(Output::End { id });
+            let delayed = matches!(self.calls[&id].work, Work::Delayed { .. });
+            self.outputs.push_back(if delayed { Output::Abort { id } } else { Output::End { id } });
             self.forget(id);
         }
         self.tables.iter_mut().for_each(|table| table.forget_watch_cache(version));

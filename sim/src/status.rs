@@ -149,6 +149,25 @@ impl Status {
         Status::new(415, "UnsupportedMediaType", format!("{start}: {}", accepted.join(", ")))
     }
 
+    pub(crate) fn injected(code: u16) -> Self {
+        let reason = match code {
+            400 => "BadRequest",
+            401 => "Unauthorized",
+            403 => "Forbidden",
+            404 => "NotFound",
+            409 => "Conflict",
+            410 => "Expired",
+            422 => "Invalid",
+            429 => "TooManyRequests",
+            500 => "InternalError",
+            503 => "ServiceUnavailable",
+            504 => "Timeout",
+            _ => "",
+        };
+        Status::new(code, reason, "fault injected by the test")
+            .with(Details { retry_after_seconds: (code == 429).then_some(1), ..Details::default() })
+    }
+
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
         Status::new(400, "BadRequest", message)
     }

@@ -70,6 +70,14 @@ impl Selection {
     }
 }
 
+/// Watches get no change after `version`.
+#[derive(Debug)]
+pub(crate) struct Hold {
+    pub(crate) version: u64,
+    /// The state at that version, if new informers are to start from it.
+    pub(crate) objects: Option<Arc<Objects>>,
+}
+
 /// The objects of one resource.
 #[derive(Debug)]
 pub(crate) struct Table {
@@ -90,6 +98,7 @@ pub(crate) struct Table {
     pub(crate) watches: BTreeSet<CallId>,
     /// The resource was taken away; what is left is for watches that have not read to the end.
     pub(crate) gone: bool,
+    pub(crate) hold: Option<Hold>,
 }
 
 impl Table {
@@ -107,6 +116,7 @@ impl Table {
             snapshots: VecDeque::new(),
             watches: BTreeSet::new(),
             gone: false,
+            hold: None,
         }
     }
 
@@ -133,6 +143,14 @@ impl Table {
 
     pub(crate) fn objects(&self) -> &Arc<Objects> {
         &self.objects
+    }
+
+    /// The objects and version that the watch cache shows when the server is at `current`.
+    pub(crate) fn cached(&self, current: u64) -> (Arc<Objects>, u64) {
+        match &self.hold {
+            Some(Hold { version, objects: Some(objects) }) => (Arc::clone(objects), *version),
+            Some(_) | None => (Arc::clone(&self.objects), current),
+        }
     }
 
     pub(crate) fn floor(&self) -> u64 {

@@ -55,7 +55,7 @@ impl Server {
                 Some(0) => {
                     // "Any" is served from the cache, which ignores the limit.
                     options.limit = 0;
-                    (Arc::clone(table.objects()), current)
+                    table.cached(current)
                 }
                 Some(version) if version > current => return Ok(Answer::Wait { version, watch: false }),
                 Some(version) => match options.matching {
@@ -113,8 +113,10 @@ impl Server {
             Some(seconds) => Duration::from_secs(seconds),
             None => WATCH_AT_LEAST + self.rng.span(WATCH_AT_LEAST),
         };
-        let current = self.version;
         let table = &self.tables[target.table];
+        // A stale view is never older than the client asks for.
+        let cached = Some(table.cached(self.version)).filter(|(_, at)| version <= Some(*at));
+        let (objects, current) = cached.unwrap_or_else(|| (Arc::clone(table.objects()), self.version));
         // Without version and option a watch begins with the state, too.
         let with_state = options.send_initial_events.unwrap_or(version.is_none());
         let cursor = match version {
@@ -130,7 +132,7 @@ impl Server {
         let times = (now, now + timeout, self.config.bookmark_every);
         let mut watch = WatchBody::new(target.table, selection, cursor, options.bookmarks, times);
         if with_state {
-            let chosen = range(table.objects(), &watch.selection.namespace, "");
+            let chosen = range(&objects, &watch.selection.namespace, "");
             watch.initial = chosen.filter(|object| watch.selection.matches(object, &table.shape)).cloned().collect();
             watch.initial.reverse();
             watch.end_of_initial = options.bookmarks.then_some(current);

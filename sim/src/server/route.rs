@@ -35,7 +35,7 @@ impl Target {
 }
 
 /// The path leads nowhere.
-enum Lost {
+pub(super) enum Lost {
     /// In a built-in group that is served, in whatever version: JSON.
     Resource,
     /// Anywhere else: plain text, as also for a custom resource that is gone (W15).
@@ -123,7 +123,7 @@ impl Server {
         }
     }
 
-    fn target(&self, path: &str) -> Result<Target, Lost> {
+    pub(super) fn target(&self, path: &str) -> Result<Target, Lost> {
         let parts: Vec<String> = path.split('/').skip(1).map(percent_decode).collect();
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
         let (group, version, mut rest) = match parts.as_slice() {

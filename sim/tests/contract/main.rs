@@ -2,6 +2,7 @@
 
 mod apply;
 mod delete;
+mod faults;
 mod garbage;
 mod list;
 mod model;

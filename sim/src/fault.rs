@@ -1,0 +1,136 @@
+//! [`Fault`]: a rule that makes chosen requests go wrong.
+
+use informer_core::Resource;
+use std::time::Duration;
+
+/// A rule for [`Server::inject`](crate::Server::inject). By default it affects the next request for any resource, once.
+///
+/// ```
+/// use informer_sim::Fault;
+///
+/// // The second and third PATCH of a Deployment named web get a conflict.
+/// let fault = Fault::fail(409).method("PATCH").resource("deployments").name("web").nth(2).times(2);
+/// ```
+#[derive(Clone, Debug)]
+#[must_use = "pass it to `inject`"]
+pub struct Fault {
+    pub(crate) effect: Effect,
+    method: Option<String>,
+    resource: Option<String>,
+    name: Option<String>,
+    background: bool,
+    skip: u64,
+    /// `None` for ever.
+    pub(crate) remaining: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Fail(u16),
+    Delay(Duration),
+    LoseResponse { then_refuse: bool },
+}
+
+impl Fault {
+    fn new(effect: Effect) -> Self {
+        Fault { effect, method: None, resource: None, name: None, background: true, skip: 0, remaining: Some(1) }
+    }
+
+    /// Responds with this HTTP status and does not carry out the request. A 429 has `Retry-After: 1`.
+    ///
+    /// # Panics
+    ///
+    /// If `code` is not between 400 and 599.
+    pub fn fail(code: u16) -> Self {
+        assert!((400..600).contains(&code), "Fault::fail: {code} is not an HTTP error status");
+        Fault::new(Effect::Fail(code))
+    }
+
+    /// Carries out the request after a delay. The request is dropped if the client disconnects first.
+    pub fn delay(delay: Duration) -> Self {
+        Fault::new(Effect::Delay(delay))
+    }
+
+    /// Applies a write, then closes the connection without a response. Only requests that change something match.
+    pub fn lose_response() -> Self {
+        Fault::new(Effect::LoseResponse { then_refuse: false })
+    }
+
+    /// Like [`lose_response`](Self::lose_response), and every later request gets 503 until the faults are cleared. To
+    /// the server, this is a client that crashed right after a write.
+    pub fn cut_off() -> Self {
+        Fault::new(Effect::LoseResponse { then_refuse: true })
+    }
+
+    /// Matches only this HTTP method. Lists and watches are GET requests.
+    pub fn method(mut self, method: &str) -> Self {
+        self.method = Some(method.to_ascii_uppercase());
+        self
+    }
+
+    /// Matches only this resource, written as `deployments` or `deployments.apps`, with its subresources.
+    /// `deployments/status` matches only that subresource.
+    pub fn resource(mut self, resource: &str) -> Self {
+        self.resource = Some(resource.into());
+        self
+    }
+
+    /// Matches only requests for objects of this name, creates included.
+    pub fn name(mut self, name: &str) -> Self {
+        self.name = Some(name.into());
+        self
+    }
+
+    /// Starts at the `n`th matching request, counting from 1.
+    ///
+    /// # Panics
+    ///
+    /// If `n` is 0.
+    pub fn nth(mut self, n: u64) -> Self {
+        self.skip = n.checked_sub(1).expect("Fault::nth counts from 1");
+        self
+    }
+
+    /// Affects this many matching requests in a row.
+    pub fn times(mut self, count: u64) -> Self {
+        self.remaining = Some(count);
+        self
+    }
+
+    /// Affects matching requests until the faults are cleared.
+    pub fn always(mut self) -> Self {
+        self.remaining = None;
+        self
+    }
+
+    /// Does not match Events and Leases.
+    #[doc(hidden)]
+    pub fn ignoring_background_writes(mut self) -> Self {
+        self.background = false;
+        self
+    }
+
+    pub(crate) fn matches(&self, method: &str, resource: &Resource, subresource: &str, name: &str) -> bool {
+        let is_resource = |wanted: &str| {
+            let (wanted, part) = wanted.split_once('/').unwrap_or((wanted, subresource));
+            part == subresource && (resource.plural == wanted || resource.to_string() == wanted)
+        };
+        self.method.as_deref().is_none_or(|wanted| wanted == method)
+            && self.resource.as_deref().is_none_or(is_resource)
+            && (self.background || !is_background(resource))
+            && self.name.as_deref().is_none_or(|wanted| wanted == name)
+    }
+
+    /// Counts a matching request, and returns whether the rule is due.
+    pub(crate) fn count(&mut self) -> bool {
+        let due = self.skip == 0 && self.remaining != Some(0);
+        self.skip = self.skip.saturating_sub(1);
+        due
+    }
+}
+
+/// True for Events and Leases, which controllers write outside their reconciles.
+#[doc(hidden)]
+pub fn is_background(resource: &Resource) -> bool {
+    matches!((&*resource.group, &*resource.plural), ("" | "events.k8s.io", "events") | ("coordination.k8s.io", _))
+}

@@ -1,0 +1,123 @@
+//! Fault injection: rules for single requests, held watches and stale views.
+
+use super::{Server, WatchEnd, Work};
+use crate::fault::{Effect, Fault};
+use crate::message::{CallId, HttpRequest, Output};
+use crate::object::Draft;
+use crate::status::Status;
+use crate::table::Hold;
+use informer_core::Resource;
+
+impl Server {
+    /// Adds a fault rule. If several rules are due for one request, the oldest applies and the others stay due.
+    pub fn inject(&mut self, fault: Fault) {
+        self.faults.push(fault);
+    }
+
+    /// How many more requests the rules will affect, not counting [`always`](Fault::always) rules. Assert that it is 0
+    /// to be sure that a test's faults happened.
+    pub fn pending_faults(&self) -> u64 {
+        self.faults.iter().filter_map(|fault| fault.remaining).fold(0, u64::saturating_add)
+    }
+
+    /// Removes all fault rules.
+    pub fn clear_faults(&mut self) {
+        self.faults.clear();
+    }
+
+    /// Keeps later changes of a resource from its watches until [`release_watches`](Self::release_watches).
+    ///
+    /// # Errors
+    ///
+    /// 404 if the resource is not served.
+    pub fn hold_watches(&mut self, resource: &Resource) -> Result<(), Status> {
+        let at = self.table_of(resource).ok_or_else(|| Status::unregistered(resource))?;
+        self.tables[at].hold.get_or_insert(Hold { version: self.version, objects: None });
+        Ok(())
+    }
+
+    /// Shows informers a resource as it was at an earlier [`version`](Self::version), as a lagging API server would,
+    /// until [`release_watches`](Self::release_watches). This affects watches, streaming lists and lists with
+    /// `resourceVersion=0`. Other reads and all writes use the current state.
+    ///
+    /// # Errors
+    ///
+    /// 404 if the resource is not served, and 410 if `version` is not in its history.
+    pub fn serve_stale(&mut self, resource: &Resource, version: u64) -> Result<(), Status> {
+        let at = self.table_of(resource).ok_or_else(|| Status::unregistered(resource))?;
+        let history = self.tables[at].floor()..=self.version;
+        if !history.contains(&version) {
+            return Err(Status::expired(format!("version {version} is not in the history of {resource}, {history:?}")));
+        }
+        self.tables[at].hold = Some(Hold { version, objects: self.tables[at].at(version) });
+        Ok(())
+    }
+
+    /// Ends all holds and stale views. Watches receive every change that they missed.
+    pub fn release_watches(&mut self) {
+        self.release(false);
+    }
+
+    /// Ends all holds and stale views. Watches that missed a change end with 410, so their informers list again and
+    /// never see the intermediate states.
+    pub fn expire_held_watches(&mut self) {
+        self.release(true);
+    }
+
+    fn release(&mut self, expire: bool) {
+        for at in 0..self.tables.len() {
+            let Some(hold) = self.tables[at].hold.take() else { continue };
+            let expire = expire && self.tables[at].changes_after(hold.version).len() > 0;
+            if expire {
+                self.tables[at].forget_watch_cache(self.version);
+            }
+            for id in self.tables[at].watches.clone() {
+                if let (true, Some(Work::Watch(watch))) = (expire, self.calls.get_mut(&id).map(|call| &mut call.work)) {
+                    watch.cursor = u64::MAX;
+                    watch.end(WatchEnd::Expired);
+                }
+                self.make_ready(id);
+            }
+        }
+    }
+
+    /// Handles a new request under the fault rules.
+    pub(super) fn receive(&mut self, id: CallId, request: HttpRequest) {
+        match self.due_fault(&request, false) {
+            Some(Effect::Fail(code)) => self.answer(id, &request, Err(Status::injected(code))),
+            Some(Effect::Delay(delay)) => self.open(id, Work::Delayed { request, until: self.clock.now() + delay }),
+            Some(Effect::LoseResponse { .. }) | None => self.serve(id, request),
+        }
+    }
+
+    /// Aborts the response to a request that changed something, if a rule says so.
+    pub(super) fn lose_response(&mut self, id: CallId, request: &HttpRequest) -> bool {
+        let Some(Effect::LoseResponse { then_refuse }) = self.due_fault(request, true) else { return false };
+        if then_refuse {
+            self.faults.insert(0, Fault::fail(503).always());
+        }
+        self.warnings.clear();
+        self.outputs.push_back(Output::Abort { id });
+        true
+    }
+
+    fn due_fault(&mut self, request: &HttpRequest, after_write: bool) -> Option<Effect> {
+        if self.faults.is_empty() {
+            return None;
+        }
+        let mut target = self.target(&request.path).ok()?;
+        if target.name.is_empty() {
+            target.name = Draft::read(&String::from_utf8_lossy(&request.body)).unwrap_or_default().name;
+        }
+        let (resource, mut due) = (&self.tables[target.table].resource, None);
+        for fault in &mut self.faults {
+            let matches = matches!(fault.effect, Effect::LoseResponse { .. }) == after_write
+                && fault.matches(&request.method, resource, target.subresource, &target.name);
+            if matches && fault.count() && due.is_none() {
+                fault.remaining = fault.remaining.map(|count| count - 1);
+                due = Some(fault.effect);
+            }
+        }
+        due
+    }
+}

@@ -1,0 +1,48 @@
+//! What `informer-testkit` needs beyond the public API.
+
+use super::{Answer, Server, Work};
+use crate::message::{CallId, HttpRequest};
+use crate::object::StoredObject;
+use crate::status::Status;
+use informer_core::Resource;
+use std::sync::Arc;
+
+type State = Option<Arc<StoredObject>>;
+
+#[doc(hidden)]
+impl Server {
+    /// Carries out a request for one object, without the fault rules.
+    pub fn call(&mut self, request: &HttpRequest) -> Result<String, Status> {
+        let answer = self.route(request);
+        self.dry_run = false;
+        self.warnings.clear();
+        self.settle();
+        if let Answer::Json { text, .. } = answer? { Ok(text) } else { Err(Status::not_found()) }
+    }
+
+    /// The version, old state and new state of each remembered change after `version`.
+    pub fn changes_after(&self, resource: &Resource, version: u64) -> Vec<(u64, State, State)> {
+        let changes = self.table_of(resource).into_iter().flat_map(|at| self.tables[at].changes_after(version));
+        changes.map(|change| (change.version, change.old.clone(), change.new.clone())).collect()
+    }
+
+    /// The version at which a resource's watches are held.
+    pub fn held_at(&self, resource: &Resource) -> Option<u64> {
+        Some(self.tables[self.table_of(resource)?].hold.as_ref()?.version)
+    }
+
+    /// How many requests of clients have changed something other than Events and Leases.
+    pub fn client_writes(&self) -> u64 {
+        self.client_writes
+    }
+
+    /// Sends a bookmark on every watch that allows them.
+    pub fn send_bookmarks(&mut self) {
+        for id in self.calls.keys().copied().collect::<Vec<CallId>>() {
+            if let Some(Work::Watch(watch)) = self.calls.get_mut(&id).map(|call| &mut call.work) {
+                watch.request_bookmark();
+                self.make_ready(id);
+            }
+        }
+    }
+}

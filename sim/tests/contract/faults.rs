@@ -1,0 +1,78 @@
+//! Fault rules, held watches and stale views.
+
+use crate::support::{CM, World, configmaps, secs};
+use informer_sim::{CallId, Fault, HttpRequest, Input, Output};
+
+const CHANGE: &str = r#"{"metadata": {"name": "a"}, "data": {"k": "v"}}"#;
+
+#[test]
+fn only_the_chosen_matching_requests_fail() {
+    let mut world = World::with_five();
+    world.server.inject(Fault::fail(500).resource("pods").always());
+    world.server.inject(Fault::fail(500).resource("configmaps/status").always());
+    world.server.inject(Fault::fail(429).method("get").resource("configmaps").name("a").nth(2).times(2));
+    assert_eq!(world.send("PUT", &format!("{CM}/a"), CHANGE).status, 200);
+    let answers = ["a", "b", "a", "a", "a"].map(|name| world.get(&format!("{CM}/{name}")));
+    assert_eq!(answers[2].headers["retry-after"], "1");
+    assert_eq!(answers.map(|answer| answer.status), [200, 200, 429, 429, 200]);
+    world.server.inject(Fault::fail(409).name("new"));
+    assert_eq!(world.send("POST", CM, r#"{"metadata": {"name": "new"}}"#).status, 409);
+    assert_eq!((world.server.count(&configmaps()), world.server.pending_faults()), (5, 0));
+}
+
+#[test]
+fn a_write_whose_response_is_lost_is_applied() {
+    for (fault, next) in [(Fault::lose_response(), 404), (Fault::cut_off(), 503)] {
+        let (mut world, id, target) = (World::with_five(), CallId(99), format!("{CM}/a"));
+        world.server.inject(fault);
+        assert_eq!(world.send("PATCH", &target, "{}").status, 200);
+        world.server.handle(world.now, Input::Request { id, request: HttpRequest::new("DELETE", &target) });
+        assert_eq!(world.server.poll_output(), Output::Abort { id });
+        assert_eq!(world.get(&target).status, next);
+        world.server.clear_faults();
+        assert_eq!(world.get(&target).status, 404);
+    }
+}
+
+#[test]
+fn a_delayed_request_is_carried_out_when_it_is_due() {
+    let mut world = World::with_five();
+    world.server.inject(Fault::delay(secs(5)));
+    let id = world.open(HttpRequest::new("PUT", &format!("{CM}/a")).body(CHANGE));
+    world.pass(secs(4));
+    assert_eq!((world.answer(id).status, world.server.version()), (0, 6));
+    world.pass(secs(1));
+    assert_eq!((world.answer(id).status, world.server.version()), (200, 7));
+}
+
+#[test]
+fn a_held_watch_gets_its_changes_later_or_expires() {
+    for (expire, last) in [(false, "DELETED a@7"), (true, "ERROR 410")] {
+        let mut world = World::with_five();
+        let id = world.watch("resourceVersion=6&allowWatchBookmarks=true");
+        world.server.hold_watches(&configmaps()).unwrap();
+        world.delete("a");
+        world.pass(secs(60));
+        if expire {
+            world.server.expire_held_watches()
+        } else {
+            world.server.release_watches()
+        }
+        world.drain();
+        assert_eq!(world.answer(id).events(), ["BOOKMARK @6", last]);
+    }
+}
+
+#[test]
+fn a_stale_view_affects_informers_but_not_consistent_reads() {
+    let mut world = World::with_five();
+    assert_eq!(world.server.serve_stale(&configmaps(), 7).unwrap_err().code(), 410);
+    world.server.serve_stale(&configmaps(), 2).unwrap();
+    assert_eq!(world.get(&format!("{CM}?resourceVersion=0")).names(), ["a"]);
+    assert_eq!(world.get(CM).names().len(), 5);
+    let id = world.watch("");
+    assert_eq!(world.answer(id).events(), ["ADDED a@2"]);
+    world.server.release_watches();
+    world.drain();
+    assert_eq!(world.answer(id).events().len(), 5);
+}

@@ -3,6 +3,8 @@
 
 #[path = "compare/deleting.rs"]
 mod deleting;
+#[path = "compare/operator.rs"]
+mod operator;
 
 use crate::harness::{Cluster, cluster, eventually};
 use crate::http::{Answer, Endpoint};
@@ -30,13 +32,12 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("lease, foreign uid of an old version", "/body/message", STORAGE),
     ("definition", "/body/spec/conversion", "no defaults are filled in"),
     ("custom, create without kind", "/body/message", "the real one quotes the body, twice"),
-    ("custom, no such subresource", "/body/message", SUBRESOURCE),
-    ("custom, no such subresource", "/body/details", SUBRESOURCE),
+    ("discovery, resources", "/body/resources/0/storageVersionHash", "only storage migration reads it"),
+    ("lease, time in seconds", "/body/message", GO_JSON),
 ];
 
 const GO_JSON: &str = "the words of Go's JSON decoder";
 const STORAGE: &str = "the real one adds the internal words of its storage: code, key in etcd";
-const SUBRESOURCE: &str = "for custom resources the real one means the object where it has no subresource";
 
 /// One request. `{name}` stands for what an earlier row kept, or for a path of [`prelude`].
 struct Row {
@@ -53,6 +54,8 @@ struct Row {
 #[derive(Clone, Copy)]
 enum Shown {
     All,
+    /// Also `managedFields` and the first warning.
+    Owners,
     Metadata,
     Name,
 }
@@ -69,6 +72,11 @@ impl Row {
 
     fn keep(mut self, name: &'static str, place: &'static str) -> Self {
         self.keep.push((name, place));
+        self
+    }
+
+    fn with_owners(mut self) -> Self {
+        self.shown = Shown::Owners;
         self
     }
 
@@ -123,6 +131,8 @@ fn prelude() -> BTreeMap<&'static str, String> {
         ("pods", "/api/v1/namespaces/compare/pods".to_string()),
         ("w", "/apis/compare.example.com/v1/namespaces/compare/widgets".to_string()),
         ("deployments", "/apis/apps/v1/namespaces/compare/deployments".to_string()),
+        ("g", "/apis/operator.example.com/v1/namespaces/compare/gizmos".to_string()),
+        ("events", "/apis/events.k8s.io/v1/namespaces/compare/events".to_string()),
         ("jobs", "/apis/batch/v1/namespaces/compare/jobs".to_string()),
         ("leases", "/apis/coordination.k8s.io/v1/namespaces/compare/leases".to_string()),
         ("accounts", "/api/v1/namespaces/compare/serviceaccounts".to_string()),
@@ -140,7 +150,7 @@ fn rows() -> Vec<Row> {
             .flatten(),
     );
     rows.extend([deleting::held(), deleting::options(), deleting::types(), deleting::metadata()].into_iter().flatten());
-    rows.extend([deleting::custom(), losing_history()].into_iter().flatten());
+    rows.extend([deleting::custom(), operator::rows(), losing_history()].into_iter().flatten());
     rows
 }
 
@@ -503,6 +513,14 @@ impl Side<'_> {
             self.kept.insert(name, value.to_string());
         }
         let mut value = normal(&answer);
+        if matches!(row.shown, Shown::Owners) {
+            value["warning"] = answer.header("warning").into();
+            // Keyed, because the order depends on the second in which each manager wrote.
+            for entry in answer.json()["metadata"]["managedFields"].as_array().into_iter().flatten() {
+                let key = ["manager", "operation", "subresource"].map(|name| entry[name].as_str().unwrap_or_default());
+                value["owners"][key.join(" ")] = entry["fieldsV1"].clone();
+            }
+        }
         strip(&mut value, row.shown);
         value
     }
@@ -568,6 +586,7 @@ fn masked(name: &str, value: Value) -> Value {
             "uid" if text.len() == 36 => "(uid)".into(),
             "resourceVersion" if !matches!(text.as_str(), "" | "0") => "(version)".into(),
             "creationTimestamp" | "deletionTimestamp" | "lastTransitionTime" => "(time)".into(),
+            "clusterIP" | "clusterIPs" => "(address)".into(),
             "continue" => "(token)".into(),
             "name" | "message" => words_masked(&text),
             _ => text,
@@ -581,7 +600,7 @@ fn strip(value: &mut Value, shown: Shown) {
     match value {
         Value::Object(fields) => {
             match (fields.get("metadata").filter(|metadata| metadata.get("name").is_some()), shown) {
-                (_, Shown::All) => {}
+                (_, Shown::All | Shown::Owners) => {}
                 (Some(metadata), Shown::Metadata) => *value = metadata.clone(),
                 (Some(metadata), Shown::Name) => *value = metadata["name"].clone(),
                 (None, _) => fields.values_mut().for_each(|field| strip(field, shown)),

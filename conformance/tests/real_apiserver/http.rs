@@ -32,13 +32,20 @@ impl Answer {
 }
 
 impl Endpoint {
-    /// Sends a request; the body of a PATCH is a merge patch.
+    /// Sends a request; the body of a PATCH is a merge patch. APPLY, JSON-PATCH and STRATEGIC send the other formats.
     pub(crate) fn try_ask(&self, method: &str, target: &str, body: &str) -> io::Result<Answer> {
         self.try_ask_and(method, target, body, || {})
     }
 
     /// The same; `then` runs when the answer has begun.
     fn try_ask_and(&self, method: &str, target: &str, body: &str, then: impl FnOnce()) -> io::Result<Answer> {
+        let (method, kind) = match method {
+            "PATCH" => ("PATCH", "application/merge-patch+json"),
+            "APPLY" => ("PATCH", "application/apply-patch+yaml"),
+            "JSON-PATCH" => ("PATCH", "application/json-patch+json"),
+            "STRATEGIC" => ("PATCH", "application/strategic-merge-patch+json"),
+            other => (other, "application/json"),
+        };
         let server = &self.0.server;
         let mut head = format!("{method} {} HTTP/1.1\r\nhost: {}\r\n", server.target(target), server.authority());
         head += "connection: close\r\naccept: application/json\r\nuser-agent: informer-test\r\n";
@@ -46,7 +53,6 @@ impl Endpoint {
             head += &format!("authorization: {}\r\n", authorization.expose());
         }
         if !body.is_empty() {
-            let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
             head += &format!("content-type: {kind}\r\n");
         }
         head += &format!("content-length: {}\r\n\r\n{body}", body.len());

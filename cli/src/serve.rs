@@ -18,29 +18,30 @@ pub(crate) struct Options {
     /// Port on 127.0.0.1; 0 picks a free one
     #[arg(long, default_value_t = 0)]
     port: u16,
-    /// Fill a resource with N objects of about BYTES bytes, as in pods=1000:6900; may stand several times
+    /// Fill a resource with N objects of about BYTES bytes, as in pods=1000:6900; can be repeated
     #[arg(long = "resource", value_name = "RESOURCE=N:BYTES")]
     resources: Vec<Fill>,
-    /// Serve a custom resource as well, as in widgets.v1.example.com=Widget; may stand several times
+    /// Serve a custom resource as well, as in widgets.v1.example.com=Widget; can be repeated
     #[arg(long = "custom", value_name = "PLURAL.VERSION.GROUP=KIND", value_parser = custom)]
     customs: Vec<Resource>,
-    /// Write a kubeconfig that names this server, for programs that read $KUBECONFIG; never over one of your own
+    /// Write a kubeconfig that names this server, for programs that read $KUBECONFIG; only overwrites a file that this command wrote
     #[arg(long, value_name = "FILE")]
     write_kubeconfig: Option<PathBuf>,
-    /// Update so many random objects of each filled resource per second
+    /// Update this many random objects of each filled resource per second
     #[arg(long, value_name = "PER_SECOND", default_value_t = 0)]
     churn: u32,
     /// Delete objects whose owners are gone, as kube-controller-manager does
     #[arg(long)]
     garbage_collect: bool,
-    /// What the objects look like and which ones change
+    /// Seed for the generated objects and their changes
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
 
 /// Reads `widgets.v1.example.com=Widget`.
 fn custom(text: &str) -> Result<Resource, String> {
-    let error = || format!("{text:?} is no PLURAL.VERSION.GROUP=KIND, as in widgets.v1.example.com=Widget");
+    let error =
+        || format!("{text:?} is not of the form PLURAL.VERSION.GROUP=KIND, as in widgets.v1.example.com=Widget");
     let (name, kind) = text.split_once('=').ok_or_else(error)?;
     let resource: Resource = name.parse().map_err(|_| error())?;
     if kind.is_empty() || !resource.kind.is_empty() || resource.group.is_empty() {
@@ -57,7 +58,11 @@ fn write_kubeconfig(path: &Path, url: &str) -> Result<(), Refusal> {
     let place = |error| format!("{}: {error}", path.display());
     match fs::read(path) {
         Ok(old) if !old.starts_with(OURS.as_bytes()) => {
-            return Err(format!("{}: is there already, and not from here; name another file", path.display()).into());
+            return Err(format!(
+                "{}: exists and was not written by `informer serve`; choose another file",
+                path.display()
+            )
+            .into());
         }
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(place(error).into()),
         Ok(_) | Err(_) => {}
@@ -81,7 +86,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     }
     for resource in &options.customs {
         if server.resources().any(|served| served == resource) {
-            return Err(format!("--custom {resource} stands twice; name it once").into());
+            return Err(format!("--custom {resource} is already served").into());
         }
         server.register(resource.clone(), SimOptions { custom: true, status_subresource: true });
     }
@@ -123,7 +128,10 @@ mod tests {
             ["widgets", "widgets.example.com=Widget", "widgets.v1.example.com=", "pods=Pod", "deployments.apps=X"]
         {
             let error = custom(bad).unwrap_err();
-            assert!(error.ends_with("is no PLURAL.VERSION.GROUP=KIND, as in widgets.v1.example.com=Widget"), "{error}");
+            assert!(
+                error.ends_with("is not of the form PLURAL.VERSION.GROUP=KIND, as in widgets.v1.example.com=Widget"),
+                "{error}"
+            );
         }
     }
 
@@ -139,7 +147,10 @@ mod tests {
         let kept = fs::read_to_string(&path).unwrap();
         again.unwrap();
         assert_eq!(config.unwrap().server.to_string(), "http://127.0.0.1:4711");
-        assert_eq!(refused, format!("{}: is there already, and not from here; name another file", path.display()));
+        assert_eq!(
+            refused,
+            format!("{}: exists and was not written by `informer serve`; choose another file", path.display())
+        );
         assert_eq!(kept, "kind: Config");
     }
 }

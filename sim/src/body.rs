@@ -1,4 +1,4 @@
-//! The bodies that are made while they are read: [`ListBody`] and [`WatchBody`].
+//! Response bodies that are produced in chunks: [`ListBody`] and [`WatchBody`].
 //!
 //! Both write at most [`CHUNK`] bytes at a time (one object more if it is large), so a list of any size takes no more
 //! memory than its objects already do.

@@ -1,4 +1,4 @@
-//! What a server is told when it is made: [`Config`] for the whole, [`Options`] for each resource.
+//! Settings: [`Config`] for the server, and [`Options`] for each resource.
 
 use std::time::Duration;
 
@@ -12,25 +12,25 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Where uids, generated names and default timeouts come from: equal seeds and inputs, equal outputs.
+    /// Seeds uids, generated names and default timeouts. Equal seeds and inputs give equal outputs.
     pub seed: u64,
-    /// The bearer token that requests must carry; `None` (the default) lets everyone in.
+    /// The bearer token that requests must carry. `None`, the default, accepts every request.
     pub token: Option<String>,
-    /// Compress lists above 128 KiB for clients that accept gzip, as the real server does. Off by default: it costs
-    /// more CPU than all else together.
+    /// Compresses lists above 128 KiB for clients that accept gzip, as the real server does. Off by default, because it
+    /// takes more CPU than everything else together.
     pub gzip: bool,
-    /// Changes that each resource remembers; a watch from before the oldest gets 410 (C17). 10,000 by default, between
-    /// the 100 and the 102,400 of the real server; old versions of objects stay in memory for as long.
+    /// How many changes each resource keeps in memory. A watch from an older version gets 410. The default is 10,000;
+    /// the real server keeps between 100 and 102,400.
     pub history: usize,
-    /// Changes by which a paused watch may lag before it is ended, as the real server evicts a client that does not
-    /// read (C16). 1,000 by default, the largest buffer that the real one gives a watch.
+    /// How many changes a paused watch may fall behind before it is closed. The default is 1,000, the largest buffer
+    /// that the real server gives a watch.
     pub watch_backlog: usize,
-    /// How far apart the bookmarks of a watch are; 60 s by default (C14). One more comes 2 s before the timeout.
+    /// The interval between the bookmarks of a watch, 60 s by default. One more is sent 2 s before the timeout.
     pub bookmark_every: Duration,
     /// The version before the first write; 1 by default, as in an empty etcd.
     pub first_version: u64,
-    /// What the wall shows at the epoch of the driver, in seconds since 1970; 2026-01-01 by default. Only
-    /// `creationTimestamp` and its like are made of it.
+    /// The Unix time, in seconds, at the driver's time zero. It is used only for timestamps such as
+    /// `creationTimestamp`. The default is 2026-01-01.
     pub wall_clock: u64,
 }
 
@@ -55,6 +55,6 @@ pub struct Options {
     /// A custom resource: list items keep `kind` and `apiVersion`, the list's metadata comes after its items, an
     /// update must name a `resourceVersion`, and every object has a `generation`.
     pub custom: bool,
-    /// `status` is written under `/status` only, and nothing else is.
+    /// `status` can only be written through the `/status` subresource, which cannot change the spec.
     pub status_subresource: bool,
 }

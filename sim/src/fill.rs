@@ -1,4 +1,4 @@
-//! Many realistic objects, and their constant change: what a large cluster looks like to a client.
+//! Generates many realistic objects and keeps changing them, to simulate a large cluster.
 //!
 //! ```
 //! use informer_core::time::{Duration, Time};
@@ -37,26 +37,26 @@ const APPS: [&str; 12] = [
     "worker",
 ];
 
-/// How many objects of which resource, and how large; reads `pods=100000:6900`.
+/// The resource, number and size of the objects to generate. Parses from text such as `pods=100000:6900`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fill {
     /// The resource, by its plural or `plural.group`.
     pub resource: String,
-    /// How many.
+    /// The number of objects.
     pub count: usize,
-    /// JSON bytes of one object, about. An object has at least what its kind needs: some 3 KiB for a Pod.
+    /// The approximate JSON size of one object. Each kind has a minimum, about 3 KiB for a Pod.
     pub bytes: usize,
 }
 
-/// The most that one fill may make: a server holds its objects in memory, and a slip of the finger must not take all of
-/// a machine's. An object costs at least about 1 KiB beside its own bytes.
+/// The most bytes that a parsed [`Fill`] may ask for, so that a typo cannot exhaust memory. Each object counts 1 KiB on
+/// top of its size.
 pub const MAX_FILL: usize = 16 << 30;
 
 impl FromStr for Fill {
     type Err = FillError;
 
     fn from_str(text: &str) -> Result<Self, FillError> {
-        let error = || FillError(format!("{text:?} is no RESOURCE=COUNT:BYTES, as in pods=100000:6900"));
+        let error = || FillError(format!("{text:?} is not of the form RESOURCE=COUNT:BYTES, as in pods=100000:6900"));
         let (resource, size) = text.split_once('=').ok_or_else(error)?;
         let (count, bytes) = size.split_once(':').ok_or_else(error)?;
         let (Ok(count), Ok(bytes), false) = (count.parse(), bytes.parse(), resource.is_empty()) else {
@@ -88,11 +88,11 @@ informer_core::debug_is_display!(FillError);
 impl std::error::Error for FillError {}
 
 impl Fill {
-    /// Makes the objects; equal seeds make equal ones. Answers the resource.
+    /// Creates the objects and returns their resource. Equal seeds give equal objects.
     ///
     /// # Errors
     ///
-    /// If the server does not serve the resource, or refuses an object.
+    /// If the server does not serve the resource, or rejects an object.
     pub fn apply(&self, server: &mut Server, seed: u64) -> Result<Resource, FillError> {
         let name = &self.resource;
         let resource = server
@@ -201,7 +201,7 @@ pub struct Churn {
 }
 
 impl Churn {
-    /// Changes the objects that `server` has of `resource` now, `per_second` times a second; 0 is never.
+    /// Plans `per_second` changes a second to the objects of `resource` that exist now. With 0, nothing changes.
     pub fn new(server: &Server, resource: &Resource, per_second: u32, seed: u64) -> Self {
         let keys: Vec<Key> = server.list(resource).iter().map(|object| object.key().clone()).collect();
         let every = Duration::from_secs(1).checked_div(per_second).filter(|_| !keys.is_empty());
@@ -214,8 +214,8 @@ impl Churn {
         self.every.map(|_| self.next)
     }
 
-    /// Makes every change that is due at `now`, each at its own time, and answers how many there were. Objects that are
-    /// gone meanwhile are passed over.
+    /// Makes the changes that are due at `now`, each at its own time, and returns their number. Deleted objects are
+    /// skipped.
     pub fn advance(&mut self, server: &mut Server, now: Time) -> usize {
         let Some(every) = self.every else { return 0 };
         let mut count = 0;
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn a_bad_fill_says_what_is_wrong() {
         let error = "pods=x:3".parse::<Fill>().unwrap_err().to_string();
-        assert_eq!(error, "\"pods=x:3\" is no RESOURCE=COUNT:BYTES, as in pods=100000:6900");
+        assert_eq!(error, "\"pods=x:3\" is not of the form RESOURCE=COUNT:BYTES, as in pods=100000:6900");
         let fill = Fill { resource: "ponies".into(), count: 1, bytes: 1 };
         let error = fill.apply(&mut Server::new(Config::default()), 1).unwrap_err().to_string();
         assert_eq!(error, "\"ponies\" is not served; served are customresourcedefinitions.apiextensions.k8s.io");

@@ -104,6 +104,8 @@ pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>) -> Vec<Caus
     for path in immutable.split_whitespace() {
         let [new, old] = [new, old.unwrap_or(new)].map(|object| path.split('.').fold(object, |at, name| &at[name]));
         if !old.is_null() && old != new {
+            // Errors about an Event use the field names of the core API.
+            let path = EVENT_FIELDS[..2].iter().find(|(_, name)| *name == path).map_or(path, |(core, _)| core);
             causes.push(Cause::invalid(path, new, "field is immutable"));
         }
     }

@@ -1,8 +1,10 @@
 //! A Kubernetes API server as a state machine, to test informers and controllers against.
 //!
-//! [`Server`] answers HTTP requests the way a real kube-apiserver 1.36 does (lists, watches, streaming lists, paging,
-//! 410s, bookmarks, writes, finalizers, custom resource definitions) and does no IO: the driver hands in requests and time, and
-//! carries out what comes back. Equal seeds and equal inputs give equal bytes.
+//! [`Server`] responds to HTTP requests as kube-apiserver 1.36 does: lists, watches, streaming lists, paging, 410s,
+//! bookmarks, writes, server-side apply, finalizers, CRDs and discovery. It does no IO. A driver passes in requests and
+//! the time, and sends the output. Equal seeds and inputs give equal bytes.
+//!
+//! To test a controller, start with the `informer-testkit` crate, which builds on this one.
 //!
 //! ```
 //! use informer_core::object::Resource;
@@ -35,9 +37,10 @@
 //!   [`Churn`] keeps changing them.
 //! - With the feature `serve` (on by default) `Served` puts a server on a loopback port, for clients that speak
 //!   HTTP only.
+//! - [`Server::inject`] makes chosen requests fail, and [`Server::hold_watches`] makes caches lag.
 //!
-//! An object with finalizers is marked when it is deleted, and goes with the update that takes the last of them away; so a
-//! controller that cleans up can be tested to the end. Metadata is checked as the real server checks it: names, labels,
+//! A deleted object with finalizers is marked, and is removed by the update that removes the last of them.
+//! Metadata is checked as the real server checks it: names, labels,
 //! annotations, finalizers, owner references.
 //!
 //! Only the API server is simulated: there is no scheduler, kubelet, admission or authorization. Garbage collection is

@@ -1,12 +1,12 @@
-//! What goes into a [`Server`](crate::Server) and what comes out of it.
+//! The inputs and outputs of a [`Server`](crate::Server).
 
 use informer_core::time::Deadline;
 
-/// Names one request; the driver mints it and must not use it again while the call is open.
+/// Identifies a request. The driver chooses it, and must not reuse it until the response has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
-/// An HTTP request, read to its end.
+/// An HTTP request with its complete body.
 ///
 /// ```
 /// use informer_sim::HttpRequest;
@@ -24,7 +24,8 @@ pub struct HttpRequest {
     pub path: String,
     /// The query without its question mark, still percent-encoded.
     pub query: String,
-    /// Header names in lower case, and values. Read are `accept`, `accept-encoding`, `authorization`, `content-type`.
+    /// Lower-case header names and their values. The server reads `accept`, `accept-encoding`, `authorization`,
+    /// `content-type` and `user-agent`.
     pub headers: Vec<(String, String)>,
     /// The body; more than 3 MiB are refused.
     pub body: Vec<u8>,
@@ -42,13 +43,13 @@ impl HttpRequest {
         HttpRequest::new("GET", target)
     }
 
-    /// The same with one more header.
+    /// Adds a header.
     pub fn header(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.to_ascii_lowercase(), value.into()));
         self
     }
 
-    /// The same with this body.
+    /// Sets the body.
     pub fn body(mut self, body: impl Into<Vec<u8>>) -> Self {
         self.body = body.into();
         self
@@ -65,23 +66,23 @@ impl HttpRequest {
     }
 }
 
-/// What a driver tells the server.
+/// An event that the driver passes to the server.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
-    /// A client asks.
+    /// A client sent a request.
     Request {
         /// The driver's name for this call.
         id: CallId,
-        /// What it asks.
+        /// The request.
         request: HttpRequest,
     },
-    /// The client of a call went away; nothing more comes out for it.
+    /// The client disconnected. The call produces no more output.
     Closed {
         /// The call.
         id: CallId,
     },
-    /// The client does not read as fast as bodies come: make no more of this one for now.
+    /// The client reads too slowly. The server stops producing this call's body.
     Pause {
         /// The call.
         id: CallId,
@@ -95,11 +96,11 @@ pub enum Input {
     Tick,
 }
 
-/// What the server tells its driver. For each call: one head, any number of bodies, one end.
+/// An action for the driver. Each call has one head, any number of body chunks and one end, unless it is aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
-    /// The answer begins.
+    /// The response begins.
     Head {
         /// The call.
         id: CallId,
@@ -108,19 +109,19 @@ pub enum Output {
         /// Header names in lower case. Without a `content-length` the end of the body is known only at [`Output::End`].
         headers: Vec<(&'static str, String)>,
     },
-    /// The next bytes of the body: of a list or watch at most one object more than 64 KiB.
+    /// The next chunk of the body. For a list or watch, it exceeds 64 KiB by at most one object.
     Body {
         /// The call.
         id: CallId,
         /// The bytes.
         bytes: Vec<u8>,
     },
-    /// The answer ends cleanly.
+    /// The response is complete.
     End {
         /// The call.
         id: CallId,
     },
-    /// Nothing more to do until an input comes or this moment does.
+    /// There is nothing to do until the next input or this deadline.
     Wait(Option<Deadline>),
     /// Close the connection without a response. Only a [`Fault`](crate::Fault) causes this.
     Abort {

@@ -195,7 +195,8 @@ impl Served {
         self.addr
     }
 
-    /// Works with the server at the present time; what comes of it is sent before this returns.
+    /// Calls `work` with the server and the current time. The resulting events are queued for sending before this
+    /// returns.
     pub fn with<R>(&self, work: impl FnOnce(&mut Server, Time) -> R) -> R {
         let mut state = self.shared.lock();
         let now = self.shared.now();
@@ -212,12 +213,12 @@ impl Served {
         self.shared.drain(&mut state);
     }
 
-    /// Goes down and comes back on the same port: every answer ends, connections close, objects and versions stay, and
-    /// the watch cache is empty, so that watches from before now get 410.
+    /// Restarts on the same port. Responses end and connections close. Objects and versions stay, but watches from
+    /// older versions get 410.
     ///
     /// # Errors
     ///
-    /// If the port cannot be listened on again; the server is down then, and this can be tried again.
+    /// If the port cannot be bound again. The server is then down, and the call can be repeated.
     pub fn restart(&mut self) -> io::Result<()> {
         self.down();
         self.up()
@@ -271,7 +272,7 @@ impl Served {
         listening
     }
 
-    /// Goes down for good and ends all threads. Stopping twice does nothing more.
+    /// Stops the server permanently and joins its threads. A second call does nothing.
     pub fn stop(&mut self) {
         self.down();
         self.shared.lock().stopped = true;

@@ -1,6 +1,5 @@
-//! [`Server`]: the machine. This file owns the calls, the timers and the order of outputs; [`route`] finds out what a
-//! request is about, [`read`] lists and watches, [`write`] makes and changes objects, [`delete`] ends them, [`crd`] adds and
-//! removes resources.
+//! [`Server`]: the state machine. This file has the open calls, the timers and the order of outputs. [`route`] passes
+//! each request to the submodule that handles it.
 //!
 //! ```text
 //!  Request ──► route ──┬─► read ──► list body ─┐
@@ -128,7 +127,7 @@ enum Answer {
 }
 
 impl Server {
-    /// A server without objects that knows one resource: custom resource definitions.
+    /// Creates an empty server that serves only CustomResourceDefinitions.
     pub fn new(config: Config) -> Self {
         let mut server = Server {
             clock: Clock::default(),
@@ -207,11 +206,11 @@ impl Server {
 
     // ---- The machine ----
 
-    /// Fires what is due at `now`, then takes one input.
+    /// Fires the timers that are due at `now`, then handles one input.
     ///
     /// # Panics
     ///
-    /// If a request comes under the id of a call that is still open.
+    /// If a request has the id of a call that is still open.
     pub fn handle(&mut self, now: Time, input: Input) {
         let now = self.clock.advance(now);
         self.fire(now);
@@ -240,7 +239,7 @@ impl Server {
         self.settle();
     }
 
-    /// The next thing to do. Poll until [`Output::Wait`]; bodies are made here, so memory does not grow with them.
+    /// Returns the next action. Poll until [`Output::Wait`]. Bodies are produced here, chunk by chunk, to bound memory.
     #[must_use]
     pub fn poll_output(&mut self) -> Output {
         loop {
@@ -527,7 +526,7 @@ impl Server {
 
     // ---- For tests and tools ----
 
-    /// The settings it was made with.
+    /// The server's settings.
     pub fn config(&self) -> &Config {
         &self.config
     }
@@ -542,7 +541,7 @@ impl Server {
         self.version
     }
 
-    /// Calls that are open: lists being sent, watches, and those that wait for a version.
+    /// The number of unfinished calls: lists, watches, and requests that are delayed or wait for a version.
     pub fn open_calls(&self) -> usize {
         self.calls.len()
     }
@@ -562,15 +561,15 @@ impl Server {
         self.table_of(resource).and_then(|at| self.tables[at].get(key.as_str()).cloned())
     }
 
-    /// Forgets all history, as a compaction of etcd after a restart does: watches from before now, continue tokens and
-    /// lists of older versions get 410. Open watches go on.
+    /// Discards all history, like an etcd compaction after a restart. New watches, continue tokens and lists for older
+    /// versions get 410. Open watches continue.
     pub fn compact(&mut self) {
         let version = self.version;
         self.tables.iter_mut().for_each(|table| table.compact(version));
     }
 
-    /// What a restart of the API server does to its clients: every call ends, and no watch may start from before now.
-    /// Objects, versions and continue tokens stay, since etcd keeps them.
+    /// Simulates a restart of the API server: every call ends, and watches from older versions get 410. Objects,
+    /// versions and continue tokens stay valid, because etcd keeps them.
     pub fn restart(&mut self) {
         let version = self.version;
         let open: Vec<CallId> = self.calls.keys().copied().collect();
@@ -582,12 +581,12 @@ impl Server {
         self.tables.iter_mut().for_each(|table| table.forget_watch_cache(version));
     }
 
-    /// Ends every watch cleanly, once it has sent what has happened so far (C16).
+    /// Closes every watch cleanly, after it has sent its pending events.
     pub fn drop_watches(&mut self) {
         self.end_watches(WatchEnd::Clean);
     }
 
-    /// Ends every watch with an ERROR event, 410 Expired, as an etcd that was compacted under it does.
+    /// Ends every watch with a 410 Expired ERROR event, as happens when etcd is compacted past it.
     pub fn fail_watches_expired(&mut self) {
         self.end_watches(WatchEnd::Expired);
     }

@@ -1,11 +1,11 @@
-//! [`Status`]: the error body of the API, one constructor for each row of the wire table (W2–W16).
+//! [`Status`]: the API's error responses.
 
 use informer_core::Resource;
 use serde::Serialize;
 use std::borrow::Cow;
 use std::fmt;
 
-/// Why a request was refused, as the API says it.
+/// An error response of the API.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Status {
     code: u16,
@@ -121,7 +121,7 @@ impl Status {
         self.reason
     }
 
-    /// The message for people.
+    /// The human-readable message.
     pub fn message(&self) -> &str {
         &self.message
     }

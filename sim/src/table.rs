@@ -1,4 +1,4 @@
-//! [`Table`]: the objects of one resource, the changes that led here, and the views behind continue tokens.
+//! [`Table`]: the objects of one resource, their change log, and the snapshots for continue tokens.
 //!
 //! ```text
 //!            floor                       last

@@ -1,12 +1,11 @@
-//! [`Rules`]: what the metadata of an object may hold, as the real server checks it on each write.
+//! [`Rules`]: validates an object's metadata as the real server does.
 //!
 //! ```text
 //! create   whole
 //! update   whole, changed, then once more what the type itself checks: changed, and whole for some built-in types
 //! ```
 //!
-//! So one fault of an update is told several times, and the number is part of the answer. What stands in specs is checked for
-//! no type.
+//! An update therefore reports one mistake several times, as it does on the real server.
 
 use crate::names::{NameRule, key_refusals, value_refusals};
 use crate::object::Draft;

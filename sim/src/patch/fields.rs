@@ -1,6 +1,6 @@
 //! Sets of field paths, and the comparison and merging of objects by path.
 
-use crate::schema::builtin::ALWAYS;
+use crate::schema::builtin::{ALWAYS, OMIT_EMPTY};
 use crate::schema::{Schema, items};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,9 +77,12 @@ impl Changes {
                 pairs.entry(step).or_insert(([None; 2], schema)).0[side] = Some(value);
             }
         }
-        let empty = json!({});
+        let (no_fields, no_items) = (json!({}), json!([]));
         for (step, ([before, after], schema)) in pairs {
-            let implied = |parent: Option<&Value>| (parent.is_some() && schema.flag(ALWAYS)).then_some(&empty);
+            // Go writes such structs and lists even when they are empty, so nobody adds or removes them.
+            let is_required_list = schema.text("x-kubernetes-patch-strategy") == "merge" && !schema.flag(OMIT_EMPTY);
+            let empty = schema.flag(ALWAYS).then_some(&no_fields).or(is_required_list.then_some(&no_items));
+            let implied = |parent: Option<&Value>| parent.and(empty);
             self.compare(before.or(implied(old)), after.or(implied(new)), schema, child_path(&path, &step));
         }
     }

@@ -70,6 +70,10 @@ impl Managers {
 
     /// Records a write that is not an apply: the manager takes over what it changed.
     pub(crate) fn update(&mut self, manager: Manager, mut changes: Changes, now: &str) {
+        // A Scale has only the managers of the replica count, and is not tracked without any.
+        if manager.subresource == "scale" && self.0.values().all(|entry| entry.fields.is_disjoint(&changes.written)) {
+            return;
+        }
         self.disown(&changes);
         changes.written.retain(is_ownable);
         if !changes.written.is_empty() {

@@ -1,4 +1,4 @@
-//! One connection: a reader that turns bytes into requests, a writer that sends what the server said.
+//! One HTTP/1.1 connection: a thread that reads requests and a thread that writes responses.
 //!
 //! Requests of one connection are answered one after the other. While an answer goes out the reader keeps reading, since
 //! that is how it learns that the client is gone.
@@ -316,7 +316,7 @@ fn parse(buffer: &[u8]) -> Result<Parsed, Refusal> {
         Ok(httparse::Status::Partial) if buffer.len() > MAX_HEAD => return Err(Refusal(431, "the head is too large")),
         Ok(httparse::Status::Partial) => return partial,
         Err(httparse::Error::TooManyHeaders) => return Err(Refusal(431, "there are too many headers")),
-        Err(_) => return Err(Refusal(400, "this is no HTTP request")),
+        Err(_) => return Err(Refusal(400, "invalid HTTP request")),
     };
     let modern = head.version == Some(1);
     let mut request =
@@ -339,7 +339,7 @@ fn parse(buffer: &[u8]) -> Result<Parsed, Refusal> {
             None => 0,
             Some(Ok(length)) if length > MAX_BODY => return Err(Refusal(413, "the body is too large")),
             Some(Ok(length)) => length,
-            Some(Err(_)) => return Err(Refusal(400, "content-length is no number")),
+            Some(Err(_)) => return Err(Refusal(400, "content-length is not a number")),
         };
         if rest.len() < length {
             return Ok(Parsed::Partial { wants_continue });

@@ -1,4 +1,4 @@
-//! Deleting: what holds an object, what is asked for with the request, and what the answer says.
+//! Deletion: options, finalizers, grace periods and responses.
 //!
 //! ```text
 //!            nothing holds it                                     gone: DELETED
@@ -337,9 +337,9 @@ impl Server {
 
     // ---- For tests and tools ----
 
-    /// Deletes an object. If it has finalizers it is marked as a request would mark it, and goes when the last of them is
-    /// taken away; if not it is gone: no Pod has time to stop, and no dependents are waited for. Answers the version of its
-    /// deletion, or of the object that waits; `None` if there is no such object.
+    /// Deletes an object without a grace period and without waiting for dependents. An object with finalizers is
+    /// marked, and is removed with the last of them. Returns the version of the deletion or of the marked object, or
+    /// `None` if the object does not exist.
     pub fn delete(&mut self, resource: &Resource, key: &Key) -> Option<u64> {
         let table = self.table_of(resource)?;
         let old = self.tables[table].get(key.as_str()).cloned()?;

@@ -62,7 +62,7 @@ impl Server {
         }
         if let Some(uid) = merged["metadata"]["uid"].as_str() {
             let why =
-                format!("uid mismatch: the provided object specified UID {uid}, and no existing object was found");
+                format!("uid mismatch: the provided object specified uid {uid}, and no existing object was found");
             return Err(Status::conflict(&self.by_plural(target), why));
         }
         take(&mut merged["metadata"], "resourceVersion");

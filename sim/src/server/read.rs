@@ -1,4 +1,4 @@
-//! Reading: one object, lists (2.2 of the contract), watches (2.3).
+//! GET requests: single objects, lists and watches.
 
 use super::route::Target;
 use super::{Answer, Server};

@@ -1,4 +1,4 @@
-//! What a request is about: the resource, namespace, name and verb behind a method and a path.
+//! Finds a request's resource, namespace, name and verb, and calls its handler.
 
 use super::prepare::WriteOptions;
 use super::{Answer, MAX_BODY, Server, patch};

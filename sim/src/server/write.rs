@@ -1,4 +1,4 @@
-//! Writing: create, update and patch, over HTTP with all checks, and directly for tests and tools.
+//! Creates and updates, from requests and from [`Server::put`].
 
 use super::prepare::WriteOptions;
 use super::route::Target;
@@ -44,7 +44,8 @@ impl Server {
     /// The object as validation and preconditions name it.
     pub(super) fn by_kind(&self, target: &Target) -> Named {
         let resource = &self.tables[target.table].resource;
-        Named { group: resource.group.to_string(), kind: resource.kind.to_string(), name: target.name.clone() }
+        let group = if resource.group == "events.k8s.io" { "" } else { &resource.group };
+        Named { group: group.into(), kind: resource.kind.to_string(), name: target.name.clone() }
     }
 
     /// Reads an object out of a body and checks that it is one of the target's.
@@ -332,16 +333,16 @@ impl Server {
 
     // ---- For tests and tools ----
 
-    /// Writes an object as it is, status included: creates it, or takes the place of the one with its name. A `uid` and
-    /// `creationTimestamp` that it brings are kept when it is created. Answers its version, which is the old one if
-    /// nothing changed. What it says of its deletion is kept when it is created, too; later only [`delete`](Server::delete)
-    /// marks it, and once its last finalizer is taken away it goes: then the version is that of its deletion.
+    /// Creates or replaces an object exactly as given, status included. No schema, defaults or field ownership apply.
+    ///
+    /// A new object keeps its `uid`, `creationTimestamp` and deletion fields. An existing one can only be marked for
+    /// deletion by [`delete`](Server::delete), and is then removed with its last finalizer. Returns the version of the
+    /// write or removal, or the old version if nothing changed.
     ///
     /// # Errors
     ///
-    /// 404 if the resource is not served, 400 if the text is no such object, 422 if its metadata is not what the server
-    /// takes (a name, a namespace where there is one, labels and so on), 409 if an object with its name and another uid
-    /// exists.
+    /// 404 if the resource is not served, 400 if `json` is not an object of that type, 422 if its metadata is invalid,
+    /// and 409 if an object with the same name and another uid exists.
     pub fn put(&mut self, resource: &Resource, json: &str) -> Result<u64, Status> {
         let table = self.table_of(resource).ok_or_else(|| Status::unregistered(resource))?;
         let mut target = Target { table, ..Target::default() };

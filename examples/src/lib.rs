@@ -9,8 +9,11 @@
 //! `indexer_tour` no network either.
 #![forbid(unsafe_code)]
 
+pub mod bugs;
 pub mod operator;
 pub mod reconcile;
+#[cfg(test)]
+mod testkit_tests;
 pub mod world;
 
 /// The README's programs compile, and those that need no cluster run.

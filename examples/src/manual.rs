@@ -20,3 +20,4 @@ page!(workqueue, "workqueue.md");
 page!(informers, "informers.md");
 page!(metrics, "metrics.md");
 page!(operator, "operator.md");
+page!(testing, "testing.md");

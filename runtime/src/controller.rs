@@ -19,6 +19,7 @@ mod scope;
 mod source;
 mod startup;
 mod status;
+mod testing;
 
 pub use crate::observe::Awaited;
 #[doc(hidden)]

@@ -11,6 +11,7 @@ mod health;
 mod machine;
 pub mod manual;
 pub(crate) mod namespaces;
+pub(crate) mod probe;
 mod reclaim;
 #[cfg(all(test, shuttle))]
 mod schedules;

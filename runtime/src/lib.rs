@@ -30,6 +30,8 @@ mod schedules;
 #[doc(hidden)]
 pub mod sync;
 #[doc(hidden)]
+pub mod testing;
+#[doc(hidden)]
 pub mod transport;
 pub mod workqueue;
 mod wrappers;

@@ -6,8 +6,9 @@
 use crate::gzip::Gzip;
 use crate::object::StoredObject;
 use crate::status::Status;
-use crate::table::{Selection, Table};
+use crate::table::{Change, Selection, Table};
 use informer_core::time::{Duration, Time};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Size of one piece of a body. A few of the kernel's socket buffers; larger ones were no faster.
@@ -131,6 +132,8 @@ pub(crate) struct WatchBody {
     pub(crate) initial: Vec<Arc<StoredObject>>,
     /// The version of that state, if a bookmark is to mark its end.
     pub(crate) end_of_initial: Option<u64>,
+    /// Unsent changes up to the cursor, which stand in for those in the log.
+    pub(crate) coalesced: VecDeque<Change>,
     bookmarks: bool,
     bookmark_at: Option<Time>,
     deadline: Time,
@@ -169,6 +172,7 @@ impl WatchBody {
             cursor,
             initial: Vec::new(),
             end_of_initial: None,
+            coalesced: VecDeque::new(),
             bookmarks,
             bookmark_at: None,
             deadline,
@@ -227,6 +231,14 @@ impl WatchBody {
         }
         if let Some(version) = self.end_of_initial.take() {
             push_bookmark(&mut out, table, version, true);
+        }
+        while let Some(change) = self.coalesced.pop_front() {
+            if let Some((kind, object)) = self.selection.event(&change, &table.shape) {
+                object.push_frame(&mut out, kind, change.version);
+            }
+            if out.len() >= CHUNK {
+                return (out, Left::More);
+            }
         }
         let version = table.hold.as_ref().map_or(version, |hold| hold.version);
         for change in table.changes_after(self.cursor).take_while(|change| change.version <= version) {

@@ -194,6 +194,19 @@ impl Table {
         self.log.range(self.log.partition_point(|change| change.version <= version)..)
     }
 
+    /// One change for each object that changed after `version`, oldest first.
+    pub(crate) fn net_changes_after(&self, version: u64) -> Vec<Change> {
+        let mut by_object = BTreeMap::new();
+        for change in self.changes_after(version) {
+            let identity = change.old.as_ref().or(change.new.as_ref()).map(|object| (object.key(), object.uid()));
+            let net = by_object.entry(identity).or_insert_with(|| change.clone());
+            (net.version, net.new) = (change.version, change.new.clone());
+        }
+        let mut changes: Vec<Change> = by_object.into_values().collect();
+        changes.sort_by_key(|change| change.version);
+        changes
+    }
+
     /// The objects as they were at `version`, if that is still known.
     pub(crate) fn at(&self, version: u64) -> Option<Arc<Objects>> {
         if version >= self.last {

@@ -110,6 +110,12 @@ impl Holds {
         self.awaiting_writes = awaiting;
     }
 
+    /// The caches are known to have every write. Returns the keys that were waiting, with their triggers.
+    pub(super) fn forget_writes(&mut self) -> HashMap<Key, u16> {
+        self.writes.clear();
+        std::mem::take(&mut self.awaiting_writes)
+    }
+
     pub(super) fn next_check(&self) -> Option<Time> {
         self.next_check
     }

@@ -177,6 +177,12 @@ impl<T> Channel<T> {
         changes.iter().for_each(&**on_quarantine);
     }
 
+    /// True if the handler has finished with everything and has asked for more.
+    pub(crate) fn is_drained(&self) -> bool {
+        let buffer = self.buffer.lock();
+        buffer.parked && !buffer.ring.has_work() && buffer.by_hand.unwrap_or(0) == 0
+    }
+
     /// True while more waits than [`Overflow::Pause`] allows.
     pub(crate) fn is_full(&self) -> bool {
         self.buffer.lock().ring.is_full()

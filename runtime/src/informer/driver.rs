@@ -45,6 +45,7 @@
 //! # Ok::<(), informer_runtime::Error>(())
 //! ```
 
+use super::probe::Progress;
 use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::clock::random_seed;
 use crate::error::Refusal;
@@ -319,6 +320,18 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
+    fn reply_to_probe(&self) {
+        let Inner { status, resource, store, mailbox, .. } = &*self.inner;
+        let Some(reply) = status.probes.take() else { return };
+        let all_attached = self.waiting.is_empty() && mailbox.lock().is_empty();
+        let from_server = !status.fed && self.source.is_none();
+        _ = reply.set(Progress {
+            resource: from_server.then(|| resource.clone()),
+            version: store.read(|store| store.version().to_string()),
+            delivered: self.machine.has_synced() && all_attached && self.attached.iter().all(|it| it.is_drained()),
+        });
+    }
+
     fn attach(&mut self, id: HandlerId, begin: impl FnOnce(&Channel<T>, Snapshot<T>)) {
         if let Some(at) = self.waiting.iter().position(|channel| channel.id() == id) {
             let channel = self.waiting.remove(at);
@@ -476,6 +489,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Output::Wait(deadline) => {
                     self.inner.status.health.set(self.machine.health());
                     self.tell_held_up();
+                    self.reply_to_probe();
                     if self.machine.phase() == Phase::Stopped && !self.is_stopped() {
                         self.finish();
                     }

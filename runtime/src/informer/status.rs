@@ -1,5 +1,6 @@
 //! An informer's phase, health and lifecycle flags.
 
+use super::probe::Probes;
 use crate::error::Lagging;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal};
@@ -31,6 +32,7 @@ pub(crate) struct Status {
     pub(crate) waiters: AtomicUsize,
     /// What must end before the informer has stopped: its driver, requests and handlers.
     pub(crate) lives: Arc<Lives>,
+    pub(crate) probes: Probes,
 }
 
 /// Counts the cached and the quarantined objects.
@@ -82,6 +84,7 @@ impl Status {
             moved: Signal::new(),
             waiters: AtomicUsize::new(0),
             lives: Arc::default(),
+            probes: Probes::default(),
         }
     }
 

@@ -13,6 +13,20 @@ macro_rules! factory_methods {
             use $crate::sync::Arc;
             use $crate::sync::Lives;
 
+            impl $crate::testing::AnyFactory for Factory {
+                fn connect(config: $crate::Config) -> Result<Self, Error> {
+                    Client::connect(config).map(Factory::new)
+                }
+
+                fn start_informers(&self) {
+                    self.start();
+                }
+
+                fn core(&self) -> &$crate::factory::FactoryCore {
+                    &self.inner.core
+                }
+            }
+
             impl Factory {
                 /// Creates a factory with default options. Nothing runs until [`start`](Self::start).
                 #[doc(alias = "NewSharedInformerFactory")]

@@ -1,6 +1,6 @@
 //! Fault injection: rules for single requests, held watches and stale views.
 
-use super::{Server, WatchEnd, Work};
+use super::{Server, Work};
 use crate::fault::{Effect, Fault};
 use crate::message::{CallId, HttpRequest, Output};
 use crate::object::Draft;
@@ -58,23 +58,23 @@ impl Server {
         self.release(false);
     }
 
-    /// Ends all holds and stale views. Watches that missed a change end with 410, so their informers list again and
-    /// never see the intermediate states.
-    pub fn expire_held_watches(&mut self) {
+    /// Ends all holds and stale views. Watches receive only the net change of each object, which is what handlers see
+    /// after a relist. An object that was created and deleted meanwhile is never seen.
+    pub fn release_watches_coalesced(&mut self) {
         self.release(true);
     }
 
-    fn release(&mut self, expire: bool) {
+    fn release(&mut self, coalesce: bool) {
         for at in 0..self.tables.len() {
-            let Some(hold) = self.tables[at].hold.take() else { continue };
-            let expire = expire && self.tables[at].changes_after(hold.version).len() > 0;
-            if expire {
-                self.tables[at].forget_watch_cache(self.version);
+            if self.tables[at].hold.take().is_none() {
+                continue;
             }
             for id in self.tables[at].watches.clone() {
-                if let (true, Some(Work::Watch(watch))) = (expire, self.calls.get_mut(&id).map(|call| &mut call.work)) {
-                    watch.cursor = u64::MAX;
-                    watch.end(WatchEnd::Expired);
+                if let Some(Work::Watch(watch)) =
+                    self.calls.get_mut(&id).filter(|_| coalesce).map(|call| &mut call.work)
+                {
+                    watch.coalesced.extend(self.tables[at].net_changes_after(watch.cursor));
+                    watch.cursor = watch.cursor.max(self.version);
                 }
                 self.make_ready(id);
             }

@@ -46,20 +46,22 @@ fn a_delayed_request_is_carried_out_when_it_is_due() {
 }
 
 #[test]
-fn a_held_watch_gets_its_changes_later_or_expires() {
-    for (expire, last) in [(false, "DELETED a@7"), (true, "ERROR 410")] {
+fn a_held_watch_gets_its_changes_later_in_full_or_coalesced() {
+    for (coalesce, events) in [(false, "MODIFIED a@7, DELETED a@8, ADDED a@9"), (true, "DELETED a@8, ADDED a@9")] {
         let mut world = World::with_five();
         let id = world.watch("resourceVersion=6&allowWatchBookmarks=true");
         world.server.hold_watches(&configmaps()).unwrap();
+        world.put("a", "y");
         world.delete("a");
+        world.put("a", "z");
         world.pass(secs(60));
-        if expire {
-            world.server.expire_held_watches()
+        if coalesce {
+            world.server.release_watches_coalesced()
         } else {
             world.server.release_watches()
         }
         world.drain();
-        assert_eq!(world.answer(id).events(), ["BOOKMARK @6", last]);
+        assert_eq!(world.answer(id).events().join(", "), format!("BOOKMARK @6, {events}"));
     }
 }
 

@@ -1,0 +1,90 @@
+//! [`Plan`]: the one fault of a run, with its id and description.
+
+use std::fmt;
+
+/// A fault during the steps `first..=last`. Step 0 is the start of the controller.
+#[derive(Clone, Debug)]
+pub(super) struct Plan {
+    pub(super) first: usize,
+    pub(super) last: usize,
+    pub(super) fault: Kind,
+}
+
+/// Writes and changes count from 1.
+#[derive(Clone, Debug)]
+pub(super) enum Kind {
+    Clean,
+    LostResponse {
+        write: u64,
+    },
+    Crash {
+        write: u64,
+    },
+    Lag {
+        resource: String,
+    },
+    /// A restart after the step, with a cache that lacks the resource's last `behind` changes.
+    Stale {
+        resource: String,
+        behind: usize,
+    },
+    Missed,
+    Down,
+}
+
+impl Plan {
+    pub(super) const CLEAN: Plan = Plan::at(0, Kind::Clean);
+
+    pub(super) const fn at(step: usize, fault: Kind) -> Plan {
+        Plan { first: step, last: step, fault }
+    }
+
+    pub(super) fn parse(id: &str) -> Option<Plan> {
+        let parts: Vec<&str> = id.split('/').collect();
+        let [name, step, ref rest @ ..] = *parts else { return (id == "clean").then_some(Plan::CLEAN) };
+        let step: usize = step.parse().ok()?;
+        let count = |text: &str| text.parse::<usize>().ok().filter(|&count| count > 0);
+        let fault = match (name, rest) {
+            ("lost-response", [write]) => Kind::LostResponse { write: count(write)? as u64 },
+            ("crash", [write]) => Kind::Crash { write: count(write)? as u64 },
+            ("lag", &[resource]) => Kind::Lag { resource: resource.into() },
+            ("stale", &[resource, behind]) => Kind::Stale { resource: resource.into(), behind: count(behind)? },
+            ("missed" | "down", [last]) => {
+                let fault = if name == "down" { Kind::Down } else { Kind::Missed };
+                return Some(Plan { first: step, last: count(last).filter(|&last| last >= step)?, fault });
+            }
+            _ => return None,
+        };
+        Some(Plan::at(step, fault))
+    }
+
+    pub(super) fn describe<'a>(&self, name: impl Fn(usize) -> &'a str) -> String {
+        let steps = (self.first..=self.last).map(|step| format!("{:?}", name(step))).collect::<Vec<_>>().join(" and ");
+        match &self.fault {
+            Kind::Clean => "no fault".into(),
+            Kind::LostResponse { write } => format!("the response to write {write} during {steps} is lost"),
+            Kind::Crash { write } => format!("the controller crashes after write {write} during {steps}"),
+            Kind::Lag { resource } => format!("the cache of {resource} lags during {steps}"),
+            Kind::Stale { resource, behind } => {
+                format!("the controller restarts after {steps} with its cache of {resource} {behind} change(s) behind")
+            }
+            Kind::Missed => format!("the watches miss {steps}, and get only the result"),
+            Kind::Down => format!("the controller is down during {steps}"),
+        }
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Plan { first, last, fault } = self;
+        match fault {
+            Kind::Clean => f.write_str("clean"),
+            Kind::LostResponse { write } => write!(f, "lost-response/{first}/{write}"),
+            Kind::Crash { write } => write!(f, "crash/{first}/{write}"),
+            Kind::Lag { resource } => write!(f, "lag/{first}/{resource}"),
+            Kind::Stale { resource, behind } => write!(f, "stale/{first}/{resource}/{behind}"),
+            Kind::Missed => write!(f, "missed/{first}/{last}"),
+            Kind::Down => write!(f, "down/{first}/{last}"),
+        }
+    }
+}

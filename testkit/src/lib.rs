@@ -1,0 +1,20 @@
+//! Test Kubernetes controllers without a cluster, on any of this library's runtimes.
+//!
+//! - [`Cluster`] starts a simulated API server with objects from YAML, injects [`Fault`]s, and waits until controllers
+//!   are idle, so that tests need no sleeps.
+//! - [`Explorer`] runs a controller through a workload many times, each time with one crash, lost response, stale cache
+//!   or missed change, and reports the runs whose result differs.
+//!
+//! The manual's page `docs/testing.md` has examples, and lists what the simulator does not model.
+
+mod cluster;
+mod error;
+mod explore;
+mod idle;
+mod state;
+
+pub use cluster::Cluster;
+pub use error::{BoxError, Error};
+pub use explore::{Explorer, Finding, Report};
+pub use idle::Idle;
+pub use informer_sim::{Fault, Server};

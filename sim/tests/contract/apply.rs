@@ -28,7 +28,7 @@ fn apply(world: &mut World, manager: &str, containers: Value) -> Answer {
 
 fn images(answer: &Answer) -> Vec<Value> {
     let containers = &answer.json()["spec"]["template"]["spec"]["containers"];
-    containers.as_array().expect(answer.text()).iter().map(|container| container["image"].clone()).collect()
+    containers.as_array().unwrap().iter().map(|container| container["image"].clone()).collect()
 }
 
 #[test]

@@ -163,7 +163,7 @@ impl World {
                     answer.ended = true;
                 }
                 Output::Wait(deadline) => break deadline,
-                other => panic!("unknown output {other:?}"),
+                other @ (Output::Abort { .. } | _) => panic!("unexpected output {other:?}"),
             }
         };
     }

@@ -40,7 +40,7 @@ pub(crate) struct Options {
     #[arg(long)]
     kubeconfig: Option<PathBuf>,
     /// Context of the kubeconfig
-    #[arg(long, requires = "kubeconfig", conflicts_with = "server")]
+    #[arg(long, conflicts_with = "server")]
     context: Option<String>,
     /// Bearer token
     #[arg(long)]
@@ -126,7 +126,7 @@ impl Options {
         let mut config = match (&self.server, &self.kubeconfig) {
             (Some(url), _) => Config::from_url(url)?,
             (None, Some(path)) => Config::from_kubeconfig(path, self.context.as_deref())?,
-            (None, None) => Config::load_default()?,
+            (None, None) => self.context.as_deref().map_or_else(Config::load_default, Config::load_context)?,
         };
         config = config.with_http_version(match self.http {
             Http::Auto => HttpVersion::Auto,

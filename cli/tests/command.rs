@@ -1,6 +1,8 @@
 //! The command as a shell sees it: exit codes, first lines, and the form of each line.
 #![cfg(unix)]
 
+#[path = "command/environment.rs"]
+mod environment;
 #[path = "command/kubectl.rs"]
 mod kubectl;
 

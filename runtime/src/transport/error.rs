@@ -11,7 +11,7 @@
 use super::tls;
 use crate::Error;
 use crate::error::ConfigError;
-use informer_core::reflector::End;
+use informer_core::reflector::{End, reason};
 use std::fmt;
 use std::io;
 
@@ -47,7 +47,7 @@ impl Fault {
 
     /// The credentials for a request could not be obtained.
     pub(super) fn credentials(error: ConfigError) -> Self {
-        Fault { reason: Some("CredentialError"), ..Fault::broken(&error).because(Error::from(error)) }
+        Fault { reason: Some(reason::CREDENTIALS), ..Fault::broken(&error).because(Error::from(error)) }
     }
 
     /// With the error that the text is about.
@@ -60,7 +60,7 @@ impl Fault {
     /// As the core takes it.
     pub fn into_end(self) -> End {
         match self.reason {
-            Some(reason) => End::Broken(format!("{reason}: {}", self.text)),
+            Some(reason) => End::Unsent { reason, message: self.text },
             None if self.refused => End::Refused(self.text),
             None => End::Broken(self.text),
         }
@@ -94,7 +94,7 @@ impl From<Error> for Fault {
 /// In the words of [`tls::explain`].
 impl From<io::Error> for Fault {
     fn from(error: io::Error) -> Self {
-        let reason = tls::is_certificate_error(&error).then_some("CertificateError");
+        let reason = tls::is_certificate_error(&error).then_some(reason::CERTIFICATE);
         Fault { reason, ..Fault::broken(tls::explain(&error)).because(error) }
     }
 }

@@ -127,7 +127,9 @@ impl Exec {
             (None, None) => return Err("returned neither a token nor a client certificate".into()),
             _ => return Err("returned only one of clientCertificateData and clientKeyData".into()),
         };
-        let expires = status.expiration_timestamp.map(|text| text.parse::<jiff::Timestamp>());
+        // Plugins write 9999-12-31 for "never", which is just beyond jiff's range.
+        let expires = status.expiration_timestamp.filter(|text| !text.starts_with("9999-"));
+        let expires = expires.map(|text| text.parse::<jiff::Timestamp>());
         let expires = expires.transpose().map_err(|_| "returned an expirationTimestamp that is not RFC 3339")?;
         // Go's zero time, in the year 1, means no expiry.
         let expires = expires.and_then(|at| Duration::try_from(at.as_duration()).ok()).map(|since| Time::ZERO + since);

@@ -110,3 +110,11 @@ fn plugin_does_not_run_when_loaded_forbidden_or_overridden() {
     assert_eq!(config.with_client_certificate("c", "k").authorization(true).unwrap(), None);
     assert!(!dir.path().join("ran").exists());
 }
+
+#[test]
+fn timestamps_that_mean_never_are_accepted() {
+    for never in ["0001-01-01T00:00:00Z", "9999-12-31T23:59:59Z"] {
+        let script = format!("echo '{}'", json!({"status": {"token": "t", "expirationTimestamp": never}}));
+        assert_eq!(header(&load(&Scratch::new(), &script, &json!({}))), "Bearer t");
+    }
+}

@@ -107,7 +107,7 @@ impl User {
 
     fn static_credentials(self, folder: &Path, config: &mut Config) -> Result<(), ConfigError> {
         let fail = |message| Err(invalid(message));
-        let token = self.token.filter(|token| !token.is_empty());
+        let token = self.token.map(|token| Secret::new(token.expose().trim())).filter(|token| !token.is_empty());
         config.token = match (given(self.token_file).map(|path| folder.join(path)), token) {
             (Some(path), Some(token)) => TokenSource::File(TokenFile::with_fallback(path, token)),
             (Some(path), None) => TokenSource::file(path),
@@ -130,6 +130,12 @@ impl User {
         let certificate_path = given(self.client_certificate);
         let certificate =
             bytes_of("client-certificate", certificate_data.as_deref(), certificate_path.as_deref(), folder)?;
+        // A key that is left over beside another credential is not used.
+        if certificate.is_none()
+            && (config.plugin.is_some() || config.basic.is_some() || !matches!(config.token, TokenSource::None))
+        {
+            return Ok(());
+        }
         let key_data = self.client_key_data.filter(|data| !data.is_empty());
         let key_path = given(self.client_key);
         let key = bytes_of("client-key", key_data.as_ref().map(Secret::expose), key_path.as_deref(), folder)?;

@@ -342,3 +342,9 @@ fn editing_mistakes_are_named_with_their_line() {
         assert!(error.contains(want) && !error.contains("MARKED"), "{error}");
     }
 }
+
+#[test]
+fn space_around_a_token_and_a_leftover_key_are_ignored() {
+    let config = load(&single(HTTPS, "token: 't ', client-key: gone.key")).unwrap();
+    assert_eq!(config.authorization(false).unwrap().unwrap().expose(), "Bearer t");
+}

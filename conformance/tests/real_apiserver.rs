@@ -18,6 +18,8 @@ mod client;
 mod compare;
 #[path = "real_apiserver/content.rs"]
 mod content;
+#[path = "real_apiserver/credentials.rs"]
+mod credentials;
 #[path = "real_apiserver/definition.rs"]
 mod definition;
 #[path = "real_apiserver/deletion.rs"]

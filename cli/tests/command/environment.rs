@@ -25,7 +25,7 @@ fn context_flag_https_proxy_and_system_roots_are_obeyed() {
             "clusters": [{"name": "c", "cluster": {"server": "https://api.test", "certificate-authority": ca}}],
         });
         std::fs::write(folder.path().join("config"), kubeconfig.to_string()).unwrap();
-        for runtime in ["tokio", "blocking"] {
+        for runtime in ["tokio", "smol", "blocking"] {
             let proxy = MockProxy::start(server.address, None);
             let mut command = informer(&["watch", "pods", "-o", "json", "--context", "c", "--runtime", runtime]);
             command.env_clear().envs([

@@ -88,7 +88,13 @@ impl Cluster {
     /// Deletes an App if it exists.
     pub fn delete_app(&mut self, number: usize) -> Result<()> {
         self.apps.remove(&app_name(number));
-        ignore_not_found(self.api::<App>().delete(&self.key(&app_name(number)), DeleteOptions::default()))
+        let (apps, key) = (self.client.api::<App>(), self.key(&app_name(number)));
+        // Without a precondition, kube-apiserver ignores a finalizer that is added while it handles the delete. The children
+        // would then be left to the garbage collector, which a bare API server does not have.
+        ignore_not_found(apps.retry_on_conflict(|| {
+            let version = apps.get(&key)?.metadata.resource_version;
+            apps.delete(&key, DeleteOptions::default().with_resource_version(version))
+        }))
     }
 
     /// Scales an App's Deployment to zero and deletes its Service, if they exist.

@@ -46,6 +46,8 @@ mod operator;
 mod outage;
 #[path = "real_apiserver/programs.rs"]
 mod programs;
+#[path = "real_apiserver/protobuf.rs"]
+mod protobuf;
 #[path = "real_apiserver/proxy.rs"]
 mod proxy;
 #[path = "real_apiserver/recovery.rs"]

@@ -130,6 +130,16 @@ mod k8s_openapi_types {
     }
 
     #[test]
+    #[cfg(feature = "kube")]
+    fn partial_object_meta_requests_only_metadata() {
+        let partial = Codec::<kube_core::PartialObjectMeta<Pod>>::new(Pod::resource()).accept();
+        assert_eq!(partial, Codec::<informer_core::object::MetadataOnly<Pod>>::new(Pod::resource()).accept());
+        let whole = Codec::<Pod>::new(Pod::resource()).accept();
+        assert!(partial.prefers_protobuf() && whole.prefers_protobuf() && partial != whole);
+        assert!(!Codec::<kube_core::DeserializeGuard<Pod>>::new(Pod::resource()).accept().prefers_protobuf());
+    }
+
+    #[test]
     fn resources_and_scopes_are_those_of_the_api() {
         assert_eq!(Pod::resource(), Resource::namespaced("", "v1", "pods", "Pod"));
         assert_eq!(Deployment::resource(), Resource::namespaced("apps", "v1", "deployments", "Deployment"));

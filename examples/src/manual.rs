@@ -21,3 +21,4 @@ page!(informers, "informers.md");
 page!(metrics, "metrics.md");
 page!(operator, "operator.md");
 page!(testing, "testing.md");
+page!(large_clusters, "large-clusters.md");

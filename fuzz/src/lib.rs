@@ -8,6 +8,7 @@
 //! |---|---|---|
 //! | [`list`] | the body of a LIST | the same bytes cut elsewhere; serde_json |
 //! | [`frames`] | the body of a WATCH | the same bytes cut elsewhere; serde_json |
+//! | [`protobuf`] | a protobuf list, watch or object | the same bytes cut elsewhere; decoding through JSON |
 //! | [`status`] | a Status | serde_json |
 //! | [`http1`] | an answer over HTTP/1.1 | the same bytes cut elsewhere; a reader that has all of it |
 //! | [`gzip`] | gzip | the same bytes cut elsewhere; miniz_oxide |
@@ -25,6 +26,7 @@ mod json;
 pub mod kubeconfig;
 pub mod list;
 pub mod machine;
+pub mod protobuf;
 pub mod selectors;
 pub mod status;
 
@@ -35,13 +37,14 @@ use informer_core::{decode, informer, listener, object, reflector, store, time, 
 pub type Run = fn(&[u8]);
 
 /// All targets, with the names of their folders in `corpus/`.
-pub const TARGETS: [(&str, Run); 8] = [
+pub const TARGETS: [(&str, Run); 9] = [
     ("frames", frames::run),
     ("gzip", gzip::run),
     ("http1", http1::run),
     ("kubeconfig", kubeconfig::run),
     ("list", list::run),
     ("machine", machine::run),
+    ("protobuf", protobuf::run),
     ("selectors", selectors::run),
     ("status", status::run),
 ];

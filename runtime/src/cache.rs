@@ -1,5 +1,6 @@
 //! The cache behind its lock, and the ways to read it.
 
+pub mod compact;
 pub mod indexer;
 pub mod lister;
 pub mod mutation_detector;

@@ -3,6 +3,7 @@
 pub use crate::api::{ApiError, DEFAULT_TIMEOUT, DeleteOptions, Deletion, Preconditions, PropagationPolicy};
 pub use crate::api::{ApiResource, Discovery, DiscoveryFailure, ResolveError};
 pub use crate::api::{FieldValidation, ListOptions, ObjectList, Operation, PatchType, Scale, set_condition};
+pub use crate::cache::compact::Compact;
 pub use crate::cache::indexer::Indexer;
 pub use crate::cache::lister::{Index, Lister};
 pub use crate::cache::mutation_detector::MutationCheck;
@@ -37,6 +38,7 @@ pub use informer_core::fifo::QueueKind;
 pub use informer_core::informer::{NamespaceStatus, Notice};
 pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
 pub use informer_core::lister::{Objects, TokenError};
+pub use informer_core::object::MetadataOnly;
 pub use informer_core::object::{
     AsObject, Condition, ManagedFields, Metadata, OwnerError, OwnersMut, StatusCondition, controller_reference,
     set_controller_reference, set_owner_reference,

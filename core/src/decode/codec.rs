@@ -1,12 +1,15 @@
-//! Converts the JSON of an object to the value that the cache stores.
+//! Converts an encoded object to the value that the cache stores.
 
-use crate::object::{DecodeError, Object, Resource, repair_utf8};
+use super::managed_fields::{strip_json, strip_protobuf};
+use crate::object::{DecodeError, Object, Resource, Schema, repair_utf8};
+use crate::wire::Accept;
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-type Build<T> = dyn Fn(&[u8], &Resource) -> Result<T, DecodeError> + Send + Sync;
+/// The bytes are protobuf if there is a schema, and JSON otherwise.
+type Build<T> = dyn Fn(&[u8], Option<Schema>, &Resource) -> Result<T, DecodeError> + Send + Sync;
 
 /// How the JSON of one resource becomes what the cache stores: decoding and a transform.
 ///
@@ -23,48 +26,70 @@ pub struct Codec<T> {
     resource: Resource,
     build: Arc<Build<T>>,
     pub(super) same: fn(&T, &T) -> bool,
+    options: Options,
+}
+
+#[derive(Clone, Copy)]
+struct Options {
+    /// Present if protobuf is accepted.
+    schema: Option<Schema>,
+    metadata_only: bool,
+    keep_managed_fields: bool,
 }
 
 impl<T> Clone for Codec<T> {
     fn clone(&self) -> Self {
-        Codec { resource: self.resource.clone(), build: self.build.clone(), same: self.same }
+        Codec { resource: self.resource.clone(), build: self.build.clone(), ..*self }
     }
 }
 
 impl<T: Object> Codec<T> {
     /// Decodes items of `resource` with [`Object::decode`].
     pub fn new(resource: Resource) -> Self {
-        // A type that overrides `decode` may not repair invalid UTF-8 itself.
-        let build = |json: &[u8], resource: &Resource| {
-            T::decode(json, resource).or_else(|error| match repair_utf8(json) {
+        let build = |bytes: &[u8], schema, resource: &Resource| {
+            if let Some(schema) = schema {
+                return T::decode_protobuf(bytes, schema, resource);
+            }
+            // A type that overrides `decode` may not repair invalid UTF-8 itself.
+            T::decode(bytes, resource).or_else(|error| match repair_utf8(bytes) {
                 Cow::Owned(repaired) => T::decode(repaired.as_bytes(), resource),
                 Cow::Borrowed(_) => Err(error),
             })
         };
-        Codec { resource, build: Arc::new(build), same: T::is_same }
+        let options = Options {
+            schema: T::protobuf_schema(&resource),
+            metadata_only: T::is_metadata_only(),
+            keep_managed_fields: true,
+        };
+        Codec { resource, build: Arc::new(build), same: T::is_same, options }
     }
 }
 
 impl<T: 'static> Codec<T> {
-    /// Rewrites each object's JSON before it is decoded. An error quarantines the object.
+    /// Rewrites each object's JSON before it is decoded. An error quarantines the object. It turns protobuf off, because
+    /// `rewrite` may read any field.
     #[doc(hidden)]
     pub fn map_json(self, rewrite: impl Fn(&[u8]) -> Result<Vec<u8>, DecodeError> + Send + Sync + 'static) -> Self {
         let build = self.build;
-        Codec { build: Arc::new(move |json: &[u8], resource: &Resource| build(&rewrite(json)?, resource)), ..self }
+        let build = move |json: &[u8], _, resource: &Resource| build(&rewrite(json)?, None, resource);
+        Codec { build: Arc::new(build), ..self }.json_only()
     }
 
     /// Adds a transform: it runs once for each object that the server sends, before anyone sees the object, and never
-    /// on a resync or for a deletion that was missed (B087). It may change the type. Identity and version stand
+    /// on a resync or for a deletion that was missed. It may change the type. Identity and version stand
     /// beside the value, out of its reach.
     ///
-    /// An error quarantines the one object (B088).
+    /// An error quarantines the one object.
     pub fn map<U>(self, transform: impl Fn(T) -> Result<U, DecodeError> + Send + Sync + 'static) -> Codec<U> {
         let build = self.build;
         Codec {
             resource: self.resource,
-            build: Arc::new(move |json: &[u8], resource: &Resource| transform(build(json, resource)?)),
+            build: Arc::new(move |bytes: &[u8], schema, resource: &Resource| {
+                transform(build(bytes, schema, resource)?)
+            }),
             // What a transform makes need not be comparable.
             same: |_, _| false,
+            options: self.options,
         }
     }
 }
@@ -73,6 +98,31 @@ impl<T> Codec<T> {
     /// The resource whose items this decodes.
     pub fn resource(&self) -> &Resource {
         &self.resource
+    }
+
+    /// The representations that this codec can decode, for [`InformerConfig::accept`](crate::informer::InformerConfig::accept).
+    pub fn accept(&self) -> Accept {
+        Accept { protobuf: self.options.schema.is_some(), metadata_only: self.options.metadata_only }
+    }
+
+    /// Turns protobuf off.
+    #[must_use]
+    pub fn json_only(mut self) -> Self {
+        self.options.schema = None;
+        self
+    }
+
+    /// Removes `metadata.managedFields` from each object before it is decoded.
+    #[must_use]
+    pub fn without_managed_fields(mut self) -> Self {
+        self.options.keep_managed_fields = false;
+        self
+    }
+
+    /// False after [`without_managed_fields`](Self::without_managed_fields).
+    #[doc(hidden)]
+    pub fn keeps_managed_fields(&self) -> bool {
+        self.options.keep_managed_fields
     }
 
     /// This codec with `kind` as the kind of its resource; `None` if the resource has a kind.
@@ -88,7 +138,18 @@ impl<T> Codec<T> {
     ///
     /// If the JSON does not fit the type, or the transform refuses it.
     pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
-        (self.build)(json, &self.resource)
+        let stripped = if self.options.keep_managed_fields { None } else { strip_json(json) };
+        (self.build)(stripped.as_deref().unwrap_or(json), None, &self.resource)
+    }
+
+    pub(crate) fn build_protobuf(&self, bytes: &[u8]) -> Result<T, DecodeError> {
+        if self.options.schema.is_none() {
+            return Err(DecodeError::new(
+                "the codec does not read protobuf; InformerConfig::accept is from another codec",
+            ));
+        }
+        let stripped = if self.options.keep_managed_fields { None } else { strip_protobuf(bytes) };
+        (self.build)(stripped.as_deref().unwrap_or(bytes), self.options.schema, &self.resource)
     }
 }
 

@@ -74,7 +74,7 @@ impl DecodeJob {
         self.ticket.staged
     }
 
-    /// How many bytes of JSON wait.
+    /// How many bytes wait.
     pub fn bytes(&self) -> usize {
         self.batch.bytes_len()
     }
@@ -149,8 +149,7 @@ impl DecodeJob {
                 Known::No => None,
             };
             let codec = with_kind.as_ref().filter(|_| self.batch.get(at).object_kind.is_empty()).unwrap_or(codec);
-            let hash = self.batch.content_hash(at, self.hash_seed);
-            let mut item = decode_item(self.batch.get(at), hash, known, maker, codec, indexes, guard);
+            let mut item = decode_item(self, at, known, maker, codec, indexes, guard);
             if let (Item::Fresh { known: Some(_), fresh }, Trust::Contents) = (&mut item, trust) {
                 fresh.same = Some(codec.same);
             }
@@ -183,14 +182,17 @@ impl DecodeJob {
 }
 
 fn decode_item<T>(
-    raw: RawItem<'_>,
-    hash: ContentHash,
+    job: &DecodeJob,
+    at: usize,
     known: Option<Slot>,
     maker: u8,
     codec: &Codec<T>,
     indexes: &Indexers<T>,
     guard: &dyn Guard,
 ) -> Item<T> {
+    let (raw, is_protobuf) = (job.batch.get(at), job.batch.is_protobuf(at));
+    let hash = job.batch.content_hash(at, job.hash_seed);
+    let salvage = if is_protobuf { salvage::protobuf_metadata } else { salvage::metadata };
     let is_listed = raw.kind == ItemKind::Listed;
     if !raw.has_key() {
         let reason = if is_listed { "an item of the list has no readable name" } else { "no readable name" };
@@ -200,7 +202,7 @@ fn decode_item<T>(
     let (key, version) = (|| Key::new(raw.namespace, raw.name), || Version::new(raw.version));
     let bad = |reason: &dyn fmt::Display| Item::Bad {
         known,
-        bad: Rejected::new(BadItem::new(Some(key()), version(), reason), salvage::metadata(&raw)),
+        bad: Rejected::new(BadItem::new(Some(key()), version(), reason), salvage(&raw)),
     };
     let built = match unfit(&raw, codec.resource()) {
         Some(reason) => Err(DecodeError::new(reason)),
@@ -210,7 +212,7 @@ fn decode_item<T>(
             let (mut made, mut values) = (None, AllValues::new());
             let ran = guard.run(&mut || {
                 let uid = UidRef::of(raw.uid);
-                let built = codec.build(raw.json);
+                let built = if is_protobuf { codec.build_protobuf(raw.json) } else { codec.build(raw.json) };
                 let built =
                     built.map(|value| Obj::made(maker, raw.namespace, raw.name, uid, raw.version, Some(hash), value));
                 if let Ok(object) = made.insert(built) {

@@ -11,6 +11,7 @@
 
 mod codec;
 mod job;
+mod managed_fields;
 mod salvage;
 
 pub use crate::guard::{Guard, NoGuard};

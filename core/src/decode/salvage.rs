@@ -1,6 +1,8 @@
 //! Reads as much metadata as possible from an object that failed to decode.
 
-use crate::object::{ObjectMeta, OwnerReference, StringMap, repair_utf8};
+use super::managed_fields::strip_protobuf;
+use crate::object::protobuf::reader::field;
+use crate::object::{ObjectMeta, OwnerReference, Schema, StringMap, repair_utf8};
 use crate::wire::RawItem;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -25,6 +27,15 @@ pub(super) fn metadata(raw: &RawItem<'_>) -> ObjectMeta {
         finalizers: fields.array("finalizers").filter_map(|json| serde_json::from_str(json).ok()).collect(),
         owner_references: fields.array("ownerReferences").filter_map(owner).collect(),
     }
+}
+
+/// The same for a protobuf item. If its metadata is malformed, only the identity remains.
+pub(super) fn protobuf_metadata(raw: &RawItem<'_>) -> ObjectMeta {
+    let mut rest = raw.json;
+    let metadata = field(&mut rest).map_or(raw.json, |_| &raw.json[..raw.json.len() - rest.len()]);
+    let stripped = strip_protobuf(metadata);
+    let json = Schema::metadata().and_then(|schema| schema.to_json(stripped.as_deref().unwrap_or(metadata)).ok());
+    self::metadata(&RawItem { json: json.unwrap_or_default().as_bytes(), ..*raw })
 }
 
 fn owner(json: &str) -> Option<OwnerReference> {

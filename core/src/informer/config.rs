@@ -4,6 +4,7 @@ use crate::fifo::QueueKind;
 use crate::object::{Resource, Version};
 use crate::reflector::ReflectorConfig;
 use crate::time::Duration;
+use crate::wire::Accept;
 
 /// The default for [`InformerConfig::in_flight_bytes`]: a few thousand objects, so that the driver always has work.
 pub const IN_FLIGHT_BYTES: usize = 4 * 1024 * 1024;
@@ -29,6 +30,9 @@ pub struct InformerConfig {
     pub preloaded: Option<Version>,
     /// Objects come from [`Input::Fed`](super::Input::Fed), and no request is sent.
     pub fed: bool,
+    /// The representations to request: JSON by default, or [`Codec::accept`](crate::decode::Codec::accept) of the codec
+    /// that decodes the items. The runtimes set it themselves.
+    pub accept: Accept,
 }
 
 impl InformerConfig {
@@ -42,6 +46,7 @@ impl InformerConfig {
             queue: QueueKind::default(),
             preloaded: None,
             fed: false,
+            accept: Accept::default(),
         }
     }
 }

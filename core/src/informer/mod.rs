@@ -188,7 +188,7 @@ impl<T> Informer<T> {
         let ReflectorConfig { resource, namespace, label_selector, field_selector, .. } = &config.reflector;
         let name = format!("{resource:?} {namespace:?} {label_selector:?} {field_selector:?}");
         let rng = Rng::derive(seed, &name);
-        let mut reflector = Reflector::new(config.reflector, rng);
+        let mut reflector = Reflector::new(config.reflector, config.accept, rng);
         let preloaded = config.preloaded.is_some();
         if let Some(version) = config.preloaded {
             reflector.preloaded(version);

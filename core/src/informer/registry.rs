@@ -115,7 +115,8 @@ impl Fingerprint {
     /// The options of a configuration: all of it that is not the [`Scope`].
     pub fn of(config: &InformerConfig) -> Self {
         // What it begins with is no way to go on.
-        let InformerConfig { reflector, strict_decode, queue, in_flight_bytes, min_resync, preloaded: _, fed } = config;
+        let InformerConfig { reflector, strict_decode, queue, in_flight_bytes, min_resync, preloaded: _, fed, accept } =
+            config;
         let ReflectorConfig {
             resource: _,
             namespace: _,
@@ -130,6 +131,7 @@ impl Fingerprint {
         Fingerprint::default()
             .with("source", if *fed { "fed by hand" } else { "a server" })
             .with("strict decode", strict_decode)
+            .with("encoding", if accept.prefers_protobuf() { "protobuf" } else { "JSON" })
             .with("queue", queue)
             .with("list strategy", format_args!("{strategy:?}"))
             .with("page size", page_size)

@@ -1,4 +1,4 @@
-//! A fingerprint of an object's JSON, by which a relist recognises an unchanged object without decoding it.
+//! A fingerprint of an object's bytes, by which a relist recognises an unchanged object without decoding it.
 //!
 //! The uid and resource version are not enough: the server applies defaults and conversions when it reads an object, and
 //! reuses versions after a restore.
@@ -62,6 +62,11 @@ impl ContentHash {
         };
         let seed = ContentHash::seed(own_version.unwrap_or(api_version));
         Some(ContentHash::new(seed, json.as_bytes(), range(own_version), range(kind)))
+    }
+
+    /// Hashes a protobuf object, whose type is in its envelope. It differs from the hash of the object's JSON.
+    pub(crate) fn of_protobuf(seed: u64, object: &[u8]) -> Self {
+        ContentHash(NonZeroU64::new(xxh64(object, seed)).unwrap_or(NonZeroU64::MIN))
     }
 
     pub(crate) fn to_bits(self) -> u64 {

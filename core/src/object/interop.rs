@@ -34,6 +34,7 @@ mod by_k8s_openapi {
         T: DeserializeOwned + Send + Sync + 'static,
     {
         type Meta = ObjectMeta;
+        const PROTOBUF: bool = true;
 
         fn resource() -> Resource {
             let mut resource = Resource::cluster(T::GROUP, T::VERSION, T::URL_PATH_SEGMENT, T::KIND);
@@ -72,6 +73,7 @@ mod by_kube {
         T: DeserializeOwned + Send + Sync + 'static,
     {
         type Meta = ObjectMeta;
+        const PROTOBUF: bool = true;
 
         fn resource() -> Resource {
             let namespaced = T::Scope::NAMESPACED;
@@ -80,6 +82,10 @@ mod by_kube {
 
         fn metadata(&self) -> &ObjectMeta {
             self.meta()
+        }
+
+        fn is_metadata_only() -> bool {
+            T::metadata_api()
         }
     }
 }

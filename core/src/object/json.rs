@@ -22,7 +22,7 @@ pub(crate) fn repair_utf8(bytes: &[u8]) -> Cow<'_, str> {
 
 /// Deserializes `json`. An error starts with the path of the field, as in `spec.ports[1].addr: invalid IP address syntax`.
 pub(super) fn from_str<T: DeserializeOwned>(json: &str) -> Result<T, DecodeError> {
-    serde_json::from_str(json).map_err(|error| locate::<T>(json, error))
+    super::presized::from_str(json).map_err(|error| locate::<T>(json, error))
 }
 
 /// Tracking the path allocates for every key, so it is done in a second pass, after a failure.

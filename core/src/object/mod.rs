@@ -44,7 +44,10 @@ mod interop;
 mod json;
 mod meta;
 mod metadata;
+mod metadata_only;
 mod owner;
+mod presized;
+pub(crate) mod protobuf;
 mod resource;
 mod string_map;
 mod tail;
@@ -57,7 +60,10 @@ pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub(crate) use json::repair_utf8;
 pub use meta::{Identity, Meta, ObjectMeta, OwnerRef, OwnerReference};
 pub use metadata::{ManagedFields, Metadata};
+pub use metadata_only::MetadataOnly;
 pub use owner::{OwnerError, OwnersMut, controller_reference, set_controller_reference, set_owner_reference};
+#[doc(hidden)]
+pub use protobuf::Schema;
 pub use resource::{ParseResourceError, Resource};
 pub use string_map::StringMap;
 
@@ -89,6 +95,14 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     /// created.
     const DYNAMIC: bool = false;
 
+    /// True if informers may request protobuf, which is faster and skips the fields that the type does not name. It is set
+    /// for the types of `k8s-openapi` and `kube`; set it on your own struct for a built-in kind.
+    ///
+    /// JSON is still used without the feature `protobuf`, for custom resources, and if the type reads a field that this
+    /// library does not know. Protobuf goes straight to `Deserialize`, so leave it unset if you override
+    /// [`decode`](Object::decode).
+    const PROTOBUF: bool = false;
+
     /// The resource under which the server serves this type.
     ///
     /// # Panics
@@ -108,6 +122,27 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
         let _ = resource; // only dynamic objects need to be told what they are
         // One look at all of the text is cheaper than one at each string in it.
         json::from_str(&repair_utf8(json))
+    }
+
+    /// True if the type reads only `metadata`, so that informers request nothing else. See [`MetadataOnly`].
+    fn is_metadata_only() -> bool {
+        false
+    }
+
+    /// The schema for [`decode_protobuf`](Object::decode_protobuf), or `None` if informers must request JSON.
+    #[doc(hidden)]
+    fn protobuf_schema(resource: &Resource) -> Option<Schema> {
+        if Self::PROTOBUF { Schema::negotiate::<Self>(resource, Self::is_metadata_only()) } else { None }
+    }
+
+    /// Builds the object from protobuf, with the same result or error as from its JSON.
+    #[doc(hidden)]
+    fn decode_protobuf(bytes: &[u8], schema: Schema, resource: &Resource) -> Result<Self, DecodeError> {
+        // The constant keeps the deserializer from being compiled for types that never use it.
+        match if Self::PROTOBUF { schema.deserialize(bytes) } else { None } {
+            Some(object) => Ok(object),
+            None => Self::decode(schema.to_json(bytes)?.as_bytes(), resource),
+        }
     }
 
     /// True if `other` is known to have the same content.

@@ -8,7 +8,7 @@
 use super::backoff::Wait;
 use super::tuning::{Tuning, why};
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Body, Head, RequestId, Status, WireError};
+use crate::wire::{Body, Head, RequestId, Status, WireError, response_status};
 use alloc::vec::Vec;
 
 /// What is kept of the body of a failed request; a Status is far smaller.
@@ -108,7 +108,7 @@ impl Exchange {
     pub(super) fn failure(&self) -> Option<(Status, Option<Duration>)> {
         let Stage::Failing { head, text, .. } = &self.stage else { return None };
         // A redirect or another 2xx is not an answer that this protocol has: it fails with its code.
-        let status = Status::from_response(head.status, text);
+        let status = response_status(head.status, text);
         let asked = head.retry_after_at(self.unix).or(status.retry_after);
         Some((status, asked))
     }

@@ -16,7 +16,7 @@ use super::tuning::Tuning;
 use super::{Ask, Effect, End, Phase, Reflector, State};
 use crate::object::{Resource, Version};
 use crate::time::{Deadline, Time};
-use crate::wire::{Body, Head, Limits, ListDecoder, ListEnd, RawBatch, Status, Verb, WireError, excerpt};
+use crate::wire::{Body, Head, ListEnd, ListParser, RawBatch, Status, Verb, WireError, excerpt};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -45,12 +45,12 @@ pub(super) struct Listing {
 /// Reads the body of one page.
 pub(super) struct PageReader {
     body: Body,
-    list: ListDecoder,
+    list: ListParser,
 }
 
 impl PageReader {
-    pub(super) fn new(body: Body, limits: Limits) -> Self {
-        PageReader { body, list: ListDecoder::new(limits) }
+    pub(super) fn new(body: Body, list: ListParser) -> Self {
+        PageReader { body, list }
     }
 
     /// Reads from the front of `bytes` what makes [`AT_A_TIME`], and appends the items that are complete. False if that
@@ -148,7 +148,7 @@ impl Reflector {
         let body = listing.exchange.as_mut().and_then(|exchange| exchange.head(now, head));
         match body {
             Some(Ok(body)) => {
-                listing.reader = Some(PageReader::new(body, self.config.limits));
+                listing.reader = Some(PageReader::new(body, self.accept.list_parser(head, self.config.limits)));
                 self.state = State::Listing(listing);
             }
             Some(Err(error)) => self.listing_broken(now, listing, &error),

@@ -63,7 +63,7 @@ use crate::object::{Resource, Version};
 use crate::rng::Rng;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::foreign;
-use crate::wire::{Head, Limits, RawBatch, RawItem, Request, RequestId, Verb};
+use crate::wire::{Accept, Head, Limits, RawBatch, RawItem, Request, RequestId, Verb};
 use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -280,6 +280,7 @@ struct Memory {
 /// The machine.
 pub(crate) struct Reflector {
     config: ReflectorConfig,
+    accept: Accept,
     memory: Memory,
     backoff: Backoff,
     rng: Rng,
@@ -291,7 +292,7 @@ pub(crate) struct Reflector {
 }
 
 impl Reflector {
-    pub(crate) fn new(config: ReflectorConfig, rng: Rng) -> Self {
+    pub(crate) fn new(config: ReflectorConfig, accept: Accept, rng: Rng) -> Self {
         Reflector {
             memory: Memory {
                 version: Version::default(),
@@ -317,6 +318,7 @@ impl Reflector {
                 repeats: Repeats::default(),
                 record: Record::default(),
             },
+            accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
             config,
             rng,
@@ -604,7 +606,7 @@ impl Reflector {
             verb,
             path: config.resource.path(config.namespace.as_deref()),
             query,
-            accept: "application/json",
+            accept: self.accept.header(verb),
             // A gzip layer would hold back a watch's events; on a list it saves most of the bytes.
             accept_encoding: if verb == Verb::List { "gzip" } else { "identity" },
             fresh_connection: core::mem::take(&mut self.memory.fresh_connection),

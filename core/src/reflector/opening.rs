@@ -51,7 +51,7 @@ impl Reflector {
                 if let Some(since) = self.memory.unanswered_since.take() {
                     self.memory.not_silent(now, since);
                 }
-                let reader = StreamReader::new(body, self.config.limits);
+                let reader = StreamReader::new(body, self.accept.watch_parser(head, self.config.limits));
                 self.watch_opened();
                 let attempt = self.next_attempt();
                 let watching = Watching::new(opening.exchange, attempt, reader);

@@ -72,7 +72,7 @@ impl Reflector {
     pub(super) fn probing_head(&mut self, now: Time, mut probing: Probing, head: &Head) {
         match probing.exchange.head(now, head) {
             Some(Ok(body)) => {
-                probing.reader = Some(PageReader::new(body, self.config.limits));
+                probing.reader = Some(PageReader::new(body, self.accept.list_parser(head, self.config.limits)));
                 self.state = State::Probing(probing);
             }
             Some(Err(error)) => self.probing_broken(now, &probing, &error),

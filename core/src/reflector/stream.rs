@@ -1,6 +1,6 @@
 //! Reading a watch body: bytes to batches of events and single control frames, in order.
 
-use crate::wire::{Body, Control, FrameDecoder, Limits, Progress, RawBatch, WireError};
+use crate::wire::{Body, Control, Progress, RawBatch, WatchParser, WireError};
 use smallvec::SmallVec;
 
 /// How much content is made of a body at a time; the rest of the input is read when there is room. gzip makes a thousand
@@ -9,7 +9,7 @@ pub(super) const AT_A_TIME: usize = 256 * 1024;
 
 pub(super) struct StreamReader {
     body: Body,
-    frames: FrameDecoder,
+    frames: WatchParser,
 }
 
 pub(super) enum Piece {
@@ -19,8 +19,8 @@ pub(super) enum Piece {
 }
 
 impl StreamReader {
-    pub(super) fn new(body: Body, limits: Limits) -> Self {
-        StreamReader { body, frames: FrameDecoder::new(limits) }
+    pub(super) fn new(body: Body, frames: WatchParser) -> Self {
+        StreamReader { body, frames }
     }
 
     /// Reads from the front of `bytes` what makes [`AT_A_TIME`], and gives what is complete: nothing follows a broken

@@ -104,7 +104,7 @@ impl Reflector {
     pub(super) fn streaming_head(&mut self, now: Time, mut streaming: Streaming, head: &Head) {
         match streaming.exchange.head(now, head) {
             Some(Ok(body)) => {
-                streaming.reader = Some(StreamReader::new(body, self.config.limits));
+                streaming.reader = Some(StreamReader::new(body, self.accept.watch_parser(head, self.config.limits)));
                 self.state = State::Streaming(streaming);
             }
             Some(Err(error)) => {

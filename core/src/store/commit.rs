@@ -98,6 +98,8 @@ impl<T> Commit<T> {
     pub fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) {
         match &mut self.change {
             Change::Events(items) => {
+                // Not under the write lock: after many frees, one allocation can take milliseconds while glibc merges them.
+                self.told.reserve(items.len());
                 for item in items {
                     let Item::Fresh { known, fresh } = item else { continue };
                     if let Err(bad) = fresh.reindex(indexers, guard) {

@@ -18,6 +18,8 @@ use super::excerpt::excerpt;
 use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
 use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
+use crate::object::protobuf::PARTIAL_KIND;
+use crate::object::protobuf::reader::{Payload, leading};
 use crate::object::{ContentHash, Key, Resource, repair_utf8};
 use alloc::boxed::Box;
 use alloc::format;
@@ -49,6 +51,8 @@ pub struct RawBatch {
     items: Vec<Entry>,
     /// The kind of items that name none, taken from the kind of their list.
     pub(crate) default_kind: Option<Box<str>>,
+    /// `PartialObjectMetadata` was requested, so that kind is not reported as the kind of an item.
+    pub(crate) metadata_only: bool,
 }
 
 #[derive(Clone)]
@@ -57,6 +61,8 @@ struct Entry {
     length: u32,
     kind: ItemKind,
     too_deep: bool,
+    /// Never set in a batch that a user can see.
+    protobuf: bool,
     /// From `start`; a text with escapes is kept, decoded, behind the JSON.
     spans: [Span; OF_ITEM.end],
 }
@@ -122,7 +128,15 @@ impl RawBatch {
             span.start as usize..span.end as usize
         };
         let json = &self.bytes[entry.start..][..entry.length as usize];
+        if entry.protobuf {
+            return ContentHash::of_protobuf(seed, json);
+        }
         ContentHash::new(seed, json, range(Field::ApiVersion), range(Field::Kind))
+    }
+
+    /// True if [`RawItem::json`] of the item at `index` holds protobuf instead.
+    pub(crate) fn is_protobuf(&self, index: usize) -> bool {
+        self.items[index].protobuf
     }
 
     /// Removes all items and keeps the memory for the next ones.
@@ -150,6 +164,7 @@ impl RawBatch {
     /// Appends the items of another batch.
     pub(crate) fn extend(&mut self, other: &RawBatch) {
         self.default_kind = self.default_kind.take().or_else(|| other.default_kind.clone());
+        self.metadata_only |= other.metadata_only;
         let behind = self.bytes.len();
         self.bytes.extend_from_slice(&other.bytes);
         self.items.extend(other.items.iter().map(|entry| Entry { start: entry.start + behind, ..entry.clone() }));
@@ -170,9 +185,7 @@ impl RawBatch {
             }
             Json::Held(_) | Json::Lent(_) => {
                 let start = self.bytes.len();
-                if start > COPIED && self.bytes.capacity() - start < length {
-                    self.bytes.reserve_exact(length.max(COPIED)); // not twice as much
-                }
+                self.grow(length);
                 self.bytes.extend_from_slice(&value[object]);
                 start
             }
@@ -189,12 +202,47 @@ impl RawBatch {
                 *span = Span::new(behind, self.bytes.len() - start);
             }
         }
-        self.items.push(Entry { start, length: length as u32, kind, too_deep: marks.is_too_deep(), spans });
+        self.items.push(Entry {
+            start,
+            length: length as u32,
+            kind,
+            too_deep: marks.is_too_deep(),
+            protobuf: false,
+            spans,
+        });
+    }
+
+    /// Appends a protobuf object, followed by a copy of its identity.
+    pub(crate) fn append_protobuf(&mut self, kind: ItemKind, api_version: &str, object_kind: &str, object: &[u8]) {
+        let metadata = leading(object).and_then(|[metadata]| leading(metadata.bytes()?));
+        let [name, _, namespace, _, uid, version] = metadata.unwrap_or([Payload::Absent; 6]);
+        let [namespace, name, uid, version] =
+            [namespace, name, uid, version].map(|text| repair_utf8(text.bytes().unwrap_or_default()));
+        let identity = [&*namespace, &*name, &*uid, &*version, api_version, object_kind];
+        self.grow(object.len() + identity.iter().map(|text| text.len()).sum::<usize>());
+        let start = self.bytes.len();
+        self.bytes.extend_from_slice(object);
+        let spans = identity.map(|text| {
+            let from = self.bytes.len() - start;
+            self.bytes.extend_from_slice(text.as_bytes());
+            Span::new(from, from + text.len())
+        });
+        self.items.push(Entry { start, length: object.len() as u32, kind, too_deep: false, protobuf: true, spans });
+    }
+
+    /// Makes room for `length` more bytes. A large batch grows in steps instead of doubling.
+    fn grow(&mut self, length: usize) {
+        if self.bytes.len() > COPIED && self.bytes.capacity() - self.bytes.len() < length {
+            self.bytes.reserve_exact(length.max(COPIED));
+        }
+        self.bytes.reserve(length);
     }
 
     fn item(&self, entry: &Entry) -> RawItem<'_> {
         let bytes = &self.bytes[entry.start..];
         let text = |field: Field| core::str::from_utf8(entry.spans[field as usize].of(bytes)).unwrap_or("");
+        let is_partial = self.metadata_only && text(Field::Kind) == PARTIAL_KIND;
+        let type_text = |field| if is_partial { "" } else { text(field) };
         RawItem {
             kind: entry.kind,
             json: &bytes[..entry.length as usize],
@@ -202,8 +250,8 @@ impl RawBatch {
             name: text(Field::Name),
             uid: text(Field::Uid),
             version: text(Field::Version),
-            api_version: text(Field::ApiVersion),
-            object_kind: text(Field::Kind),
+            api_version: type_text(Field::ApiVersion),
+            object_kind: type_text(Field::Kind),
             too_deep: entry.too_deep,
         }
     }

@@ -1,6 +1,7 @@
 //! [`rfc3339`], [`rfc3339_seconds`] and [`unix_seconds`]: the dates that the API writes, and the dates of HTTP in the three forms that a
 //! recipient must read (RFC 9110, 5.6.7).
 
+use crate::time::civil;
 use alloc::format;
 use alloc::string::String;
 
@@ -28,19 +29,6 @@ pub fn rfc3339_seconds(text: &str) -> Option<u64> {
     let is_whole = year.len() == 4 && month.len() == 2 && day.len() == 2 && time.len() == 8 && parts.next().is_none();
     let month = number(month, 2)?.checked_sub(1).filter(|month| (0..12).contains(month))?;
     seconds_at(number(year, 4)?, month, number(day, 2)?, time).filter(|_| is_whole)?.try_into().ok()
-}
-
-/// Year, month and day of a day counted from 1970-01-01. Years start in March here, so that a leap day comes last;
-/// 400 years always have 146,097 days.
-fn civil(days: u64) -> (u64, u64, u64) {
-    let shifted = days + 719_468;
-    let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (era * 400 + year_of_era + u64::from(month <= 2), month, day)
 }
 
 /// Seconds since 1970 of a date, or `None` if it is none: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37

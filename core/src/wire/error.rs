@@ -26,7 +26,7 @@ pub enum WireError {
     },
     /// A byte order mark, which JSON must not have.
     ByteOrderMark,
-    /// JSON that breaks off its own grammar.
+    /// Invalid JSON or protobuf.
     Malformed {
         /// Where the first byte stands that should not be there.
         at: u64,

@@ -24,7 +24,7 @@ pub struct Limits {
     /// longer frame is rejected immediately. The decoder may use an eighth more while its buffer grows.
     pub frame_bytes: usize,
     /// The maximum nesting depth of an object or other list member. The default and upper bound is 128. A deeper object
-    /// is quarantined without affecting the others.
+    /// is quarantined without affecting the others. A lower value makes the informer use JSON.
     pub depth: usize,
 }
 
@@ -35,6 +35,12 @@ impl Limits {
     /// The bound on bytes that counts.
     pub(crate) fn bytes(self) -> usize {
         self.frame_bytes.min(MAX_FRAME_BYTES)
+    }
+
+    /// Checks a declared length before anything is buffered.
+    pub(crate) fn check(self, length: u64) -> Result<usize, WireError> {
+        let limit = self.bytes();
+        usize::try_from(length).ok().filter(|length| *length <= limit).ok_or(WireError::TooLarge { limit })
     }
 
     /// The error of a value that is nested too deeply and is no object.

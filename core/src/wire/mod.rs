@@ -15,7 +15,8 @@
 //! | `request`, `percent` | what is sent, and how its target is encoded |
 //! | `head`, `date` | the head of what comes back, and the dates in it |
 //! | `body`, `gzip`, `crc32` | the content encoding |
-//! | `json` | list and watch bodies |
+//! | `json`, `protobuf` | list and watch bodies |
+//! | `accept` | the choice between them |
 //! | `batch` | objects as they came, with their identity |
 //! | `status`, `error`, `excerpt`, `limits` | what can go wrong, in words |
 //!
@@ -35,6 +36,7 @@
 //! assert_eq!(batch.get(0).key().unwrap().as_str(), "web/a");
 //! ```
 
+mod accept;
 mod batch;
 mod body;
 mod crc32;
@@ -46,11 +48,14 @@ mod head;
 mod json;
 mod limits;
 mod percent;
+mod protobuf;
 mod request;
 mod status;
 #[cfg(test)]
 mod tests;
 
+pub use accept::Accept;
+pub(crate) use accept::{ListParser, WatchParser};
 pub(crate) use batch::foreign;
 pub use batch::{ItemKind, RawBatch, RawItem};
 pub use body::Body;
@@ -66,5 +71,6 @@ pub use json::frames::{Control, FrameDecoder, Progress};
 pub use json::list::{ListDecoder, ListEnd};
 pub use limits::Limits;
 pub use percent::{percent_decode, query_pairs};
+pub(crate) use protobuf::envelope::response_status;
 pub use request::{Request, RequestId, Verb};
 pub use status::{Status, standard_reason};

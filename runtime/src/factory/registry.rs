@@ -71,7 +71,8 @@ impl InformerRegistry {
         shared: &Arc<Shared>,
         lease: bool,
     ) -> Result<InformerHandle<T>, Error> {
-        let spec = shared.defaults.apply(spec);
+        let mut spec = shared.defaults.apply(spec);
+        spec.config.accept = spec.codec.accept();
         let options = options(&spec);
         self.get_or_make(spec, options, shared, lease, |driver, _| Box::new(driver))
     }
@@ -262,6 +263,7 @@ fn options<T: 'static>(spec: &InformerSpec<T>) -> Fingerprint {
     Fingerprint::of(&spec.config)
         .with("resync", format_args!("{:?}", spec.resync))
         .with("mutation check", spec.mutations.as_ref().map_or("none".to_string(), MutationCheck::describe))
+        .with("managed fields", if spec.codec.keeps_managed_fields() { "kept" } else { "removed" })
         .with("schema", spec.saved_as())
         .with("transform", if spec.transform.is_empty() { "none" } else { spec.transform.trim() })
 }

@@ -46,6 +46,8 @@ pub struct InformerDefaults {
     page_size: Option<u32>,
     min_watch_timeout: Option<Duration>,
     tuning: Option<Tuning>,
+    json_only: bool,
+    without_managed_fields: bool,
     json_transforms: Vec<JsonTransform>,
     /// Each is a `TypedTransform` of some type.
     typed_transforms: Vec<Arc<dyn Any + Send + Sync>>,
@@ -125,7 +127,19 @@ impl InformerDefaults {
         self
     }
 
-    /// Edits the JSON of every object before it is decoded, for example to remove `metadata.managedFields`.
+    /// Applies [`InformerSpec::json_only`] to every informer.
+    pub fn json_only(mut self) -> Self {
+        self.json_only = true;
+        self
+    }
+
+    /// Applies [`InformerSpec::without_managed_fields`] to every informer.
+    pub fn without_managed_fields(mut self) -> Self {
+        self.without_managed_fields = true;
+        self
+    }
+
+    /// Edits the JSON of every object before it is decoded. This turns protobuf off.
     ///
     /// Each object is parsed and written one more time, which [`transform_for`](Self::transform_for) avoids. List items may
     /// lack `kind` and `apiVersion`. The cache's key, uid and version come from the original JSON. A panic quarantines the object.
@@ -196,6 +210,12 @@ impl<T: 'static> InformerSpec<T> {
         fill(&mut config.page_size, explicit.page_size, defaults.page_size);
         fill(&mut config.min_watch_timeout, explicit.min_watch_timeout, defaults.min_watch_timeout);
         fill(&mut config.tuning, explicit.tuning, defaults.tuning.clone());
+        if defaults.json_only {
+            self = self.json_only();
+        }
+        if defaults.without_managed_fields {
+            self = self.without_managed_fields();
+        }
         defaults.apply_transforms(defaults.apply_resync(self.without_defaults()))
     }
 

@@ -104,12 +104,15 @@ impl<T: 'static> InformerSpec<T> {
     /// Applies the fields of `config` that differ from their defaults, as the matching methods would. Other settings keep their
     /// values, and selectors add up. Use it for settings that have no method, such as size limits.
     ///
-    /// The resource and the `preloaded` version in `config` have no effect, which is reported as
+    /// The resource, `accept` and the `preloaded` version in `config` have no effect, which is reported as
     /// [`Observed::Ignored`](crate::observe::Observed::Ignored).
     pub fn configured(mut self, config: InformerConfig) -> Self {
         let default = InformerConfig::new(self.config.reflector.resource.clone());
         if config.preloaded.is_some() {
             self.ignored.push("InformerConfig::preloaded is ignored; pass the saved state to preloaded()".to_string());
+        }
+        if config.accept != default.accept {
+            self.ignored.push("InformerConfig::accept is ignored; the type and json_only() decide it".to_string());
         }
         set_if_changed(&mut self.config.queue, config.queue, &default.queue);
         set_if_changed(&mut self.config.in_flight_bytes, config.in_flight_bytes, &default.in_flight_bytes);
@@ -216,6 +219,21 @@ impl<T: 'static> InformerSpec<T> {
     /// Fails the whole list if one object cannot be decoded, as client-go does.
     pub fn strict(mut self) -> Self {
         self.config.strict_decode = true;
+        self
+    }
+
+    /// Requests JSON even if the type can be decoded from protobuf, for example behind a proxy that supports only JSON.
+    #[doc(alias = "ContentType", alias = "protobuf")]
+    pub fn json_only(mut self) -> Self {
+        self.codec = self.codec.json_only();
+        self
+    }
+
+    /// Removes `metadata.managedFields` from each object before it is decoded, which saves time and memory. Updates stay
+    /// safe: the server keeps its own record if an update omits the field.
+    #[doc(alias = "TransformStripManagedFields")]
+    pub fn without_managed_fields(mut self) -> Self {
+        self.codec = self.codec.without_managed_fields();
         self
     }
 

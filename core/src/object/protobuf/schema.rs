@@ -1,0 +1,83 @@
+//! The types of the generated tables, which say how each protobuf field appears in JSON.
+#![cfg_attr(not(feature = "protobuf"), allow(dead_code))]
+
+pub(super) struct Kind {
+    pub(super) api_version: &'static str,
+    pub(super) name: &'static str,
+    pub(super) message: &'static Message,
+    /// It has a list type with the usual field numbers, is not recursive, and has the same field numbers in all releases.
+    pub(super) negotiable: bool,
+}
+
+/// Fields in ascending order of their numbers. No message contains itself, which bounds the decoder's recursion.
+pub(super) struct Message(pub(super) &'static [Field]);
+
+impl Message {
+    /// True if the JSON form can have a member `name`.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|field| match (field.shape, &field.element) {
+            (Shape::Inline, Type::Struct(inner)) => inner.has(name),
+            _ => field.name == name,
+        })
+    }
+}
+
+pub(super) struct Field {
+    pub(super) number: u16,
+    pub(super) name: &'static str,
+    pub(super) shape: Shape,
+    pub(super) element: Type,
+    pub(super) empty: Empty,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shape {
+    One,
+    List,
+    /// A map with string keys.
+    Map,
+    /// An embedded Go struct: a nested message whose JSON members belong to the parent.
+    Inline,
+}
+
+pub(super) enum Type {
+    Bool,
+    Int32,
+    Int64,
+    Text,
+    /// Base64 in JSON.
+    Bytes,
+    /// A message that wraps a list of strings.
+    Texts,
+    Time,
+    MicroTime,
+    Quantity,
+    IntOrText,
+    /// A message that wraps JSON text: `FieldsV1` or `RawExtension`.
+    Json,
+    Struct(&'static Message),
+}
+
+/// How JSON differs from protobuf for an empty value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Empty {
+    /// JSON has the member exactly if protobuf has the field.
+    Keep,
+    /// Protobuf has the zero value, and JSON omits it.
+    Omit,
+    /// Protobuf omits the field, and JSON has `null`.
+    Null,
+}
+
+pub(super) const fn field(number: u16, name: &'static str, shape: Shape, element: Type, empty: Empty) -> Field {
+    Field { number, name, shape, element, empty }
+}
+
+pub(super) const fn kind(
+    api_version: &'static str,
+    name: &'static str,
+    message: &'static Message,
+    negotiable: bool,
+) -> Kind {
+    Kind { api_version, name, message, negotiable }
+}

@@ -1,0 +1,65 @@
+//! Compares with the protobuf and JSON pairs in the Go module `k8s.io/api`, in which every field of every kind is set.
+//! `peers/protobuf/generate --check` downloads the modules.
+
+use super::*;
+use crate::decode::Codec;
+use crate::object::Schema;
+use crate::object::protobuf::META_VERSION;
+use crate::wire::protobuf::envelope::Envelope;
+use k8s_openapi::api::core::v1::{Event, Pod, Secret, Service};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::{env, format, fs, println};
+
+fn testdata(version: &str) -> Option<PathBuf> {
+    let under = |variable, path| Some(Path::new(&env::var_os(variable)?).join(path));
+    let cache = under("GOMODCACHE", "").or_else(|| under("GOPATH", "pkg/mod")).or_else(|| under("HOME", "go/pkg/mod"));
+    let folder = cache.unwrap_or_default().join(format!("k8s.io/api@{version}/testdata/HEAD"));
+    if !folder.is_dir() {
+        println!("skipped: k8s.io/api {version} is not in the Go module cache");
+        return None;
+    }
+    Some(folder)
+}
+
+#[test]
+fn every_kind_equals_its_json() {
+    for folder in ["v0.33.0", "v0.34.0", "v0.35.0", "v0.36.1", "v0.37.2"].into_iter().filter_map(testdata) {
+        let files = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
+        let mut compared = 0;
+        for file in files.filter(|file| file.extension().is_some_and(|extension| extension == "pb")) {
+            let protobuf = fs::read(&file).unwrap();
+            let Envelope { api_version, kind, object } = Envelope::parse(&protobuf).unwrap();
+            let kind = if kind.is_empty() { "WatchEvent" } else { kind };
+            let mut expected: Value = serde_json::from_slice(&fs::read(file.with_extension("json")).unwrap()).unwrap();
+            let schema = Schema::find(api_version, kind).unwrap_or_else(|| {
+                // Types such as Status are registered in every group.
+                (expected["apiVersion"], expected["kind"]) = (META_VERSION.into(), kind.into());
+                Schema::find(META_VERSION, kind).expect(kind)
+            });
+            assert_eq!(schema.deserialize::<Value>(object), Some(expected), "{}", file.display());
+            compared += 1;
+        }
+        println!("{compared} pairs are equal in {}", folder.display());
+        assert!(compared >= 170);
+    }
+}
+
+#[test]
+fn typed_objects_equal_their_json() {
+    fn compare<T: Object + PartialEq + core::fmt::Debug>(folder: &Path) {
+        let [protobuf, json] =
+            ["pb", "json"].map(|end| fs::read(folder.join(format!("core.v1.{}.{end}", T::resource().kind))).unwrap());
+        let (object, codec) = (Envelope::parse(&protobuf).unwrap().object, Codec::<T>::new(T::resource()));
+        let whole = codec.build(&json).unwrap();
+        assert_eq!(T::protobuf_schema(&T::resource()).unwrap().deserialize::<T>(object).unwrap(), whole);
+        let lean = codec.without_managed_fields();
+        assert_eq!(lean.build_protobuf(object), lean.build(&json));
+        assert_ne!(lean.build(&json).unwrap(), whole);
+    }
+    let Some(folder) = testdata("v0.36.1") else { return };
+    compare::<Pod>(&folder);
+    compare::<Secret>(&folder);
+    compare::<Service>(&folder);
+    compare::<Event>(&folder);
+}

@@ -1,0 +1,153 @@
+//! [`Compact`]: an object that is cached as compressed bytes and decoded on demand.
+
+mod packed;
+#[cfg(test)]
+mod tests;
+
+use informer_core::object::{DecodeError, Schema};
+use informer_core::{Object, ObjectMeta, Resource};
+use packed::Packed;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::fmt;
+use std::marker::PhantomData;
+
+/// A `T` that is stored as compressed bytes, for very large caches: `factory.informer::<Compact<Pod>>()`.
+///
+/// The metadata is always available, so selectors, predicates and owner mappings decode nothing.
+/// [`unpack`](Self::unpack) decodes the whole object. It works for any [`Object`], including custom resources.
+///
+/// ```
+/// use informer_core::{DynamicObject, Object};
+/// use informer_runtime::cache::compact::Compact;
+///
+/// let json = r#"{"metadata":{"name":"a"},"spec":{"nodeName":"node-1"}}"#;
+/// let pod = Compact::<DynamicObject>::decode(json.as_bytes(), &"pods".parse()?)?;
+/// assert_eq!(pod.metadata().name, "a");
+/// assert_eq!(pod.unpack().json(), json);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub struct Compact<T> {
+    metadata: ObjectMeta,
+    packed: Packed,
+    object: PhantomData<fn() -> T>,
+}
+
+impl<T: Object> Compact<T> {
+    /// The commonly read fields of the metadata, without decoding.
+    pub fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    /// Decodes the object. Each call does so again; keep the result if you read it more than once.
+    ///
+    /// # Panics
+    ///
+    /// If `T` rejects bytes that it accepted when the object was received.
+    pub fn unpack(&self) -> T {
+        decode_as(&self.packed.bytes(), self.packed.schema(), self.packed.resource())
+            .expect("the object was decoded successfully when it was received")
+    }
+
+    fn pack(bytes: &[u8], schema: Option<Schema>, resource: &Resource) -> Result<Self, DecodeError> {
+        // An object that does not fit `T` is quarantined now, as in any other cache, so that reads cannot fail.
+        decode_as::<T>(bytes, schema, resource)?;
+        let Header { metadata } = decode_as(bytes, schema, resource)?;
+        let owner = metadata.owner_references.first().map(|owner| owner.uid.as_str());
+        Ok(Compact { packed: Packed::new(bytes, schema, resource, owner), metadata, object: PhantomData })
+    }
+}
+
+fn decode_as<T: Object>(bytes: &[u8], schema: Option<Schema>, resource: &Resource) -> Result<T, DecodeError> {
+    match schema {
+        Some(schema) => T::decode_protobuf(bytes, schema, resource),
+        None => T::decode(bytes, resource),
+    }
+}
+
+impl<T: Object> Object for Compact<T> {
+    type Meta = ObjectMeta;
+    const DYNAMIC: bool = T::DYNAMIC;
+    const PROTOBUF: bool = T::PROTOBUF;
+
+    fn resource() -> Resource {
+        T::resource()
+    }
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn decode(json: &[u8], resource: &Resource) -> Result<Self, DecodeError> {
+        Compact::pack(json, None, resource)
+    }
+
+    fn is_metadata_only() -> bool {
+        T::is_metadata_only()
+    }
+
+    fn protobuf_schema(resource: &Resource) -> Option<Schema> {
+        T::protobuf_schema(resource)
+    }
+
+    fn decode_protobuf(bytes: &[u8], schema: Schema, resource: &Resource) -> Result<Self, DecodeError> {
+        Compact::pack(bytes, Some(schema), resource)
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        self.unpack().is_same(&other.unpack())
+    }
+
+    fn api_version_and_kind(&self) -> (String, String) {
+        self.unpack().api_version_and_kind()
+    }
+}
+
+/// Serializes the whole object, as `T` does.
+impl<T: Object + Serialize> Serialize for Compact<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.unpack().serialize(serializer)
+    }
+}
+
+impl<'de, T: Object> Deserialize<'de> for Compact<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = serde_json::Value::deserialize(deserializer)?.to_string();
+        let resource = if T::DYNAMIC { Header::resource() } else { T::resource() };
+        Compact::decode(json.as_bytes(), &resource).map_err(D::Error::custom)
+    }
+}
+
+impl<T> Clone for Compact<T> {
+    fn clone(&self) -> Self {
+        Compact { metadata: self.metadata.clone(), packed: self.packed.clone(), object: PhantomData }
+    }
+}
+
+impl<T> fmt::Debug for Compact<T> {
+    /// Identity only: the object may be a Secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ObjectMeta { namespace, name, .. } = &self.metadata;
+        f.debug_struct("Compact").field("namespace", namespace).field("name", name).finish_non_exhaustive()
+    }
+}
+
+/// The metadata of an object of any kind.
+#[derive(Deserialize)]
+struct Header {
+    #[serde(default)]
+    metadata: ObjectMeta,
+}
+
+impl Object for Header {
+    type Meta = ObjectMeta;
+    const PROTOBUF: bool = true;
+
+    fn resource() -> Resource {
+        Resource::cluster("", "", "", "")
+    }
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+}

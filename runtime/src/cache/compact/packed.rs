@@ -1,0 +1,149 @@
+//! Compresses an object with LZ4, using a similar object as the dictionary.
+//!
+//! Objects with the same owner, such as the Pods of a ReplicaSet, are nearly identical, so they form a group. A group
+//! starts with the dictionary of its resource. When poor compression has wasted as many bytes as a dictionary costs, the
+//! current object becomes the group's dictionary. A dictionary is freed with the last object that uses it.
+
+use informer_core::Resource;
+use informer_core::object::Schema;
+use lz4_flex::block::{compress_into_with_dict, decompress_with_dict, get_maximum_output_size};
+use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak};
+
+/// The dictionary is indexed again for each object, so its size bounds the cost of compressing a small one.
+const MAX_DICTIONARY: usize = 32 << 10;
+
+/// Compressed bytes beyond this fraction of the original count as wasted.
+const GOOD_RATIO: usize = 4;
+
+/// Unused groups are not removed until there are this many groups.
+const MIN_SWEEP: usize = 8192;
+
+/// A compressed object.
+#[derive(Clone)]
+pub(super) struct Packed {
+    dictionary: Arc<Dictionary>,
+    compressed: Box<[u8]>,
+    length: usize,
+}
+
+/// It also holds what is needed to decode its objects, which saves a copy in each.
+struct Dictionary {
+    bytes: Box<[u8]>,
+    schema: Option<Schema>,
+    resource: Resource,
+}
+
+impl Packed {
+    pub(super) fn new(bytes: &[u8], schema: Option<Schema>, resource: &Resource, owner: Option<&str>) -> Self {
+        let [own, shared] = [owner, None].map(|owner| {
+            let mut hasher = DefaultHasher::new();
+            (resource, schema, owner).hash(&mut hasher);
+            hasher.finish()
+        });
+        let find = |key| {
+            let dictionary = groups().by_key.get(&key)?.dictionary.upgrade()?;
+            (dictionary.schema == schema && dictionary.resource == *resource).then_some(dictionary)
+        };
+        let mut promoted_in = shared;
+        if let Some(dictionary) = find(own).or_else(|| find(shared)) {
+            let packed = Packed::compress(bytes, dictionary);
+            let wasted = packed.compressed.len().saturating_sub(bytes.len() / GOOD_RATIO);
+            if wasted == 0 || !groups().entry(own).needs_dictionary(wasted, bytes.len()) {
+                return packed;
+            }
+            promoted_in = own;
+        }
+        let prefix = &bytes[..bytes.len().min(MAX_DICTIONARY)];
+        let dictionary = Arc::new(Dictionary { bytes: prefix.into(), schema, resource: resource.clone() });
+        groups().entry(promoted_in).dictionary = Arc::downgrade(&dictionary);
+        Packed::compress(bytes, dictionary)
+    }
+
+    fn compress(bytes: &[u8], dictionary: Arc<Dictionary>) -> Self {
+        let mut buffer = vec![0; get_maximum_output_size(bytes.len())];
+        let written =
+            compress_into_with_dict(bytes, &mut buffer, &dictionary.bytes).expect("the buffer has the maximum size");
+        // A copy, because shrinking the buffer in place would fragment the heap.
+        Packed { dictionary, compressed: buffer[..written].into(), length: bytes.len() }
+    }
+
+    pub(super) fn bytes(&self) -> Vec<u8> {
+        decompress_with_dict(&self.compressed, self.length, &self.dictionary.bytes)
+            .expect("it was compressed with this dictionary")
+    }
+
+    pub(super) fn schema(&self) -> Option<Schema> {
+        self.dictionary.schema
+    }
+
+    pub(super) fn resource(&self) -> &Resource {
+        &self.dictionary.resource
+    }
+
+    /// The compressed size plus this object's share of the dictionary.
+    #[cfg(test)]
+    pub(super) fn size(&self) -> usize {
+        self.compressed.len() + self.dictionary.bytes.len() / Arc::strong_count(&self.dictionary)
+    }
+}
+
+/// The groups of the whole process, so that objects from saved state and from writes share dictionaries with the cache.
+/// They affect only the compression ratio. No user code runs under this lock.
+fn groups() -> MutexGuard<'static, Groups> {
+    static GROUPS: LazyLock<Mutex<Groups>> = LazyLock::new(Mutex::default);
+    GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Default)]
+struct Groups {
+    by_key: HashMap<u64, Group>,
+    sweep_at: usize,
+}
+
+impl Groups {
+    fn entry(&mut self, key: u64) -> &mut Group {
+        if self.by_key.len() >= self.sweep_at {
+            self.by_key.retain(|_, group| group.dictionary.strong_count() > 0);
+            self.sweep_at = 2 * self.by_key.len() + MIN_SWEEP;
+        }
+        self.by_key.entry(key).or_default()
+    }
+}
+
+#[derive(Default)]
+struct Group {
+    dictionary: Weak<Dictionary>,
+    /// Bytes wasted so far, and when the last dictionary was made.
+    wasted: u64,
+    wasted_before: u64,
+}
+
+impl Group {
+    /// The threshold doubles each time, so objects that never compress well get few dictionaries.
+    fn needs_dictionary(&mut self, wasted: usize, cost: usize) -> bool {
+        self.wasted += wasted as u64;
+        let is_due = self.wasted >= 2 * self.wasted_before + cost as u64;
+        if is_due {
+            self.wasted_before = self.wasted;
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dictionaries_and_groups_do_not_outlive_their_objects() {
+        let packed = Packed::new(b"{}", None, &Resource::cluster("example.com", "v1", "freed", "Freed"), None);
+        let (mut groups, dictionary) = (Groups::default(), Arc::downgrade(&packed.dictionary));
+        groups.entry(0).dictionary = dictionary.clone();
+        (1..10 * MIN_SWEEP as u64).for_each(|key| groups.entry(key).wasted = 1);
+        assert!(groups.by_key.len() <= MIN_SWEEP + 2 && groups.by_key.contains_key(&0));
+        drop(packed);
+        assert_eq!(dictionary.strong_count(), 0);
+    }
+}

@@ -1,0 +1,58 @@
+use super::*;
+use informer_core::DynamicObject;
+use serde_json::json;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+/// Text that does not compress.
+fn noise(seed: usize, bytes: usize) -> String {
+    (0..bytes / 16)
+        .map(|at| format!("{:016x}", BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, at))))
+        .collect()
+}
+
+/// Packs `count` objects, checks that they unpack unchanged, and returns their size in percent of the original.
+fn packed_percent(plural: &'static str, count: usize, owner_and_spec: impl Fn(usize) -> (usize, String)) -> usize {
+    let resource = Resource::cluster("example.com", "v1", plural, "Widget");
+    let pack = |n| {
+        let (owner, spec) = owner_and_spec(n);
+        let metadata = json!({"name": noise(n, 16), "ownerReferences": [{"uid": owner.to_string()}]});
+        let json = json!({"metadata": metadata, "spec": spec}).to_string();
+        (Compact::<DynamicObject>::decode(json.as_bytes(), &resource).unwrap(), json)
+    };
+    let objects: Vec<_> = (0..count).map(pack).collect();
+    assert!(objects.iter().all(|(object, json)| object.unpack().json() == json));
+    let packed: usize = objects.iter().map(|(object, _)| object.packed.size()).sum();
+    100 * packed / objects.iter().map(|(_, json)| json.len()).sum::<usize>()
+}
+
+#[test]
+fn objects_of_one_owner_share_a_dictionary() {
+    assert!(packed_percent("interleaved", 200, |n| (n % 5, noise(n % 5, 2000))) < 12);
+}
+
+#[test]
+fn dictionary_is_replaced_when_objects_change() {
+    assert!(packed_percent("changing", 200, |n| (0, noise(n / 100, 2000))) < 12);
+}
+
+#[test]
+fn incompressible_and_large_objects_do_not_grow() {
+    assert!(packed_percent("random", 50, |n| (0, noise(n, 2000))) <= 101);
+    assert!(packed_percent("large", 4, |n| (0, noise(n, 100_000))) <= 101);
+}
+
+#[test]
+fn object_that_does_not_fit_the_type_is_rejected_on_arrival() {
+    let error = Compact::<DynamicObject>::decode(br#"{"kind": 5}"#, &"pods".parse().unwrap()).unwrap_err();
+    assert!(error.to_string().starts_with("kind: invalid type"), "{error}");
+}
+
+#[test]
+fn serde_round_trip_keeps_the_whole_object() {
+    let json =
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "a-"}, "data": {"k": "c2VjcmV0"}});
+    let secret: Compact<DynamicObject> = serde_json::from_value(json.clone()).unwrap();
+    assert_eq!(serde_json::to_value(&secret).unwrap(), json);
+    assert_eq!(secret.api_version_and_kind(), ("v1".into(), "Secret".into()));
+    assert!(secret.is_same(&secret.clone()) && !format!("{secret:?}").contains("c2VjcmV0"));
+}

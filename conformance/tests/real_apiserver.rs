@@ -58,6 +58,8 @@ mod refused;
 mod restart;
 #[path = "real_apiserver/restore.rs"]
 mod restore;
+#[path = "real_apiserver/sharding.rs"]
+mod sharding;
 #[path = "real_apiserver/sync.rs"]
 mod sync;
 #[path = "real_apiserver/watcher.rs"]

@@ -56,6 +56,8 @@ pub mod queue;
 pub mod reflector;
 pub mod rng;
 pub mod selector;
+#[doc(hidden)]
+pub mod sharding;
 pub mod store;
 pub mod time;
 pub mod wire;

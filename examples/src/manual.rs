@@ -22,3 +22,4 @@ page!(metrics, "metrics.md");
 page!(operator, "operator.md");
 page!(testing, "testing.md");
 page!(large_clusters, "large-clusters.md");
+page!(sharding, "sharding.md");

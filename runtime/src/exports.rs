@@ -24,6 +24,7 @@ pub use crate::leader::LeaderElection;
 pub use crate::manager::{ManagerError, ManagerHandle, ManagerOptions, StopReason};
 pub use crate::observe::ElectionEvent;
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
+pub use crate::sharding::Sharding;
 pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
 pub use crate::{Behind, Config, Error, Lagging};
 pub use informer_core::Escaped;
@@ -51,7 +52,7 @@ pub use informer_core::overlay::{OverlayError, Settled};
 pub use informer_core::queue::Limiter;
 pub use informer_core::reflector::{Failure, ListProgress, ListStrategy, Phase, Tuning};
 pub use informer_core::saved::{Saved, SavedError};
-pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError};
+pub use informer_core::selector::{FieldSelector, LabelSelector, SelectorError, ShardBy};
 pub use informer_core::store::{IndexError, IndexValue, IndexValues, Lookup, Seen, Snapshot, Store, Undecodable};
 pub use informer_core::wire::{Limits, Request, Status, Verb};
 #[cfg(feature = "metrics")]

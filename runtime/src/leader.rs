@@ -6,6 +6,7 @@ mod options;
 
 #[doc(hidden)]
 pub use elector::{Elector, ElectorStep};
+pub(crate) use lease::Lease;
 #[doc(hidden)]
 pub use lease::{LEASES, LeaseCall};
 pub use options::LeaderElection;

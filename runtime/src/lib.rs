@@ -27,6 +27,7 @@ pub mod observe;
 pub mod prelude;
 #[cfg(all(test, shuttle))]
 mod schedules;
+pub mod sharding;
 #[doc(hidden)]
 pub mod sync;
 #[doc(hidden)]

@@ -14,8 +14,6 @@ mod recorder;
 mod signals;
 
 pub use exit::{ManagerError, StopReason};
-#[doc(hidden)]
-pub use handle::ManagedFactory;
 pub use handle::ManagerHandle;
 #[doc(hidden)]
 pub use hooks::Hooks;

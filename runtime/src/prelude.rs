@@ -8,4 +8,5 @@ pub use crate::exports::{
     Lookup, Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
 };
 pub use crate::exports::{LeaderElection, ManagerOptions};
+pub use crate::exports::{ShardBy, Sharding};
 pub use std::time::Duration;

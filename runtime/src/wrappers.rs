@@ -17,6 +17,7 @@ mod factory;
 mod informer;
 mod items;
 mod manager;
+mod sharding;
 mod standalone;
 
 /// Expands to a `use` line for a doc example that names the adapter being compiled.

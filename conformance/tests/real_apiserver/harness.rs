@@ -121,6 +121,11 @@ impl Cluster {
         self.must("start-server", &["--certificate", certificate]);
     }
 
+    /// Brings the API server back with an extra flag, for this start only.
+    pub(crate) fn start_server_with(&self, flag: &str) {
+        self.must("start-server", &["--", flag]);
+    }
+
     /// Keeps a copy of etcd's data as it is now.
     pub(crate) fn snapshot(&self, name: &str) {
         self.must("snapshot", &[name]);

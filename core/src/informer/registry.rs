@@ -122,6 +122,7 @@ impl Fingerprint {
             namespace: _,
             label_selector: _,
             field_selector: _,
+            shard,
             strategy,
             page_size,
             min_watch_timeout,
@@ -139,6 +140,7 @@ impl Fingerprint {
             .with("limits", format_args!("{limits:?}"))
             .with("bytes in flight", in_flight_bytes)
             .with("least resync", format_args!("{min_resync:?}"))
+            .with("shard", format_args!("{shard:?}"))
             .with("tuning", format_args!("{tuning:?}"))
     }
 

@@ -39,6 +39,16 @@ impl Timing {
         Ok(Timing { lease_duration: Duration::from_secs(seconds), ..given })
     }
 
+    /// How long a leader may act after sending its last successful renewal.
+    pub fn renew_deadline(&self) -> Duration {
+        self.renew_deadline
+    }
+
+    /// The interval between renewals.
+    pub fn retry_period(&self) -> Duration {
+        self.retry_period
+    }
+
     /// The most that a standby adds to the retry period: client-go's `JitterFactor` of 1.2.
     pub(super) fn max_jitter(&self) -> Duration {
         self.retry_period.saturating_add(self.retry_period / 5)

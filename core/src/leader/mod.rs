@@ -269,7 +269,8 @@ impl Election {
         }
     }
 
-    fn observe(&mut self, now: Time, lease: Option<Record>) {
+    /// Records the Lease as received at `now`.
+    pub(crate) fn observe(&mut self, now: Time, lease: Option<Record>) {
         if lease == self.lease {
             return;
         }

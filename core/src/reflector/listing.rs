@@ -165,7 +165,7 @@ impl Reflector {
                     listing.item_has_version = Some(batch.iter().any(|item| !item.version.is_empty()));
                 }
                 self.effects.extend(listing.meter.count(now, &batch).map(Effect::Progress));
-                self.items(listing.attempt, batch);
+                self.emit_items(listing.attempt, true, batch);
                 self.state = State::Listing(listing);
                 more
             }
@@ -173,12 +173,6 @@ impl Reflector {
                 self.listing_broken(now, listing, &error);
                 false
             }
-        }
-    }
-
-    fn items(&mut self, attempt: u64, batch: RawBatch) {
-        if !batch.is_empty() {
-            self.effects.push_back(Effect::Items { attempt, staged: true, batch });
         }
     }
 

@@ -61,6 +61,7 @@ pub use tuning::{Tuning, why};
 
 use crate::object::{Resource, Version};
 use crate::rng::Rng;
+use crate::selector::Shard;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::foreign;
 use crate::wire::{Accept, Head, Limits, RawBatch, RawItem, Request, RequestId, Verb};
@@ -106,6 +107,9 @@ pub struct ReflectorConfig {
     pub label_selector: Option<String>,
     /// Field selector as the server understands it.
     pub field_selector: Option<String>,
+    /// Reads only the objects of this shard. Set by the manager.
+    #[doc(hidden)]
+    pub shard: Option<Shard>,
     /// How the state is read.
     pub strategy: ListStrategy,
     /// Objects per page of a list; 0 disables paging.
@@ -127,6 +131,7 @@ impl ReflectorConfig {
             namespace: None,
             label_selector: None,
             field_selector: None,
+            shard: None,
             strategy: ListStrategy::Auto,
             page_size: 500,
             min_watch_timeout: Duration::from_secs(300),
@@ -296,7 +301,8 @@ impl Reflector {
         Reflector {
             memory: Memory {
                 version: Version::default(),
-                latest: false,
+                // A shard's first list must contain the writes of its previous holder.
+                latest: config.shard.is_some(),
                 set_back: None,
                 echoed: false,
                 streaming_refused: false,
@@ -593,7 +599,25 @@ impl Reflector {
         if let Some(selector) = &config.field_selector {
             query.push(("fieldSelector", selector.clone()));
         }
+        query.extend(config.shard.and_then(Shard::to_query).map(|selector| ("shardSelector", selector)));
         self.send_without_selectors(now, verb, query)
+    }
+
+    /// Passes items on for decoding, except those of other shards: the server may have ignored the shard selector.
+    fn emit_items(&mut self, attempt: u64, staged: bool, mut batch: RawBatch) {
+        let received = batch.len();
+        if let Some(shard) = self.config.shard {
+            batch.retain(|item| {
+                !item.has_key() || shard.contains(item.namespace, item.name, Some(item.uid)) == Some(true)
+            });
+        }
+        let skipped_events = !staged && batch.len() < received;
+        if !batch.is_empty() {
+            self.effects.push_back(Effect::Items { attempt, staged, batch });
+        }
+        if skipped_events {
+            self.effects.push_back(Effect::Bookmark(self.memory.version.clone()));
+        }
     }
 
     fn send_without_selectors(&mut self, now: Time, verb: Verb, query: Vec<(&'static str, String)>) -> RequestId {

@@ -135,7 +135,7 @@ impl Reflector {
                     }
                     streaming.note_objects(now, &batch);
                     self.effects.extend(streaming.meter.count(now, &batch).map(Effect::Progress));
-                    self.effects.push_back(Effect::Items { attempt: streaming.attempt, staged: true, batch });
+                    self.emit_items(streaming.attempt, true, batch);
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
                     let Some(watching) = self.streamed(now, streaming, version) else { return };

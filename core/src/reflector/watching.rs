@@ -138,7 +138,7 @@ impl Reflector {
             batch.truncate(taken);
             watching.seen += taken as u64;
             self.memory.record.event(now);
-            self.effects.push_back(Effect::Items { attempt: watching.attempt, staged: false, batch });
+            self.emit_items(watching.attempt, false, batch);
         }
         fault
     }

@@ -32,9 +32,13 @@ mod error;
 mod field;
 mod label;
 mod lexer;
+mod shard;
 mod syntax;
 
 pub use error::{Expected, LabelError, LabelPart, MatchesNothing, SelectorError, SelectorProblem};
 pub use field::{FieldRequirement, FieldSelector};
 pub use label::{LabelSelector, LabelTest, Requirement};
+#[doc(hidden)]
+pub use shard::Shard;
+pub use shard::ShardBy;
 pub use syntax::is_subdomain;

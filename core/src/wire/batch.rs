@@ -98,6 +98,13 @@ impl RawBatch {
         self.items.iter().map(|entry| entry.kind)
     }
 
+    /// Drops the items that `keep` rejects. Their bytes are freed with the batch.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&RawItem<'_>) -> bool) {
+        let mut items = core::mem::take(&mut self.items);
+        items.retain(|entry| keep(&self.item(entry)));
+        self.items = items;
+    }
+
     /// Drops the items after the first `len`.
     pub(crate) fn truncate(&mut self, len: usize) {
         if let Some(first_dropped) = self.items.get(len) {

@@ -22,6 +22,7 @@ mod shared {
     mod manager;
     mod panics;
     mod reconciles;
+    mod sharding;
     mod sockets;
     mod sources;
     mod stop;

@@ -18,6 +18,7 @@ mod manager;
 mod panics;
 mod paused;
 mod reconciles;
+mod sharding;
 mod sockets;
 mod sources;
 mod stop;

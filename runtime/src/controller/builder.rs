@@ -181,7 +181,9 @@ impl<T: Object> ControllerBuilder<T> {
             signal,
             clock: factory.clock(),
             observer: factory.observer(),
-            name: self.name,
+            shard: self.primary.0.shard,
+            // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
+            name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
             limiter: Quiet::new(self.limiter),
             cancellation: Arc::new(Cancellation::new(factory.run_condition())),

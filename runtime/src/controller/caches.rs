@@ -17,6 +17,8 @@ pub(super) trait SourceCache: Send + Sync {
     fn stores(&self, resource: &Resource) -> bool;
     /// True if the write is in this cache's resource and namespace, and has not arrived.
     fn lacks(&self, write: &Written) -> bool;
+    /// True if this is a shard's cache and the key may belong to another shard.
+    fn is_outside_shard(&self, key: &Key) -> bool;
     /// The namespaces of a multi-namespace informer.
     fn namespaces(&self) -> Option<Arc<NamespaceSet>>;
 }
@@ -38,12 +40,25 @@ impl<T: Send + Sync + 'static> SourceCache for InformerHandle<T> {
         self.0.namespaces.clone()
     }
 
+    fn is_outside_shard(&self, key: &Key) -> bool {
+        // With shards by UID, only a cached object proves that the key is ours.
+        let is_cached = || {
+            self.0
+                .store
+                .inspect(|store| store.get(key.as_str()).is_some() || store.quarantined_key(key.as_str()).is_some())
+        };
+        self.0.shard.is_some_and(|shard| !shard.contains(key.namespace(), key.name(), None).unwrap_or_else(is_cached))
+    }
+
     fn lacks(&self, write: &Written) -> bool {
+        let uid = || write.uid.as_ref().map(ToString::to_string);
         let in_scope = match &self.0.namespaces {
             Some(namespaces) => namespaces.contains(write.key.namespace()),
             None => self.0.scope.namespace.as_ref().is_none_or(|namespace| namespace == write.key.namespace()),
         };
         in_scope
+            && self.0.shard.and_then(|shard| shard.contains(write.key.namespace(), write.key.name(), uid().as_deref()))
+                != Some(false)
             && self.stores(&write.resource)
             && self.0.store.inspect(|store| {
                 if write.is_gone {

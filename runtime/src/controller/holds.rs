@@ -33,6 +33,8 @@ pub(super) struct Holds {
     /// When to check `awaiting_writes` again.
     next_check: Option<Time>,
     pub(super) reports: Vec<Report>,
+    /// Keys that will not run, because they are not in this controller's shard.
+    pub(super) dropped: Vec<Key>,
 }
 
 impl Holds {
@@ -42,6 +44,10 @@ impl Holds {
 
     /// Returns whether the key may be reconciled now, and holds it if not.
     pub(super) fn admit(&mut self, now: Time, key: &Key, trigger: u16) -> bool {
+        if self.caches.first().is_some_and(|primary| primary.is_outside_shard(key)) {
+            self.dropped.push(key.clone());
+            return false;
+        }
         if !self.writes.is_empty() {
             match self.missing_writes(key) {
                 Some(timeout) if now < timeout => {

@@ -17,6 +17,7 @@ use crate::workqueue::RateLimiter;
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Overdue, Run, Verdict};
 use informer_core::queue::{Limiter, Priority};
+use informer_core::selector::Shard;
 use informer_core::time::{Duration, Time};
 use std::time::Instant;
 
@@ -36,6 +37,7 @@ pub struct ControllerCore {
     pub(super) state: Mutex<State>,
     /// What it reconciles has no namespace.
     pub(super) cluster_scoped: bool,
+    pub(crate) shard: Option<Shard>,
     pub(super) signal: Arc<Signal>,
     pub(super) clock: Clock,
     pub(super) observer: Option<Observer>,
@@ -132,7 +134,10 @@ impl ControllerCore {
                 // With a namespace, a cluster-scoped object would have two keys and could be reconciled twice at once.
                 let key =
                     if self.cluster_scoped && !key.namespace().is_empty() { Key::new("", key.name()) } else { key };
-                state.machine.enqueue_from(now, key, priority, trigger);
+                // `Holds` would drop the keys of other shards too, but only after they have filled the queue.
+                if self.shard.and_then(|shard| shard.contains(key.namespace(), key.name(), None)) != Some(false) {
+                    state.machine.enqueue_from(now, key, priority, trigger);
+                }
             }
             !state.machine.queue().is_empty()
         });
@@ -179,7 +184,8 @@ impl ControllerCore {
                 namespaces.take_ready(|key, trigger| _ = machine.enqueue_from(now, key, Priority::Low, trigger));
                 let run = machine
                     .next_if(now, |key, trigger| namespaces.admit(key, trigger, || holds.admit(now, key, trigger)));
-                for key in std::mem::take(&mut namespaces.dropped) {
+                for key in std::mem::take(&mut namespaces.dropped).into_iter().chain(std::mem::take(&mut holds.dropped))
+                {
                     machine.forget(&key);
                     failing.forget(&key);
                 }

@@ -175,6 +175,9 @@ impl InformerRegistry {
             scope.namespace = Some(set.clone());
             subject = scope.to_string().replacen(&format!("{set:?}"), &set, 1);
         }
+        if let Some(shard) = spec.config.reflector.shard {
+            subject = format!("{subject} ({shard})");
+        }
         (scope, subject)
     }
 

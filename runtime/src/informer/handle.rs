@@ -171,7 +171,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// informer.
     pub fn saved(&self) -> Option<Saved<T>> {
         let (snapshot, version) = self.read(|store| (store.snapshot(), store.version().to_version()));
-        if version.is_empty() || self.0.namespaces.is_some() {
+        if version.is_empty() || self.0.namespaces.is_some() || self.0.shard.is_some() {
             return None;
         }
         let saved = Saved::new("", snapshot.iter().cloned(), version);

@@ -10,7 +10,7 @@ use informer_core::informer::InformerConfig;
 use informer_core::object::DecodeError;
 use informer_core::reflector::{ListStrategy, Tuning};
 use informer_core::saved::{Saved, SavedError};
-use informer_core::selector::{FieldSelector, LabelSelector};
+use informer_core::selector::{FieldSelector, LabelSelector, Shard};
 use informer_core::time::Duration;
 use informer_core::{Object, Resource};
 use std::any::{TypeId, type_name};
@@ -126,6 +126,7 @@ impl<T: 'static> InformerSpec<T> {
         }
         require(&mut own.label_selector, new.label_selector.as_deref());
         require(&mut own.field_selector, new.field_selector.as_deref());
+        set_if_changed(&mut own.shard, new.shard, &default.shard);
         set_if_changed(&mut own.limits, new.limits, &default.limits);
         self.explicit.strategy |= set_if_changed(&mut own.strategy, new.strategy, &default.strategy);
         self.explicit.page_size |= set_if_changed(&mut own.page_size, new.page_size, &default.page_size);
@@ -341,6 +342,17 @@ impl<T: 'static> InformerSpec<T> {
         build: impl FnMut(&str) -> Result<T, DecodeError>,
     ) -> Result<Saved<T>, SavedError> {
         Saved::read_for(&Scope::of(&self.config.reflector).origin(), self.saved_as(), lines, build)
+    }
+
+    /// Turns this into the spec of one shard's informer.
+    #[doc(hidden)]
+    pub fn in_shard(mut self, shard: Shard) -> Self {
+        // The saved objects of other shards would be reported as deleted.
+        if self.saved.take().is_some() {
+            self.ignored.push("saved state is ignored because the informer is sharded".to_string());
+        }
+        self.config.reflector.shard = Some(shard);
+        self
     }
 
     /// Turns this into the spec of a multi-namespace informer.

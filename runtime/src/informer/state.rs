@@ -12,6 +12,7 @@ use crate::sync::{Arc, Mutex, Weak};
 use informer_core::Resource;
 use informer_core::factory::Scope;
 use informer_core::informer::HandlerId;
+use informer_core::selector::Shard;
 use informer_core::store::IndexDef;
 use informer_core::time::Duration;
 
@@ -47,6 +48,8 @@ pub(crate) struct Inner<T> {
     pub(crate) resync: Duration,
     /// Its key in the registry.
     pub(crate) scope: Scope,
+    /// The part of the scope that is cached, if not all of it.
+    pub(crate) shard: Option<Shard>,
     /// Set if each namespace has its own watch.
     pub(crate) namespaces: Option<Arc<NamespaceSet>>,
     pub(crate) owner: Weak<dyn Owner<T>>,
@@ -90,6 +93,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
             mailbox: Mutex::new(Vec::new()),
             resync: spec.resync,
             scope,
+            shard: spec.config.reflector.shard,
             owner,
             schema: spec.saved_as().to_string(),
             next_handler: AtomicU64::new(1),

@@ -19,6 +19,8 @@ use std::time::{Duration, Instant};
 pub struct Elector {
     key: Key,
     identity: String,
+    /// A label that every write sets.
+    label: Option<(&'static str, String)>,
     clock: Clock,
     observer: Option<Observer>,
     /// The clock is read under this lock, so that leadership cannot be renewed after somebody saw it expire.
@@ -55,9 +57,15 @@ impl Elector {
             return Err("the client is offline".into());
         }
         let election = Election::new(&identity, timing, random_seed());
-        Ok(Elector {
+        Ok(Elector::of(key, identity, election, factory))
+    }
+
+    /// Like [`new`](Self::new), for a prepared election whose times are those of the factory's clock.
+    pub(crate) fn of(key: Key, identity: String, election: Election, factory: &FactoryCore) -> Self {
+        Elector {
             key,
             identity,
+            label: None,
             clock: factory.clock(),
             observer: factory.observer(),
             state: Mutex::new(State {
@@ -69,7 +77,11 @@ impl Elector {
             }),
             wake: Signal::new(),
             changed: Arc::clone(factory.changed()),
-        })
+        }
+    }
+
+    pub(crate) fn with_label(self, key: &'static str, value: &str) -> Self {
+        Elector { label: Some((key, value.into())), ..self }
     }
 
     /// The Lease's namespace and name.
@@ -94,7 +106,12 @@ impl Elector {
         let mut state = self.state.lock();
         match state.election.poll_output() {
             Output::Send { request, timeout } => {
-                let call = state.lease.call(self.key.name(), request, system_wall_clock());
+                let mut call = state.lease.call(self.key.name(), request, system_wall_clock());
+                if let (LeaseCall::Create(lease) | LeaseCall::Update(lease), Some((key, value))) =
+                    (&mut call, &self.label)
+                {
+                    lease["metadata"]["labels"][*key] = value.as_str().into();
+                }
                 state.is_writing = !matches!(call, LeaseCall::Get);
                 Some(ElectorStep::Call(call, timeout))
             }

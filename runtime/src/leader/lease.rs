@@ -24,7 +24,7 @@ pub enum LeaseCall {
 
 /// A Lease. Fields that the election does not use are written back unchanged.
 #[derive(Clone, Default, Deserialize)]
-pub(super) struct Lease {
+pub(crate) struct Lease {
     metadata: Metadata,
     #[serde(default)]
     spec: Spec,
@@ -43,7 +43,11 @@ struct Spec {
 }
 
 impl Lease {
-    pub(super) fn record(&self) -> Record {
+    pub(crate) fn name(&self) -> &str {
+        &self.metadata.name
+    }
+
+    pub(crate) fn record(&self) -> Record {
         Record {
             version: Version::new(&self.metadata.resource_version),
             holder: self.spec.holder_identity.clone().unwrap_or_default(),

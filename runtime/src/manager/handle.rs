@@ -4,19 +4,12 @@ use super::exit::{ManagerError, StopReason};
 use super::hooks::Hooks;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
+use crate::sharding::ManagedFactory;
 use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, OnceLock};
+use crate::sync::{Arc, Mutex, OnceLock};
 use informer_core::leader::End;
 use std::fmt;
 use std::net::SocketAddr;
-
-/// An adapter's factory.
-pub trait ManagedFactory: Send + Sync {
-    /// Its informers and controllers.
-    fn core(&self) -> &FactoryCore;
-    /// `Factory::request_stop`.
-    fn request_stop(&self);
-}
 
 /// Stops a manager and reads its state. It is cheap to clone, and no method waits.
 #[derive(Clone)]
@@ -24,6 +17,8 @@ pub struct ManagerHandle(pub(super) Arc<Shared>);
 
 pub(super) struct Shared {
     pub(super) factory: Box<dyn ManagedFactory>,
+    /// The factories of the shards that run in this replica.
+    pub(super) shards: Mutex<Vec<Arc<dyn ManagedFactory>>>,
     pub(super) hooks: Arc<Hooks>,
     pub(super) stop: OnceLock<StopReason>,
     pub(super) address: OnceLock<SocketAddr>,
@@ -65,6 +60,12 @@ impl ManagerHandle {
 
     pub(super) fn factory(&self) -> &FactoryCore {
         self.0.factory.core()
+    }
+
+    /// Joins what `read` returns for the manager's factory and for those of its shards.
+    pub(super) fn gather<T>(&self, read: impl Fn(&FactoryCore) -> Vec<T>) -> Vec<T> {
+        let shards = self.0.shards.lock().clone();
+        [self.factory()].into_iter().chain(shards.iter().map(|shard| shard.core())).flat_map(read).collect()
     }
 
     pub(super) fn elector(&self) -> Option<&Arc<Elector>> {

@@ -8,14 +8,17 @@
 //! ```
 
 use super::exit::{ManagerError, StopReason};
-use super::handle::{ManagedFactory, ManagerHandle, Shared};
+use super::handle::{ManagerHandle, Shared};
 use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
 use crate::error::Error;
+use crate::factory::FactoryOptions;
+use crate::informer::InformerSpec;
 use crate::leader::Elector;
+use crate::sharding::{ManagedFactory, ShardGroup, ShardHost, Sharding};
 use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, OnceLock, deadline};
+use crate::sync::{Arc, Mutex, OnceLock, deadline};
 use informer_core::leader::Input;
 use std::mem;
 use std::time::{Duration, Instant};
@@ -30,6 +33,8 @@ const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct ManagerCore {
     handle: ManagerHandle,
     phase: Phase,
+    groups: Vec<ShardGroup>,
+    factory_options: FactoryOptions,
     result: Result<StopReason, ManagerError>,
     sync_timeout: Duration,
     shutdown_timeout: Duration,
@@ -67,6 +72,7 @@ impl ManagerCore {
         hooks: Arc<Hooks>,
         factory: Box<dyn ManagedFactory>,
     ) -> Result<Self, ManagerError> {
+        let factory_options = hooks.factory_options(&options);
         if let Some(election) = options.election {
             let invalid = |reason| ManagerError::InvalidOptions(format!("leader election: {reason}"));
             let elector = Elector::new(election, factory.core()).map_err(invalid)?;
@@ -74,13 +80,20 @@ impl ManagerCore {
         }
         let condition = Arc::clone(&hooks);
         factory.core().set_run_condition(Arc::new(move || condition.may_reconcile()));
-        let handle =
-            ManagerHandle(Arc::new(Shared { factory, hooks, stop: OnceLock::new(), address: OnceLock::new() }));
+        let handle = ManagerHandle(Arc::new(Shared {
+            factory,
+            shards: Mutex::default(),
+            hooks,
+            stop: OnceLock::new(),
+            address: OnceLock::new(),
+        }));
         Ok(ManagerCore {
             #[cfg(feature = "http-server")]
             _server: super::http::serve(options.http, &handle)?,
             handle,
             phase: Phase::New,
+            groups: Vec::new(),
+            factory_options,
             result: Ok(StopReason::Requested),
             sync_timeout: options.sync_timeout,
             shutdown_timeout: options.shutdown_timeout,
@@ -94,26 +107,85 @@ impl ManagerCore {
         &self.handle
     }
 
+    /// Implements `Manager::sharded`.
+    pub fn add_sharded<T>(
+        &mut self,
+        sharding: Sharding,
+        spec: &InformerSpec<T>,
+        host: Box<dyn ShardHost>,
+    ) -> Result<(), ManagerError> {
+        let invalid = |reason| ManagerError::InvalidOptions(format!("sharding: {reason}"));
+        let group = ShardGroup::new(sharding, spec.codec.resource(), host, self.handle.factory()).map_err(invalid)?;
+        if self.groups.iter().any(|other| other.key() == group.key()) {
+            return Err(invalid(format!("two controllers use the name {:?}", group.key().name())));
+        }
+        self.groups.push(group);
+        Ok(())
+    }
+
+    /// The options of each shard's factory. Shards decode in parallel, so one decode thread each is the default.
+    pub fn shard_factory_options(&self) -> FactoryOptions {
+        FactoryOptions {
+            decode_threads: self.factory_options.decode_threads.or(Some(1)),
+            ..self.factory_options.clone()
+        }
+    }
+
     /// Advances as far as possible. The factory must have been started.
     pub fn step(&mut self) -> ManagerStep {
         // Each round that returns no step moves to a later phase.
         loop {
             let factory = self.handle.factory();
             let (seen, now) = (factory.changed().generation(), factory.clock().instant_now());
+            self.step_shards();
             let step = match self.phase {
                 Phase::New => self.start(now),
                 Phase::Syncing(until) => self.sync(seen, now, until),
                 Phase::Running { is_leader } => self.run(seen, now, is_leader),
                 Phase::Draining(until) => self.drain(seen, now, until),
                 Phase::Releasing => {
-                    self.done_if(self.handle.elector().is_none_or(|one| one.check().is_err()), seen, now)
+                    let has_ended = self.handle.elector().is_none_or(|one| one.check().is_err());
+                    self.done_if(has_ended && self.groups.iter().all(ShardGroup::has_ended), seen, now)
                 }
-                Phase::Aborting(until) => self.done_if(factory.lives().count() == 0 || now >= until, seen, now),
+                Phase::Aborting(until) => self.done_if(self.is_idle() || now >= until, seen, now),
             };
             if let Some(step) = step {
                 return step;
             }
         }
+    }
+
+    fn step_shards(&mut self) {
+        let factory = self.handle.factory();
+        for group in &mut self.groups {
+            match self.phase {
+                Phase::Running { .. } if self.handle.stop_reason().is_none() => {
+                    group.run(factory, self.shutdown_timeout)
+                }
+                Phase::New | Phase::Syncing(_) | Phase::Running { .. } => {}
+                Phase::Draining(_) | Phase::Releasing | Phase::Aborting(_) => {
+                    group.drain(factory.clock().now(), self.shutdown_timeout)
+                }
+            }
+        }
+        let running = self.groups.iter().flat_map(ShardGroup::factories).cloned().collect();
+        let previous = mem::replace(&mut *self.handle.0.shards.lock(), running);
+        drop(previous); // frees caches, so not under the lock
+    }
+
+    /// True if no thread or task of the factory or of a shard is left.
+    fn is_idle(&self) -> bool {
+        self.handle.factory().lives().count() == 0 && self.handle.0.shards.lock().is_empty()
+    }
+
+    /// A replica must not keep a shard that it cannot run.
+    fn shard_failure(&self) -> Option<ManagerError> {
+        let now = self.handle.factory().clock().now();
+        let informer = self.groups.iter().find_map(|group| group.failed_informer(now, self.sync_timeout))?;
+        Some(match informer.dead {
+            true => ManagerError::InformerDied(informer.subject),
+            false => ManagerError::NotSynced(Error::NotSynced(vec![informer])),
+        })
     }
 
     fn start(&mut self, now: Instant) -> Option<ManagerStep> {
@@ -153,6 +225,9 @@ impl ManagerCore {
             self.phase = Phase::Running { is_leader: true };
             self.handle.factory().controllers().iter().for_each(|controller| controller.signal().notify());
         }
+        if self.groups.iter().any(ShardGroup::needs_polling) {
+            return Some(ManagerStep::Wait(seen, Some(now + SHUTDOWN_POLL)));
+        }
         Some(ManagerStep::Wait(seen, self.handle.elector().and_then(|elector| elector.check().ok()?)))
     }
 
@@ -162,7 +237,7 @@ impl ManagerCore {
             return self.begin_abort(now, error);
         }
         let factory = self.handle.factory();
-        let controllers = factory.controllers();
+        let controllers = self.handle.gather(|factory| factory.controllers());
         controllers.iter().for_each(|controller| controller.stop());
         if !factory.is_stopping() && controllers.iter().all(|controller| controller.is_stopped()) {
             self.handle.0.factory.request_stop();
@@ -170,7 +245,7 @@ impl ManagerCore {
             self.phase = Phase::Draining(until.max(now + ABORT_TIMEOUT));
             return None;
         }
-        if factory.is_stopping() && factory.lives().count() == 0 {
+        if factory.is_stopping() && self.is_idle() {
             self.close(Input::Release);
             self.phase = Phase::Releasing;
             None
@@ -189,7 +264,11 @@ impl ManagerCore {
     }
 
     fn reason_to_drain(&self) -> Option<Result<StopReason, ManagerError>> {
-        self.handle.informer_died().map(Err).or_else(|| self.handle.stop_reason().map(Ok))
+        self.handle
+            .informer_died()
+            .or_else(|| self.shard_failure())
+            .map(Err)
+            .or_else(|| self.handle.stop_reason().map(Ok))
     }
 
     fn begin_drain(&mut self, now: Instant, result: Result<StopReason, ManagerError>) -> Option<ManagerStep> {
@@ -208,7 +287,8 @@ impl ManagerCore {
     }
 
     /// The Lease is not released, because a cancelled reconcile may still be running or have a request in flight.
-    fn abort(&self) {
+    fn abort(&mut self) {
+        self.groups.iter_mut().for_each(ShardGroup::abort);
         self.close(Input::Abandon);
         self.handle.factory().abort();
         self.handle.0.factory.request_stop();

@@ -38,7 +38,7 @@ struct Scrape(ManagerHandle);
 impl Collector for Scrape {
     fn encode(&self, mut out: DescriptorEncoder) -> fmt::Result {
         let (factory, recorder) = (self.0.factory(), &self.0.0.hooks.recorder);
-        let running = factory.controllers();
+        let running = self.0.gather(|factory| factory.controllers());
         let statuses: Vec<_> = running.iter().map(|controller| (controller.name(), controller.status())).collect();
         controllers(&mut out, &statuses)?;
         queues(&mut out, &statuses)?;
@@ -52,7 +52,7 @@ impl Collector for Scrape {
         histogram("workqueue_queue_duration_seconds", "Time that keys waited for a worker.", &recorder.queue_duration)?;
         histogram("workqueue_work_duration_seconds", "Time that workers spent on a key.", &recorder.work_duration)?;
 
-        informers(&mut out, &factory.health().informers, factory.clock().instant_now())?;
+        informers(&mut out, &self.0.gather(|factory| factory.health().informers), factory.clock().instant_now())?;
         let leases = self.0.elector().map(|elector| (vec![("name", elector.key().name())], elector.is_leader()));
         Table::new(&mut out, leases).sum("leader_election_master_status", "1 on the leader.", |leads| f64::from(*leads))
     }

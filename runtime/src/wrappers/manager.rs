@@ -17,6 +17,10 @@ macro_rules! manager {
         fn spawn_election(factory: &Factory, elector: Arc<Elector>) {
             factory.inner.spawn(None, || false, run_election(factory.client().clone(), elector));
         }
+
+        fn spawn_poller(factory: &Factory, poller: Arc<LeasePoller>) {
+            factory.inner.spawn(None, || false, run_poller(factory.client().clone(), poller));
+        }
     };
     (blocking) => {
         $crate::manager!(@define "# fn example() -> Result<(), Box<dyn std::error::Error>> {", "", "",);
@@ -29,6 +33,11 @@ macro_rules! manager {
             let client = factory.client().clone();
             factory.inner.spawn("informer-election", None, move || run_election(client, elector));
         }
+
+        fn spawn_poller(factory: &Factory, poller: Arc<LeasePoller>) {
+            let client = factory.client().clone();
+            factory.inner.spawn("informer-shards", None, move || run_poller(client, poller));
+        }
     };
     (@define $doc_fn:literal, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
         use crate::{Client, DynamicObject, Factory, ManagerError, ManagerHandle, ManagerOptions, StopReason};
@@ -36,7 +45,8 @@ macro_rules! manager {
         use std::time::{Duration, Instant};
         use $crate::factory::FactoryCore;
         use $crate::leader::{Elector, ElectorStep, LEASES, LeaseCall};
-        use $crate::manager::{Hooks, ManagedFactory, ManagerCore, ManagerStep};
+        use $crate::manager::{Hooks, ManagerCore, ManagerStep};
+        use $crate::sharding::ManagedFactory;
         use $crate::sync::{Arc, Signal};
 
         /// Runs an operator's informers, leader election and controllers until SIGTERM.
@@ -67,6 +77,8 @@ macro_rules! manager {
             factory: Factory,
             /// Runs the election, which must not be fenced or rate limited, and ends after `factory`.
             election: Factory,
+            /// Each shard adds its own write fence to this client.
+            unfenced: Client,
         }
 
         impl Manager {
@@ -82,7 +94,7 @@ macro_rules! manager {
                 let [factory, election] = [client.with_write_fence(hooks.write_fence()), client.without_rate_limit()]
                     .map(|client| Factory::with_options(client, hooks.factory_options(&options)));
                 let core = ManagerCore::new(options, hooks, Box::new(Managed(factory.clone())))?;
-                Ok(Manager { core, factory, election })
+                Ok(Manager { core, factory, election, unfenced: client })
             }
 
             /// Returns the factory for the operator's informers. They run on standbys too, as do their handlers.
@@ -125,6 +137,8 @@ macro_rules! manager {
                 result
             }
         }
+
+        $crate::manager_sharding!($($async $await)?);
 
         impl fmt::Debug for Manager {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

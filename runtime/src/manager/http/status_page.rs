@@ -21,7 +21,7 @@ const HEAD: &str = concat!(
 
 pub(super) fn render(manager: &ManagerHandle) -> String {
     let (factory, mut page) = (manager.factory(), Page(HEAD.into()));
-    let controllers = factory.controllers();
+    let controllers = manager.gather(|factory| factory.controllers());
     page.element("h1", "Operator status");
     page.element("p", summary(manager));
 
@@ -37,12 +37,17 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
     page.table(
         "Controllers",
         ["Name", "State", "Queued", "Delayed", "Busy workers", "Longest running", "Reconciles", "Errors"],
-        controllers.iter().map(|controller| controller_row(controller, manager.is_leader())),
+        controllers
+            .iter()
+            .map(|controller| controller_row(controller, manager.is_leader() || controller.shard.is_some())),
     );
     page.table(
         "Informers",
         ["Scope", "State", "Objects", "Undecodable", "Relists", "Last contact", "Last error"],
-        factory.health().informers.iter().map(|informer| informer_row(informer, factory.clock().instant_now())),
+        manager
+            .gather(|factory| factory.health().informers)
+            .iter()
+            .map(|informer| informer_row(informer, factory.clock().instant_now())),
     );
     page.table(
         "Leader election",
@@ -60,7 +65,7 @@ fn summary(manager: &ManagerHandle) -> &'static str {
         "This replica is stopping and starts no more reconciles."
     } else if !manager.is_ready() {
         "This replica does not reconcile until all informers have synced."
-    } else if !manager.is_leader() {
+    } else if !manager.is_leader() && manager.0.shards.lock().is_empty() {
         "This replica is a standby and does not reconcile. Failing keys are listed on the leader's page."
     } else {
         "This replica is reconciling."

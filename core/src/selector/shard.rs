@@ -1,0 +1,108 @@
+//! [`Shard`]: selects the objects whose hash is in one of several equal ranges.
+
+use crate::rng::Rng;
+use alloc::format;
+use alloc::string::String;
+use core::fmt;
+
+/// What decides the shard of an object.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ShardBy {
+    /// The namespace and the name. Objects spread evenly, but the API server cannot filter them.
+    #[default]
+    Key,
+    /// The namespace. The API server can filter. Its hash usually puts namespaces that differ only in their last two
+    /// characters into one shard.
+    Namespace,
+    /// The UID. Objects spread evenly and the API server can filter, but a recreated object may be in another shard.
+    ///
+    /// A key is therefore reconciled only while its object exists, so cleanup needs a finalizer. A reconcile that is
+    /// running when its object is deleted can overlap with that of a new object of the same name.
+    Uid,
+}
+
+impl fmt::Display for ShardBy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            ShardBy::Key => "key",
+            ShardBy::Namespace => "namespace",
+            ShardBy::Uid => "uid",
+        })
+    }
+}
+
+/// One shard of a collection. The hashes must never change, because replicas of different versions share Leases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shard {
+    by: ShardBy,
+    index: u16,
+    count: u16,
+}
+
+impl Shard {
+    /// The `count` shards of a collection. Every object is in exactly one.
+    pub fn all(by: ShardBy, count: u16) -> impl Iterator<Item = Shard> {
+        (0..count).map(move |index| Shard { by, index, count })
+    }
+
+    /// The shard's number, from 0.
+    pub fn index(&self) -> u16 {
+        self.index
+    }
+
+    /// Whether the object is in this shard, or `None` if that depends on a UID that is not given.
+    pub fn contains(&self, namespace: &str, name: &str, uid: Option<&str>) -> Option<bool> {
+        let hash = match self.by {
+            // The last bytes barely affect the high bits of FNV-1a, and names often differ only there.
+            ShardBy::Key => Rng::new(fnv1a(&[namespace, "/", name])).next(),
+            ShardBy::Namespace => fnv1a(&[namespace]),
+            ShardBy::Uid => fnv1a(&[uid?]),
+        };
+        Some((u128::from(hash) * u128::from(self.count)) >> 64 == u128::from(self.index))
+    }
+
+    /// The `shardSelector` parameter, if one can express this shard. A server without `ShardedListAndWatch` ignores it.
+    pub(crate) fn to_query(self) -> Option<String> {
+        let Shard { by, index, count } = self;
+        let [start, end] = [index, index + 1].map(|index| (u128::from(index) << 64).div_ceil(count.into()));
+        (by != ShardBy::Key).then(|| format!("shardRange(object.metadata.{by}, '0x{start:016x}', '0x{end:016x}')"))
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "shard-{}", self.index)
+    }
+}
+
+/// The 64-bit FNV-1a hash, which the API server uses.
+fn fnv1a(parts: &[&str]) -> u64 {
+    let bytes = parts.iter().flat_map(|part| part.bytes());
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec::Vec;
+
+    #[test]
+    fn selectors_cover_the_servers_hash_space() {
+        assert_eq!(fnv1a(&["foo", "bar"]), 0x8594_4171_f739_67e8);
+        let expected = [
+            "shardRange(object.metadata.uid, '0x0000000000000000', '0x5555555555555556')",
+            "shardRange(object.metadata.uid, '0x5555555555555556', '0xaaaaaaaaaaaaaaab')",
+            "shardRange(object.metadata.uid, '0xaaaaaaaaaaaaaaab', '0x10000000000000000')",
+        ];
+        assert_eq!(Shard::all(ShardBy::Uid, 3).filter_map(Shard::to_query).collect::<Vec<_>>(), expected);
+        assert_eq!(Shard::all(ShardBy::Key, 3).find_map(Shard::to_query), None);
+    }
+
+    #[test]
+    fn numbered_names_spread_evenly_and_keep_their_shards() {
+        let size =
+            |shard: Shard| (0..400).filter(|n| shard.contains("web", &format!("app-{n}"), None).unwrap()).count();
+        assert_eq!(Shard::all(ShardBy::Key, 4).map(size).collect::<Vec<_>>(), [105, 88, 104, 103]);
+    }
+}

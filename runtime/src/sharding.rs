@@ -1,0 +1,16 @@
+//! Sharded controllers: each shard that this replica holds has its own factory, primary informer and controller.
+//!
+//! A shard leaves by stopping all three. No object is removed from a cache, so a move cannot look like a deletion.
+
+mod group;
+mod host;
+mod options;
+mod poller;
+mod slot;
+
+pub(crate) use group::ShardGroup;
+#[doc(hidden)]
+pub use host::{ManagedFactory, ShardHost};
+pub use options::Sharding;
+#[doc(hidden)]
+pub use poller::{LeasePoller, PollStep};

@@ -1,0 +1,165 @@
+//! [`ShardGroup`]: this replica's membership and shards of one sharded controller.
+
+use super::host::{ManagedFactory, ShardHost};
+use super::options::Sharding;
+use super::poller::{GROUP_LABEL, LeasePoller};
+use super::slot::{Phase, Slot};
+use crate::clock::random_seed;
+use crate::error::Lagging;
+use crate::factory::FactoryCore;
+use crate::leader::Elector;
+use crate::sync::Arc;
+use informer_core::leader::Input;
+use informer_core::selector::{Shard, ShardBy};
+use informer_core::sharding::Assignment;
+use informer_core::time::{Duration, Time};
+use informer_core::{Key, Resource};
+use std::collections::BTreeMap;
+use std::mem;
+
+/// Each shard costs a watch, a Lease renewal per retry period, and workers. One replica may have to run them all.
+const MAX_SHARDS: u16 = 256;
+
+pub(crate) struct ShardGroup {
+    host: Box<dyn ShardHost>,
+    poller: Arc<LeasePoller>,
+    identity: String,
+    shards: Vec<Shard>,
+    slots: BTreeMap<u16, Slot>,
+    member: Option<Arc<Elector>>,
+    /// The member Lease has been acquired.
+    has_joined: bool,
+    /// The last list that the candidates were told of.
+    listed_at: Time,
+}
+
+impl ShardGroup {
+    pub(crate) fn new(
+        Sharding { election, shards, by }: Sharding,
+        resource: &Resource,
+        host: Box<dyn ShardHost>,
+        factory: &FactoryCore,
+    ) -> Result<Self, String> {
+        let (group, identity, timing) = election.resolve(&factory.config().namespace)?;
+        if !(1..=MAX_SHARDS).contains(&shards) {
+            return Err(format!("the number of shards must be between 1 and {MAX_SHARDS}, not {shards}"));
+        }
+        if by == ShardBy::Namespace && !resource.namespaced {
+            return Err(format!("{resource} cannot be sharded by namespace, because the resource is cluster-scoped"));
+        }
+        if factory.config().is_offline() {
+            return Err("the client is offline".into());
+        }
+        let assignment = Assignment::new(group.name(), by, shards, &identity);
+        Ok(ShardGroup {
+            host,
+            poller: Arc::new(LeasePoller::new(group, timing, assignment, factory)?),
+            identity,
+            shards: Shard::all(by, shards).collect(),
+            slots: BTreeMap::new(),
+            member: None,
+            has_joined: false,
+            listed_at: Time::ZERO,
+        })
+    }
+
+    pub(crate) fn key(&self) -> &Key {
+        &self.poller.group
+    }
+
+    /// Starts and stops shards to match the assignment. Call it whenever the manager's `factory` signals a change.
+    pub(crate) fn run(&mut self, factory: &FactoryCore, drain_timeout: Duration) {
+        let now = || factory.clock().now();
+        self.join(factory);
+        let assignment = self.poller.assignment.lock();
+        let is_new_list = mem::replace(&mut self.listed_at, assignment.listed_at()) != assignment.listed_at();
+        let assigned: Vec<_> = self.shards.iter().copied().filter(|shard| assignment.is_assigned(*shard)).collect();
+        drop(assignment);
+
+        self.slots.retain(|_, slot| {
+            if !assigned.contains(&slot.shard) {
+                slot.leave(now(), drain_timeout);
+            }
+            !slot.poll_end(now())
+        });
+        for shard in assigned {
+            let Some(slot) = self.slots.get_mut(&shard.index()) else {
+                let lease = self.poller.assignment.lock().shard_lease(shard);
+                self.slots.insert(shard.index(), Slot::new(shard, self.campaign(&lease, factory)));
+                continue;
+            };
+            if is_new_list && self.poller.assignment.lock().is_released(slot.elector.key().name()) {
+                slot.elector.handle(Input::Watched(""));
+            }
+            slot.enter(now, &self.poller, &*self.host);
+        }
+    }
+
+    /// Creates the member Lease, and a new one if it was lost.
+    fn join(&mut self, factory: &FactoryCore) {
+        if self.member.is_none() {
+            self.host.spawn_poller(Arc::clone(&self.poller));
+        }
+        match self.member.as_ref().map(|member| member.check()) {
+            Some(Ok(Some(_))) if !self.has_joined => {
+                self.has_joined = true;
+                self.poller.list_now();
+            }
+            Some(Ok(_)) => {}
+            None | Some(Err(_)) => {
+                let lease = self.poller.assignment.lock().member_lease(random_seed());
+                (self.member, self.has_joined) = (Some(self.campaign(&lease, factory)), false);
+            }
+        }
+    }
+
+    fn campaign(&self, lease: &str, factory: &FactoryCore) -> Arc<Elector> {
+        let election = self.poller.assignment.lock().election(lease, self.poller.timing, random_seed());
+        let elector = Elector::of(Key::new(self.key().namespace(), lease), self.identity.clone(), election, factory);
+        let elector = Arc::new(elector.with_label(GROUP_LABEL, self.key().name()));
+        self.host.spawn_election(Arc::clone(&elector));
+        elector
+    }
+
+    /// Leaves the group and hands all shards over. Call it until [`has_ended`](Self::has_ended).
+    pub(crate) fn drain(&mut self, now: Time, timeout: Duration) {
+        self.poller.stop();
+        self.member.iter().for_each(|member| member.handle(Input::Release));
+        self.slots.retain(|_, slot| {
+            slot.leave(now, timeout);
+            !slot.poll_end(now)
+        });
+    }
+
+    /// Cancels all work and leaves the Leases to expire.
+    pub(crate) fn abort(&mut self) {
+        self.poller.stop();
+        self.member.iter().for_each(|member| member.handle(Input::Abandon));
+        for slot in self.slots.values_mut() {
+            slot.abort();
+            slot.elector.handle(Input::Abandon);
+        }
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.slots.is_empty() && self.member.as_ref().is_none_or(|member| member.check().is_err())
+    }
+
+    /// True while a shard waits for its work to end, which nothing signals.
+    pub(crate) fn needs_polling(&self) -> bool {
+        self.slots.values().any(Slot::is_leaving)
+    }
+
+    /// The factories of the shards that may still have work running.
+    pub(crate) fn factories(&self) -> impl Iterator<Item = &Arc<dyn ManagedFactory>> {
+        self.slots.values().flat_map(|slot| &slot.factory)
+    }
+
+    /// An informer that has died, or has not synced within `sync_timeout`.
+    pub(crate) fn failed_informer(&self, now: Time, sync_timeout: Duration) -> Option<Lagging> {
+        self.slots.values().find_map(|slot| {
+            let Phase::Running { since } = slot.phase else { return None };
+            slot.factory.as_ref()?.core().lagging().into_iter().find(|one| one.dead || now.since(since) >= sync_timeout)
+        })
+    }
+}

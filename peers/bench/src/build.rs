@@ -34,8 +34,13 @@ impl std::fmt::Display for Unbuilt {
 ///
 /// If cargo fails.
 pub fn rust(packages: &[&str]) -> Result<PathBuf, Unbuilt> {
+    rust_with(packages, &[])
+}
+
+/// Like [`rust`], with more arguments for cargo.
+pub(crate) fn rust_with(packages: &[&str], arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "--release", "--locked"]).env("CARGO_INCREMENTAL", "0");
+    cargo.args(["build", "--release", "--locked"]).args(arguments).env("CARGO_INCREMENTAL", "0");
     packages.iter().for_each(|package| _ = cargo.args(["-p", package]));
     run("the Rust sides", &mut cargo)?;
     Ok(std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| peers().join("target"), PathBuf::from).join("release"))

@@ -14,6 +14,8 @@
 
 pub mod build;
 pub mod cache;
+mod cluster;
+pub mod forms;
 pub mod heap;
 pub mod latency;
 pub mod meter;

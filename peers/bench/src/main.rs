@@ -1,16 +1,29 @@
-//! `peers/run wire|cache|queue [--quick]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
+//! `peers/run COMMAND [--quick]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
 //! failed, 3 a peer cannot be built here.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, queue, wire};
+use informer_peers::{Report, cache, forms, queue, wire};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|cache|queue [--quick]";
+const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|scale|cache|queue [--quick]";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let code = run(&args);
+    // `wire` has two tables, with different Pods and peers.
+    let second =
+        matches!((&args[..], code), (["wire", ..], 0 | 1)).then(|| run(&[&["wire-protobuf"], &args[1..]].concat()));
+    code.max(second.unwrap_or(0)).into()
+}
+
+/// Runs one measurement, and returns the exit code.
+fn run(args: &[&str]) -> u8 {
+    let quick = args.len() > 1;
     let measured = match args[..] {
+        ["wire-protobuf"] | ["wire-protobuf", "--quick"] => forms::build().map(|built| built.replayed(quick)),
+        ["real"] | ["real", "--quick"] => forms::build().map(|built| built.real(quick)),
+        ["scale"] | ["scale", "--quick"] => forms::build().map(|built| built.scale(quick)),
         ["wire"] => run_wire(wire::Size::WHOLE),
         ["wire", "--quick"] => run_wire(wire::Size::QUICK),
         ["cache"] => run_cache(cache::Size::WHOLE),
@@ -19,14 +32,14 @@ fn main() -> ExitCode {
         ["queue", "--quick"] => run_queue(queue::Size::QUICK),
         _ => {
             eprintln!("{USAGE}");
-            return ExitCode::from(2);
+            return 2;
         }
     };
     let measured = match measured {
         Ok(measured) => measured,
         Err(unbuilt) => {
             eprintln!("peers/run: {unbuilt}");
-            return ExitCode::from(3);
+            return 3;
         }
     };
     let file = peers().join("results").join(args[0]).with_extension("json");
@@ -34,11 +47,11 @@ fn main() -> ExitCode {
         Ok(report) => {
             println!("{}", report.markdown());
             println!("Also in {}.", file.display());
-            if report.holds() { ExitCode::SUCCESS } else { ExitCode::from(1) }
+            u8::from(!report.holds())
         }
         Err(error) => {
             eprintln!("peers/run: {error}");
-            ExitCode::from(2)
+            2
         }
     }
 }

@@ -3,6 +3,7 @@
 use crate::meter::available;
 use crate::side::{Outcome, Task};
 use serde::de::DeserializeOwned;
+use std::ffi::OsStr;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -70,8 +71,17 @@ impl Drop for Server {
 ///
 /// If it cannot be started, fails, or prints no outcome; with what it said.
 pub fn once<O: DeserializeOwned>(program: &Program, args: &[String]) -> Result<O, String> {
+    once_with(program, args, &[])
+}
+
+/// Like [`once`], with environment variables.
+pub(crate) fn once_with<O: DeserializeOwned>(
+    program: &Program,
+    args: &[String],
+    environment: &[(&str, &OsStr)],
+) -> Result<O, String> {
     let mut command = Command::new(&program.file);
-    command.args(args).stdin(Stdio::null());
+    command.args(args).envs(environment.iter().copied()).stdin(Stdio::null());
     let output = command.output().map_err(|error| format!("{} cannot be started: {error}", program.file.display()))?;
     let said = String::from_utf8_lossy(&output.stdout);
     let failed = |why: String| {

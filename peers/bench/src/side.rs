@@ -139,6 +139,9 @@ pub struct Outcome {
     /// From the trigger until the handler has seen the last event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Work>,
+    /// Getting objects from the cache by key and reading a field of each.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reads: Option<Work>,
 }
 
 /// Some objects or events, all of them.

@@ -1,4 +1,5 @@
-// Command wire is client-go as a side of a measurement: a typed shared informer of Pods over JSON with one handler.
+// Command wire is client-go as a side of a measurement: a typed shared informer of Pods with one handler.
+// It uses JSON unless PEERS_FORM is "defaults", and the real server if PEERS_CLUSTER is set (peers/bench/src/forms.rs).
 //
 // It is told HOST:PORT OBJECTS EVENTS and prints one line of JSON, as every side does (peers/bench/src/side.rs).
 package main
@@ -37,25 +38,35 @@ func done(m side.Meter, count int) *work {
 	return &work{wall.Seconds(), each, float64(count) / wall.Seconds()}
 }
 
+func config(server string) *rest.Config {
+	if dir := os.Getenv("PEERS_CLUSTER"); dir != "" {
+		tls := rest.TLSClientConfig{CAFile: dir + "/pki/ca.crt"}
+		return &rest.Config{Host: "https://" + server, BearerTokenFile: dir + "/pki/token", TLSClientConfig: tls}
+	}
+	if os.Getenv("PEERS_FORM") == "defaults" {
+		return &rest.Config{Host: "http://" + server}
+	}
+	// One whole list, which is twice as fast in client-go as a streaming list when both are JSON.
+	os.Setenv("KUBE_FEATURE_WatchListClient", "false")
+	return &rest.Config{
+		Host:          "http://" + server,
+		QPS:           -1, // no limit of the client's own
+		ContentConfig: rest.ContentConfig{ContentType: "application/json", AcceptContentTypes: "application/json"},
+	}
+}
+
 func main() {
 	if len(os.Args) != 4 {
 		log.Fatal("usage: wire HOST:PORT OBJECTS EVENTS")
 	}
 	server, objects, events := os.Args[1], side.Number(os.Args[2]), side.Number(os.Args[3])
-	// One whole list, which is twice as fast in client-go as a streaming list when both are JSON.
-	os.Setenv("KUBE_FEATURE_WatchListClient", "false")
 
 	var result outcome
 	seen := make(chan struct{})
 	updates := 0
 
 	m := side.Start()
-	config := &rest.Config{
-		Host:          "http://" + server,
-		QPS:           -1, // no limit of the client's own
-		ContentConfig: rest.ContentConfig{ContentType: "application/json", AcceptContentTypes: "application/json"},
-	}
-	client, err := kubernetes.NewForConfig(config)
+	client, err := kubernetes.NewForConfig(config(server))
 	if err != nil {
 		log.Fatalf("client: %v", err)
 	}
@@ -74,8 +85,12 @@ func main() {
 	}
 	stop := make(chan struct{})
 	go pods.Run(stop)
-	if !cache.WaitForCacheSync(stop, handler.HasSynced) {
-		log.Fatal("no sync")
+	// WaitForCacheSync polls every 100 ms, which would count against client-go.
+	for !handler.HasSynced() {
+		if m.Wall() > side.Patience {
+			log.Fatal("no sync")
+		}
+		time.Sleep(5 * time.Millisecond)
 	}
 	result.Sync = done(m, objects)
 	if count := len(pods.GetStore().ListKeys()); count != objects {

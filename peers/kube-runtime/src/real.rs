@@ -1,0 +1,32 @@
+//! kube-runtime with its defaults, syncing typed Pods from the real API server over TLS.
+
+use futures_util::{StreamExt, pin_mut};
+use informer_peers::meter::Meter;
+use informer_peers::side::{Outcome, Task, Work};
+use k8s_openapi::api::core::v1::Pod;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::runtime::watcher::{Config, Event};
+use kube::runtime::{reflector, watcher};
+use kube::{Api, Client};
+
+fn main() {
+    let task = Task::from_args();
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+    let meter = Meter::start();
+    let (reader, writer) = reflector::store::<Pod>();
+    let sync = runtime.spawn(async move {
+        let file =
+            Kubeconfig::read_from(informer_peers::forms::kubeconfig().expect("a cluster")).expect("a kubeconfig");
+        let config =
+            kube::Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.expect("a context");
+        let pods: Api<Pod> = Api::all(Client::try_from(config).expect("a client"));
+        let stream = reflector(writer, watcher(pods, Config::default()));
+        pin_mut!(stream);
+        while !matches!(stream.next().await.expect("an endless stream").expect("no failure"), Event::InitDone) {}
+    });
+    runtime.block_on(sync).expect("a complete list");
+    let mut outcome = Outcome { sync: Some(Work::of(&meter, task.objects)), ..Outcome::default() };
+    assert_eq!(reader.len(), task.objects, "all objects are in the store");
+    outcome.settle();
+    outcome.print_and_exit()
+}

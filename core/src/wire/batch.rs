@@ -219,19 +219,22 @@ impl RawBatch {
         });
     }
 
-    /// Appends a protobuf object, followed by a copy of its identity.
+    /// Appends a protobuf object, followed by the parts of its identity that it does not contain.
     pub(crate) fn append_protobuf(&mut self, kind: ItemKind, api_version: &str, object_kind: &str, object: &[u8]) {
         let metadata = leading(object).and_then(|[metadata]| leading(metadata.bytes()?));
         let [name, _, namespace, _, uid, version] = metadata.unwrap_or([Payload::Absent; 6]);
         let [namespace, name, uid, version] =
             [namespace, name, uid, version].map(|text| repair_utf8(text.bytes().unwrap_or_default()));
         let identity = [&*namespace, &*name, &*uid, &*version, api_version, object_kind];
-        self.grow(object.len() + identity.iter().map(|text| text.len()).sum::<usize>());
+        self.grow(object.len() + api_version.len() + object_kind.len());
         let start = self.bytes.len();
         self.bytes.extend_from_slice(object);
         let spans = identity.map(|text| {
-            let from = self.bytes.len() - start;
-            self.bytes.extend_from_slice(text.as_bytes());
+            let mut from = text.as_ptr().addr().wrapping_sub(object.as_ptr().addr());
+            if from >= object.len() {
+                from = self.bytes.len() - start;
+                self.bytes.extend_from_slice(text.as_bytes());
+            }
             Span::new(from, from + text.len())
         });
         self.items.push(Entry { start, length: object.len() as u32, kind, too_deep: false, protobuf: true, spans });

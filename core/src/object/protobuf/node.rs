@@ -25,7 +25,6 @@ pub(super) enum Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    #[inline(always)]
     fn new(element: &Type, payload: Payload<'a>) -> Result<Self, Invalid> {
         Ok(match element {
             Type::Bool => Node::Bool(payload.int()? != 0),
@@ -48,11 +47,6 @@ impl<'a> Node<'a> {
                 if is_text.int()? == 0 { Node::Int((int.int()? as i32).into()) } else { Node::Text(text.bytes()?) }
             }
         })
-    }
-
-    fn is_zero(&self) -> bool {
-        use Node::{Bool, Bytes, Int, List, Null, Text};
-        matches!(self, Null | Bool(false) | Int(0) | Text([]) | Bytes([]) | List(Repeated { len: 0, .. }))
     }
 }
 
@@ -158,22 +152,27 @@ impl<'a> Members<'a> {
                 continue;
             };
             (cursor.fields, cursor.next_number) = (&cursor.fields[1..], number + 1);
-            *value = match (field.shape, &field.element) {
-                (Shape::List, element) => Node::List(Repeated::take(&mut cursor.bytes, number, element)?),
-                (Shape::Map, element) => Node::Map(Repeated::take(&mut cursor.bytes, number, element)?),
+            let mut from_field = core::mem::replace(&mut cursor.bytes, rest);
+            if field.empty == Empty::Omit && matches!(payload, Payload::Varint(0) | Payload::Bytes([])) {
+                continue;
+            }
+            match (field.shape, &field.element) {
+                // Most fields are one of these two. Writing them in place keeps the loop small.
+                (Shape::One, Type::Text) => *value = Node::Text(payload.bytes()?),
+                (Shape::One, Type::Struct(inner)) => *value = Node::Struct(inner, payload.bytes()?),
+                (Shape::List | Shape::Map, element) => {
+                    let repeated = Repeated::take(&mut from_field, number, element)?;
+                    cursor.bytes = from_field;
+                    *value = if field.shape == Shape::List { Node::List(repeated) } else { Node::Map(repeated) };
+                }
                 (Shape::Inline, Type::Struct(inner)) => {
-                    self.parents.push(Cursor { bytes: rest, ..*cursor });
+                    self.parents.push(*cursor);
                     *cursor = Cursor { fields: inner.0, bytes: payload.bytes()?, next_number: 1 };
                     continue;
                 }
-                (Shape::One | Shape::Inline, element) => {
-                    cursor.bytes = rest;
-                    Node::new(element, payload)?
-                }
-            };
-            if field.empty != Empty::Omit || !value.is_zero() {
-                return Ok(Some(field.name));
+                (Shape::One | Shape::Inline, element) => *value = Node::new(element, payload)?,
             }
+            return Ok(Some(field.name));
         }
     }
 

@@ -56,18 +56,24 @@ impl<'a> Payload<'a> {
 pub(crate) const MAX_VARINT: usize = 10;
 
 /// Takes a varint from the front of `input`.
-#[inline]
+#[inline(always)]
 pub(crate) fn varint(input: &mut &[u8]) -> Result<u64, Invalid> {
-    if let [byte @ ..0x80, rest @ ..] = *input {
-        *input = rest;
-        return Ok(u64::from(*byte));
-    }
+    let value;
+    (value, *input) = match *input {
+        [byte @ ..0x80, rest @ ..] => (u64::from(*byte), rest),
+        [low, high @ ..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, rest),
+        longer => long_varint(longer)?,
+    };
+    Ok(value)
+}
+
+#[inline(never)]
+fn long_varint(input: &[u8]) -> Result<(u64, &[u8]), Invalid> {
     let mut value = 0;
     for (index, byte) in input.iter().take(MAX_VARINT).enumerate() {
         value |= u64::from(byte & 0x7f) << (7 * index);
         if *byte < 0x80 {
-            *input = &input[index + 1..];
-            return Ok(value);
+            return Ok((value, &input[index + 1..]));
         }
     }
     Err(Invalid)

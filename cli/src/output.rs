@@ -80,7 +80,7 @@ impl Output {
             Cause::Relist => "relist",
             Cause::Watch => "watch",
             Cause::Resync => "resync",
-            _ => "other",
+            Cause::NamespaceAdded | Cause::NamespaceRemoved | _ => "other",
         };
         let at = self.at_ms();
         let before = notification.old().filter(|_| self.details.diff && kind == "update").and_then(content);

@@ -122,7 +122,9 @@ fn cause(cause: listener::Cause) -> Cause {
         listener::Cause::Relist => Cause::Relist,
         listener::Cause::Watch => Cause::Watch,
         listener::Cause::Resync => Cause::Resync,
-        other => panic!("outcomes have no word for the cause {other:?}: give it one in outcome::Cause"),
+        listener::Cause::NamespaceAdded | listener::Cause::NamespaceRemoved | _ => {
+            panic!("outcomes have no word for the cause {cause:?}: give it one in outcome::Cause")
+        }
     }
 }
 

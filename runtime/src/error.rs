@@ -22,17 +22,15 @@ use informer_core::store::IndexError;
 use std::borrow::Cow;
 use std::fmt;
 
-/// Why a call failed. Faults of the server and the network that an informer deals with by itself are not errors: they
-/// are [`Failure`]s, told to whoever observes.
-///
-/// `Debug` is the text of `Display`: a `main` that returns this error prints what a person can read.
+/// Why a call failed. Faults that an informer retries by itself are reported as [`Failure`]s instead. `Debug` prints
+/// the same text as `Display`, so `main` can return this error.
 #[non_exhaustive]
 pub enum Error {
-    /// The kubeconfig, a certificate or the environment.
+    /// The kubeconfig, a certificate or the environment is invalid.
     Config(ConfigError),
     /// The deadline passed before these informers had their first complete list.
     NotSynced(Vec<Lagging>),
-    /// A cache did not come to a version that was waited for.
+    /// A cache did not reach the awaited resource version, or its informer stopped first.
     Behind(Box<Behind>),
     /// The call would wait for something that cannot happen before it returns.
     WouldDeadlock {
@@ -41,41 +39,41 @@ pub enum Error {
         /// Where it was made.
         place: Cow<'static, str>,
     },
-    /// The factory was stopped, or one of its informers while it was waited for.
+    /// The factory was stopped.
     Stopped,
     /// The stop took longer than allowed; this many threads, tasks or calls of user code still run.
     StillRunning(usize),
     /// An informer of this type and scope exists with other options.
     Conflict(Conflict),
-    /// An informer's settings or namespaces are invalid. The message says why.
-    InvalidSpec(String),
-    /// An index is missing or there already.
+    /// An index does not exist, already exists, or could not be built.
     Index(IndexError),
-    /// The name of a resource, a selector, a key or a page token cannot be read, or the token is of another list; or a saved
-    /// state is, or is of another collection.
+    /// A resource name, selector, key, page token or saved state is invalid, or belongs to another collection.
     Unreadable(Box<dyn std::error::Error + Send + Sync>),
-    /// An informer of this collection was to read it from a server, and its factory has [none](crate::Config::offline).
+    /// An informer needs a server, but its factory is [offline](crate::Config::offline).
     Offline(String),
-    /// What an informer was fed by hand was not taken.
+    /// A manually populated informer rejected its input.
     NotFed {
-        /// What it keeps, as in `lights.example.com`.
+        /// Its resource, as in `lights.example.com`.
         informer: String,
         /// Why.
         why: Refusal,
     },
-    /// The API server said no.
+    /// The API server returned an error response.
     Api(Box<ApiError>),
-    /// No answer came from the API server, or none that could be read.
+    /// The request was not sent, or got no usable response. See [`Error::is_not_sent`] and
+    /// [`Error::is_outcome_unknown`].
     Transport {
-        /// What was asked, as in `GET /api/v1/pods`.
+        /// The request, as in `GET /api/v1/pods`.
         request: String,
         /// What went wrong.
         reason: String,
-        /// The error that the reason tells of, for programs; for people, the reason has all of it.
+        /// The underlying error. `reason` already includes its text.
         source: Option<Box<dyn std::error::Error + Send + Sync>>,
     },
     /// The spec for a custom source of this resource has a namespace or selector, which only an API server can apply.
     ScopedSource(String),
+    /// An informer's settings or namespaces are invalid. The message says why.
+    InvalidSpec(String),
 }
 
 /// One informer that is not synced, and why.
@@ -88,8 +86,7 @@ pub struct Lagging {
     pub fed: bool,
     /// False if the factory was not started since the informer was asked for.
     pub started: bool,
-    /// True if its driver ended although nobody asked for it: by a panic, or with the runtime on which it was a task. What it
-    /// has stands still, whether it was complete or not.
+    /// True if its driver panicked or its async runtime shut down. Its cache is no longer updated.
     pub dead: bool,
     /// What failed last.
     pub failure: Option<Failure>,
@@ -108,19 +105,19 @@ impl fmt::Display for Lagging {
             _ if self.fed => write!(f, "{}: nothing was fed yet: call Feeder::list", self.subject),
             (_, false) => write!(f, "{}: not started; call start() after asking for an informer", self.subject),
             (Some(failure), true) => write!(f, "{failure}"),
-            (None, true) => write!(f, "{}: no answer yet", self.subject),
+            (None, true) => write!(f, "{}: no response yet", self.subject),
         }
     }
 }
 
 impl Error {
-    /// True if the server said that there is no such object: the one that the call names. False for any other 404, as when
-    /// the resource is not installed ([`ApiError::is_not_found`]): what is to be cleaned up may well be there then.
+    /// True if the server reports that the named object does not exist. False for any other 404, such as a resource
+    /// that is not installed: see [`ApiError::is_not_found`].
     pub fn is_not_found(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_not_found())
     }
 
-    /// True if the server said that the object changed in between, or exists already.
+    /// True for a 409 response: for example, the object has changed since it was read, or already exists.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_conflict())
     }
@@ -271,7 +268,7 @@ mod tests {
         let key = || -> Result<Key, Error> { Ok("a/b/c".parse()?) };
         let token = || -> Result<PageToken, Error> { Ok("?".parse()?) };
         for (error, start) in [
-            (resource().unwrap_err(), "\"podz\" names no resource that is known: "),
+            (resource().unwrap_err(), "\"podz\" is not a known resource: "),
             (selector().unwrap_err(), "label selector \"a in\": "),
             (key().unwrap_err(), "\"a/b/c\" "),
             (token().unwrap_err(), "invalid page token \"?\": "),
@@ -285,7 +282,7 @@ mod tests {
     fn a_main_that_returns_an_error_prints_what_a_person_can_read() {
         let pods = Lagging { subject: "pods".into(), fed: false, started: true, dead: false, failure: None };
         let error = Error::NotSynced(vec![pods]);
-        assert_eq!(format!("{error:?}"), "an informer is not synced in time: pods: no answer yet");
+        assert_eq!(format!("{error:?}"), "an informer is not synced in time: pods: no response yet");
     }
 
     /// One of each variant, whose number says that none was left out.

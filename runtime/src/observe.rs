@@ -1,4 +1,4 @@
-//! What can be seen from outside: requests, phases, failures, panics; and the clock.
+//! Reports requests, phases, failures and panics to an observer and to `tracing`.
 
 mod election;
 mod event;
@@ -25,11 +25,11 @@ pub(crate) fn tell(observer: Option<&Observer>, observed: &Observed<'_>) {
     }
 }
 
-/// Is told what happens. It runs on the threads of the runtime: it must be quick and must not wait.
-/// A panic of it is passed over.
+/// Receives every event. It runs on the library's threads and tasks, so it must not block. Its panics are ignored.
 pub type Observer = Arc<dyn Fn(&Observed<'_>) + Send + Sync>;
 
-/// Asked before each request; an error, or a panic, is taken for a connection that was refused. For fault injection in tests.
+/// A hook that runs before each request of an informer, for fault injection. An error or panic counts as a refused
+/// connection.
 pub type Gate = Arc<dyn Fn(&Request) -> io::Result<()> + Send + Sync>;
 
 /// Receives the status code of each response to an informer.

@@ -1010,7 +1010,7 @@ fn an_observer_is_told_once_that_handlers_hold_up_an_informer_and_once_that_it_g
     assert!(take().is_empty(), "it is held up as before");
     second.remove();
     hand.tell(IoEvent::Tick);
-    assert_eq!(take(), ["pods: held up no more"]);
+    assert_eq!(take(), ["pods: no longer blocked by backpressure"]);
 
     // What was read in the meantime fills the first one again, or more does.
     hand.update(15..=30);

@@ -127,7 +127,7 @@ fn a_server_that_takes_connections_and_does_not_answer_is_waited_for() {
     let young = Watcher::pair(&config, Some(&namespace), InformerSpec::<ConfigMap>::new).unwrap();
     for watcher in &young {
         let error = watcher.synced(Duration::from_secs(1)).unwrap_err().to_string();
-        assert!(error.contains(r#"configmaps in namespace "frozen": no answer yet"#), "{}: {error}", watcher.name);
+        assert!(error.contains(r#"configmaps in namespace "frozen": no response yet"#), "{}: {error}", watcher.name);
     }
     // What is cached can be read all the time.
     for watcher in &old {

@@ -196,7 +196,7 @@ impl fmt::Display for Finished {
                     "retrying"
                 }
                 Verdict::Unanswered => {
-                    f.write_str("was dropped without an answer")?;
+                    f.write_str("was dropped without an acknowledgement")?;
                     "retrying"
                 }
                 Verdict::CutShort(deadline) => {
@@ -674,7 +674,7 @@ mod tests {
                 Verdict::Unanswered,
                 Some(1_005),
                 1,
-                "ns/f: attempt 1 was dropped without an answer; retrying in 5ms",
+                "ns/f: attempt 1 was dropped without an acknowledgement; retrying in 5ms",
             ),
         ] {
             controller.enqueue(now, key(name));

@@ -213,7 +213,7 @@ impl fmt::Display for ParseResourceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:?} names no resource that is known: write \"pods\", \"deployments.apps\", or with its version \
+            "{:?} is not a known resource: write \"pods\", \"deployments.apps\", or with its version \
              \"widgets.v1.example.com\", or resolve it with Client::discover",
             self.0
         )
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(read("nodes").unwrap(), "/api/v1/nodes");
         assert_eq!(read("things.v1beta2.example.com").unwrap(), "/apis/example.com/v1beta2/things");
         for bad in ["", ".", "Pods", "pods/..", "widgets", "widgets.example.com", "a b", "pods.", "-pods", "pods?x=1"] {
-            assert!(read(bad).unwrap_err().to_string().contains("names no resource"), "{bad}");
+            assert!(read(bad).unwrap_err().to_string().contains("is not a known resource"), "{bad}");
         }
     }
 

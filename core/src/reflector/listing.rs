@@ -195,7 +195,7 @@ impl Reflector {
             End::Closed => {
                 listing.exchange = None;
                 let Some(reader) = listing.reader.take() else {
-                    let fault = Fault::new(reason::RESET, "the connection ended before the head of the answer");
+                    let fault = Fault::new(reason::RESET, "the connection ended before the response headers");
                     self.listing_failed(now, fault, wait);
                     return;
                 };
@@ -321,7 +321,7 @@ impl Reflector {
             self.listing_refused(now, &listing, &status, asked.map_or(Wait::Step, Wait::Asked));
             return;
         }
-        let what = if exchange.is_open() { "the rest of a list" } else { "the answer to a list" };
+        let what = if exchange.is_open() { "the rest of a list" } else { "the response to a list" };
         self.listing_failed(now, Fault::late(what), exchange.wait_after_loss(now, &self.config.tuning));
     }
 

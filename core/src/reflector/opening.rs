@@ -83,7 +83,7 @@ impl Reflector {
                 self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
             }
             End::Closed => {
-                let text = "the connection ended before the head of the answer";
+                let text = "the connection ended before the response headers";
                 self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
             }
         }
@@ -96,7 +96,7 @@ impl Reflector {
             Some((status, asked)) => self.watch_refused(now, &status, asked),
             None => {
                 let wait = opening.exchange.wait_after_loss(now, &self.config.tuning);
-                self.fail(now, Phase::Watching, Fault::late("the answer to a watch"), wait, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::late("the response to a watch"), wait, Next::Watch);
             }
         }
     }

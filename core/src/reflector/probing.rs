@@ -116,7 +116,7 @@ impl Reflector {
                     self.probing_unread(now, &error);
                     return;
                 }
-                None => Fault::new(reason::RESET, "the connection ended before the head of the answer"),
+                None => Fault::new(reason::RESET, "the connection ended before the response headers"),
             },
         };
         self.probing_failed(now, fault, Wait::Step);
@@ -126,7 +126,7 @@ impl Reflector {
         self.effects.push_back(Effect::Cancel(probing.exchange.id));
         match probing.exchange.failure() {
             Some((status, asked)) => self.probing_refused(now, &status, asked),
-            None => self.probing_failed(now, Fault::late("the answer to a version probe"), Wait::Step),
+            None => self.probing_failed(now, Fault::late("the response to a version probe"), Wait::Step),
         }
     }
 

@@ -229,7 +229,7 @@ impl Reflector {
                 self.unmarked(now, Fault::new(reason::NO_END_MARKER, text), wait);
             }
             End::Closed => {
-                let text = "the connection ended before the head of the answer";
+                let text = "the connection ended before the response headers";
                 self.fall_back(now, Fault::new(reason::RESET, text), wait);
             }
         }
@@ -245,7 +245,7 @@ impl Reflector {
             self.stalled(now);
         } else {
             let open = streaming.exchange.is_open();
-            let what = if open { "the end marker of a streaming list" } else { "the answer to a streaming list" };
+            let what = if open { "the end marker of a streaming list" } else { "the response to a streaming list" };
             self.unmarked(now, Fault::late(what), streaming.exchange.wait_after_loss(now, &self.config.tuning));
         }
     }

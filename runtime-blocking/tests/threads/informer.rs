@@ -262,7 +262,7 @@ fn answers_that_are_cut_short_or_no_http_are_failures_and_tried_again() {
         "closed inside the body",
         "no HTTP/1.1",
         "no HTTP/1.1",
-        "closed the connection without an answer",
+        "closed the connection without a response",
     ];
     for (failure, expected) in failures.lines().iter().zip(expected) {
         assert!(failure.contains(expected), "{failure}");

@@ -195,7 +195,7 @@ mod tests {
         let lines: Vec<_> = sources.iter().map(Awaited::to_string).collect();
         assert_eq!(
             lines,
-            ["pods: a predicate or mapper has not come to the end of its initial state", "nodes: no answer yet"]
+            ["pods: a predicate or mapper has not come to the end of its initial state", "nodes: no response yet"]
         );
         assert!(matches!(gate.look(seconds(1_000)), Look::Nothing(None)), "that was told");
     }

@@ -13,7 +13,7 @@ use std::fmt;
 
 /// Something that happened. `Display` is the line for a log.
 ///
-/// Nothing is printed by itself. The least that a program should do:
+/// Events also go to `tracing`. A program without a subscriber can print the failures itself:
 ///
 /// ```
 /// use informer_runtime::factory::FactoryOptions;
@@ -31,14 +31,14 @@ use std::fmt;
 pub enum Observed<'a> {
     /// A request is about to be sent.
     Request(&'a Request),
-    /// An informer moved on, failed, or synced.
+    /// An informer changed its phase, failed or synced.
     Notice {
         /// What the informer reads.
         subject: &'a str,
         /// What happened.
         notice: &'a Notice,
     },
-    /// A handler panicked; what it was told was passed over.
+    /// A handler panicked, and the notification was skipped.
     HandlerPanic {
         /// Its name.
         handler: &'a str,
@@ -49,34 +49,30 @@ pub enum Observed<'a> {
     },
     /// A reconcile ended: how, and when its key runs again.
     Reconcile(&'a Finished),
-    /// A reconcile is over its deadline and goes on: it cannot be stopped, and keeps its key and its worker. Told once; how
-    /// it ends is told, too.
+    /// A reconcile that cannot be cancelled is past its deadline. It keeps its key and its worker. Reported once.
     Overdue(&'a Overdue),
-    /// A controller has not begun, and waits for some of its sources while another one is ready, or for one that nobody starts
-    /// or feeds, longer than [`GATE_PATIENCE`](crate::controller::GATE_PATIENCE): perhaps `start()` was not called on the
-    /// factory of that informer, or not since it was asked for. Told once for each controller, which begins nevertheless
-    /// when they are ready.
+    /// A controller has waited longer than [`GATE_PATIENCE`](crate::controller::GATE_PATIENCE) for a source, perhaps
+    /// because `start()` was not called after requesting it. Reported once; the controller starts when its sources are
+    /// ready.
     ControllerWaits {
         /// What it reconciles.
         controller: &'a str,
         /// What it waits for, and why; at least one.
         sources: &'a [Awaited],
     },
-    /// A controller has stopped because one of its sources did: it would act on a cache that stands still. Told once, and not
-    /// if the controller or its factory was asked to stop. Of informers of two factories, stop the controllers before the
-    /// factory that they borrow from.
+    /// A controller stopped because one of its informers did. Not reported if the controller or its own factory was
+    /// asked to stop.
     ControllerStopped {
         /// What it reconciles.
         controller: &'a str,
         /// What the source reads.
         source: &'a str,
-        /// True if nobody asked for the end of the source: its driver panicked, or ended with its runtime.
+        /// True if the informer panicked or its async runtime shut down.
         died: bool,
     },
-    /// An object names an owner that cannot be, so no key is called for. Told with each change that a controller which
-    /// [owns](crate::controller::ControllerBuilder::owns) such objects sees of it.
+    /// An object has an invalid owner reference, so no key was enqueued. Reported for each change to the object.
     OwnerScope(&'a OwnerScopeError),
-    /// A cached object is not what it was: a [`MutationCheck`](crate::cache::mutation_detector::MutationCheck) found it.
+    /// A [`MutationCheck`](crate::cache::mutation_detector::MutationCheck) found that a cached object was modified.
     Mutated {
         /// What the informer reads.
         subject: &'a str,
@@ -85,18 +81,15 @@ pub enum Observed<'a> {
         /// Its version, which is that of its first content.
         version: VersionRef<'a>,
     },
-    /// An informer begins to wait for handlers that are full under `Overflow::Pause`: it takes no event, and its cache
-    /// stands still for everybody. Told once, until it is [`Resumed`](Self::Resumed); for longer than a moment only if
-    /// a handler is stuck or too slow for what comes. [`held_up_by`](crate::informer::InformerHandle::held_up_by) has
-    /// the names of each moment.
+    /// An informer stopped reading because of backpressure from handlers with `Overflow::Pause` or from controller
+    /// sources. Reported once until it has [`Resumed`](Self::Resumed).
     HeldUp {
         /// What the informer reads.
         subject: &'a str,
         /// The names of the handlers that were full when it began.
         handlers: &'a [String],
     },
-    /// An informer that was [held up](Self::HeldUp) goes on: its handlers have room, or those that had none are gone.
-    /// Not told of one that stops instead.
+    /// An informer that was [blocked by backpressure](Self::HeldUp) is reading again.
     Resumed {
         /// What the informer reads.
         subject: &'a str,
@@ -154,15 +147,15 @@ pub enum Observed<'a> {
     },
 }
 
-/// What a call of a handler was about: the change as the informer has it. A handler with a filter may be told of an update as
-/// of an addition or a deletion, and the filter itself may be what panicked.
+/// The notification that a handler or its filter was processing, before the filter turned it into an addition or
+/// deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HandlerCall<'a> {
     /// An object that was added.
     Added(KeyRef<'a>),
-    /// One that was updated, or is told again.
+    /// An object that was updated or resynced.
     Updated(KeyRef<'a>),
-    /// One that is gone.
+    /// An object that was deleted.
     Deleted(KeyRef<'a>),
     /// The end of the initial state: [`HandlerOptions::on_synced`](crate::handler::HandlerOptions::on_synced).
     Synced,
@@ -193,8 +186,7 @@ impl fmt::Display for HandlerCall<'_> {
 }
 
 impl Observed<'_> {
-    /// True if something failed that a person may have to see to: a request, a reconcile, a handler. That an informer is
-    /// [held up](Self::HeldUp) is none: who asked for `Overflow::Pause` asked for that.
+    /// True if this may need attention, such as a failed request, reconcile or handler. Backpressure is not a failure.
     pub fn is_failure(&self) -> bool {
         match self {
             Observed::Notice { notice, .. } => matches!(notice, Notice::Failure(_)),
@@ -231,7 +223,7 @@ impl Observed<'_> {
             Observed::Notice { notice: Notice::Failure(failure), .. } => write!(f, "{failure}"),
             Observed::Notice { subject, notice } => write!(f, "{subject}: {notice}"),
             Observed::HandlerPanic { handler, call, text } => {
-                write!(f, "handler {handler} panicked about {call}: {text}; that was passed over")
+                write!(f, "handler {handler} panicked about {call}: {text}; the notification was skipped")
             }
             Observed::Reconcile(finished) => write!(f, "{finished}"),
             Observed::Overdue(overdue) => write!(f, "{overdue}"),
@@ -253,7 +245,7 @@ impl Observed<'_> {
             Observed::OwnerScope(fault) => write!(f, "{fault}"),
             Observed::Mutated { subject, key, version } => write!(
                 f,
-                "{subject}: {key} at version {version} was changed in the cache: whoever reads it must copy it before changing it"
+                "{subject}: {key} at version {version} was changed in the cache: clone a cached object before changing it"
             ),
             Observed::HeldUp { subject, handlers: [handler] } => {
                 write!(f, "{subject}: held up by handler {handler}, which is full")
@@ -261,7 +253,7 @@ impl Observed<'_> {
             Observed::HeldUp { subject, handlers } => {
                 write!(f, "{subject}: held up by handlers {}, which are full", handlers.join(", "))
             }
-            Observed::Resumed { subject } => write!(f, "{subject}: held up no more"),
+            Observed::Resumed { subject } => write!(f, "{subject}: no longer blocked by backpressure"),
             Observed::HandlerDisconnected { handler } => write!(f, "handler {handler} fell behind and was removed"),
             Observed::ReconcileSkipped { controller, object } => {
                 write!(f, "controller of {controller} skips a key until its object decodes or is deleted: {object}")
@@ -293,12 +285,11 @@ impl Observed<'_> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Awaited {
-    /// The start of its factory, without which nothing of this controller runs, although its own informer is
-    /// [fed](crate::informer::manual) and needs none. On tokio only: threads run at once.
+    /// The factory has not been started. Async controllers need that even if their informer is manually populated.
     Start,
     /// Its informer is not synced.
     Informer(Lagging),
-    /// Its informer is synced, and the controller's predicate or mapper has not taken all of the initial state. What it reads.
+    /// This informer has synced, but a predicate or mapper is still processing its initial state.
     Delivery(String),
 }
 
@@ -339,7 +330,7 @@ mod tests {
         let call = HandlerCall::Updated(key.borrowed());
         let panicked = Observed::HandlerPanic { handler: "h0", call, text: "boom" };
         assert!(panicked.is_failure());
-        let line = "handler h0 panicked about an update of web/a: boom; that was passed over";
+        let line = "handler h0 panicked about an update of web/a: boom; the notification was skipped";
         assert_eq!(panicked.to_string(), line);
         let synced = Observed::Notice { subject: "pods", notice: &Notice::Synced };
         assert!(!synced.is_failure());

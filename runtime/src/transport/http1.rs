@@ -331,14 +331,12 @@ impl Exchange {
         if self.closed {
             return Err(match self.unreadable.as_mut().or(self.unsendable.as_mut()) {
                 Some(why) => told(why),
-                None if self.answered => {
-                    Fault::broken("the server closed the connection inside the head of its answer")
-                }
-                None => Fault::broken("the server closed the connection without an answer"),
+                None if self.answered => Fault::broken("the server closed the connection within the response headers"),
+                None => Fault::broken("the server closed the connection without a response"),
             });
         }
         if self.end - self.start >= BUFFER {
-            return Err(Fault::broken(format_args!("the head of the answer has more than {BUFFER} bytes")));
+            return Err(Fault::broken(format_args!("the response head has more than {BUFFER} bytes")));
         }
         Ok(None)
     }
@@ -461,7 +459,7 @@ fn framing(method: &Method, status: u16, version: u8, headers: &[httparse::Heade
     let mut codings = members(headers, "transfer-encoding").filter(|coding| !coding.is_empty()).peekable();
     if codings.peek().is_some() {
         if version == 0 {
-            return Err(no_http("a transfer-encoding in HTTP/1.0 leaves open where the answer ends"));
+            return Err(no_http("a transfer-encoding in HTTP/1.0 makes the response length ambiguous"));
         }
         let (first, more) = (codings.next().unwrap_or_default(), codings.next().is_some());
         if more || !first.eq_ignore_ascii_case(b"chunked") {
@@ -475,7 +473,7 @@ fn framing(method: &Method, status: u16, version: u8, headers: &[httparse::Heade
         let number = value.iter().all(u8::is_ascii_digit).then(|| std::str::from_utf8(value).ok()?.parse().ok());
         let Some(number) = number.flatten() else {
             let value = String::from_utf8_lossy(value).into_owned();
-            return Err(no_http(format_args!("{value:?} is no content-length")));
+            return Err(no_http(format_args!("{value:?} is not a valid content-length")));
         };
         if length.is_some_and(|length| length != number) {
             return Err(no_http("it has two content-lengths"));

@@ -254,7 +254,7 @@ fn informers_that_all_read_their_first_list_may_take_as_long_as_they_need() {
     unequal.waits_until();
     pass(GATE_PATIENCE);
     unequal.waits_until();
-    assert_eq!(told.take(), ["controller of widgets.example.com waits for configmaps: no answer yet"]);
+    assert_eq!(told.take(), ["controller of widgets.example.com waits for configmaps: no response yet"]);
 }
 
 #[test]

@@ -112,7 +112,7 @@ fn a_panic_of_on_synced_is_counted_told_and_holds_nothing_up() {
     assert_eq!(next(&mut events), "nothing");
     assert!(events.registration().has_synced());
     assert_eq!(events.registration().panics(), 1);
-    let line = "handler mine panicked about its sync: on purpose; that was passed over";
+    let line = "handler mine panicked about its sync: on purpose; the notification was skipped";
     assert_eq!(*lines.lock(), [line]);
 }
 
@@ -346,7 +346,7 @@ fn an_item_that_is_dropped_or_lost_in_a_panic_comes_again_and_is_counted() {
     assert_eq!(shown(Some(&item)), "web/a@5, attempt 3");
     item.done();
     assert_eq!((source.counts().unanswered, source.counts().done), (2, 1));
-    assert_eq!(lines.lock()[0], "web/a: attempt 1 was dropped without an answer; retrying in 0ns");
+    assert_eq!(lines.lock()[0], "web/a: attempt 1 was dropped without an acknowledgement; retrying in 0ns");
 }
 
 #[test]

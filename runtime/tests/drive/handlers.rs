@@ -117,7 +117,7 @@ fn b119_a_panic_about_an_initial_object_costs_that_call_and_the_handler_is_synce
     let mut told = told.lock().clone();
     told.sort();
     assert_eq!((told.concat().as_str(), registration.has_synced(), registration.panics()), ("abc", true, 1));
-    let report = "handler sync panicked about the addition of web/b: on purpose; that was passed over";
+    let report = "handler sync panicked about the addition of web/b: on purpose; the notification was skipped";
     assert_eq!(*reports.lock(), [report], "reported once, with the key and what was told of it");
 }
 
@@ -154,7 +154,7 @@ fn a_panic_is_told_with_what_it_is_about_whatever_the_handler_is_told_and_howeve
         "its filter panics each time that it is asked: of a deletion it is not, for what it never let pass"
     );
     let short = |report: &String| {
-        let about = report.strip_suffix(": on purpose; that was passed over").expect("it says what was done");
+        let about = report.strip_suffix(": on purpose; the notification was skipped").expect("it says what was done");
         about.replace(" panicked about", "")
     };
     let mut reports: Vec<_> = reports.lock().iter().map(short).collect();

@@ -26,7 +26,7 @@ fn a_connection_has_10_s_and_the_next_request_takes_a_fresh_one() {
     assert_eq!(world.cancelled, [1]);
     assert_eq!(
         world.failure().to_string().split("; retrying").next(),
-        Some("pods: the list failed (DeadlineExceeded: nothing came in time: the answer to a list)")
+        Some("pods: the list failed (DeadlineExceeded: nothing came in time: the response to a list)")
     );
     world.back_off(800);
     assert!(world.sent().fresh_connection, "whatever was silent, its connection is not to be trusted");

@@ -89,7 +89,7 @@ impl Chunked {
             (At::Size, _) => return Err("a chunk begins without its size"),
             (At::Digits | At::Extension, b'\r') => At::SizeEnd,
             (At::Digits, b';' | b' ' | b'\t') => At::Extension,
-            (At::Digits, _) => return Err("the size of a chunk is no number"),
+            (At::Digits, _) => return Err("the size of a chunk is not a number"),
             (At::Extension, b'\n') => return Err("the line of a chunk ends without CR"),
             (At::Extension, _) => At::Extension,
             (At::SizeEnd, b'\n') => {

@@ -281,9 +281,9 @@ fn an_answer_whose_end_is_not_clear_is_none() {
     let cases = [
         ("content-length: 1\r\ncontent-length: 2", "two content-lengths"),
         ("content-length: 1, 2", "two content-lengths"),
-        ("content-length: +1", "\"+1\" is no content-length"),
-        ("content-length: 99999999999999999999", "is no content-length"),
-        ("content-length: ", "\"\" is no content-length"),
+        ("content-length: +1", "\"+1\" is not a valid content-length"),
+        ("content-length: 99999999999999999999", "is not a valid content-length"),
+        ("content-length: ", "\"\" is not a valid content-length"),
         ("transfer-encoding: gzip, chunked", "a transfer-encoding that was not asked for (\"gzip\")"),
         ("transfer-encoding: chunked\r\ntransfer-encoding: chunked", "that was not asked for"),
     ];
@@ -291,7 +291,7 @@ fn an_answer_whose_end_is_not_clear_is_none() {
         let text = refused(format!("HTTP/1.1 200 OK\r\n{header}\r\n\r\nxx"));
         assert!(text.starts_with("what came is no HTTP/1.1: ") && text.contains(why), "{header}: {text}");
     }
-    assert!(refused("HTTP/1.0 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").contains("leaves open"));
+    assert!(refused("HTTP/1.0 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").contains("length ambiguous"));
     assert!(refused("HTTP/2 200 OK\r\n\r\n").contains("no HTTP/1.1"));
     assert!(refused(b"\0\0\0\x04\0\0\0\0\0").contains("no HTTP/1.1"));
 }
@@ -301,7 +301,7 @@ fn chunks_that_are_none_are_refused_after_what_came_before() {
     let cases = [
         ("x", "begins without its size"),
         (";a\r\n", "begins without its size"),
-        ("1x\r\n", "no number"),
+        ("1x\r\n", "not a number"),
         ("1;a\n", "ends without CR"),
         ("1\rx", "CR inside"),
         ("fffffffffffffffff\r\n", "too large"),
@@ -328,7 +328,7 @@ fn a_head_has_a_bound() {
     let most = BUFFER - headers(0).len();
     assert!(understand(headers(most).as_bytes()).0.done);
     let text = refused(headers(most + 1));
-    assert_eq!(text, format!("the head of the answer has more than {BUFFER} bytes"));
+    assert_eq!(text, format!("the response head has more than {BUFFER} bytes"));
     let many = |count| format!("HTTP/1.1 204 None\r\n{}\r\n", "a: b\r\n".repeat(count));
     assert!(understand(many(2 * MAX_HEADERS).as_bytes()).0.done);
     assert_eq!(refused(many(BUFFER / 6)), text);
@@ -336,8 +336,8 @@ fn a_head_has_a_bound() {
 
 #[test]
 fn an_end_without_an_answer_says_what_is_known() {
-    assert_eq!(refused(""), "the server closed the connection without an answer");
-    assert_eq!(refused("HTTP/1.1 2"), "the server closed the connection inside the head of its answer");
+    assert_eq!(refused(""), "the server closed the connection without a response");
+    assert_eq!(refused("HTTP/1.1 2"), "the server closed the connection within the response headers");
     assert_eq!(refused("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nx"), "the connection was closed inside the body");
     let mut exchange = asked();
     exchange.unsendable(Fault::broken("broken pipe"));

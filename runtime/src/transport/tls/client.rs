@@ -91,11 +91,13 @@ fn trust(settings: &TlsSettings) -> Result<Trust, ConfigError> {
     }
     // Like client-go, skip unusable certificates as long as one is left.
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(listed.iter().cloned());
-    if roots.is_empty() {
-        return Err(fail(
-            "certificate-authority: its certificate cannot be used as a root; give the CA's own certificate",
-        ));
+    let mut rejected = None;
+    for certificate in &listed {
+        rejected = roots.add(certificate.clone()).err().or(rejected);
+    }
+    if let Some(error) = rejected.filter(|_| roots.is_empty()) {
+        let message = "certificate-authority: its certificate cannot be used as a root; give the CA's own certificate";
+        return Err(fail(message).caused_by(error));
     }
     Ok(Trust::Only { roots, listed })
 }

@@ -10,7 +10,9 @@ const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: 
 
 /// A patch that adds one more mark, up to three. Each write causes the next reconcile.
 fn next_mark(map: &ConfigMap) -> Value {
-    json!({"data": {"count": format!("{:.2}x", map.data["count"])}})
+    // The version keeps a late retry from writing a stale count over a reset one.
+    let metadata = json!({"resourceVersion": map.metadata.resource_version});
+    json!({"metadata": metadata, "data": {"count": format!("{:.2}x", map.data["count"])}})
 }
 
 fn count(cluster: &Cluster) -> Value {

@@ -56,7 +56,7 @@ impl<C: Connections> Transport for C {
         let start = Box::pin(async move {
             let timeout = request.connect_within;
             let outgoing = prepare(self, move |config| Outgoing::request(config, &request)).await?;
-            let (head, body) = send(self, &outgoing, timeout, || sink.connected()).await?;
+            let (head, body) = send_to_sink(self, &outgoing, timeout, sink).await?;
             sink.head(head).await;
             Ok::<_, Fault>((body, outgoing.watch))
         });
@@ -79,6 +79,16 @@ impl<C: Connections> Transport for C {
     fn wait_closed(&self) -> BoxFuture<'_> {
         Box::pin(self.closed())
     }
+}
+
+/// A separate function, because Rust 1.89 cannot prove this future `Send` inside an async block.
+fn send_to_sink<'a, C: Connections>(
+    connections: &'a C,
+    outgoing: &'a Outgoing,
+    timeout: Duration,
+    sink: &'a ResponseSink,
+) -> BoxFuture<'a, Result<(Head, C::Body), Fault>> {
+    Box::pin(send(connections, outgoing, timeout, move || sink.connected()))
 }
 
 /// Sends one attempt of an API call and reads the whole response. `timeout` is the duration allowed for the whole call.

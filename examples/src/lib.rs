@@ -23,3 +23,31 @@ struct Readme;
 
 #[cfg(doctest)]
 mod manual;
+
+/// Without an observer, a 403 and the reconcile span reach `tracing`. A doc test has its own process for the subscriber.
+///
+/// ```
+/// use informer_blocking::prelude::*;
+/// use informer_testkit::{Cluster, Fault};
+/// use std::io::{BufRead, BufReader};
+///
+/// let (reader, writer) = std::io::pipe().unwrap();
+/// tracing_subscriber::fmt().with_ansi(false).with_writer(std::sync::Mutex::new(writer)).init();
+/// let (sender, lines) = std::sync::mpsc::channel();
+/// std::thread::spawn(move || BufReader::new(reader).lines().for_each(|line| _ = sender.send(line.unwrap())));
+/// let expect = |text: &str| while !lines.recv_timeout(Duration::from_secs(60)).expect(text).contains(text) {};
+///
+/// let cluster = Cluster::new().unwrap();
+/// cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}").unwrap();
+/// cluster.inject(Fault::fail(403).method("GET"));
+/// let factory: Factory = cluster.factory().unwrap();
+/// Controller::new(factory.informer_of::<DynamicObject>("configmaps".parse().unwrap())).named("maps").start(|_, _| {
+///     tracing::info!("inside");
+///     Ok(Outcome::done())
+/// });
+/// factory.start();
+/// expect("code=403");
+/// expect(r#"reconcile{controller="maps" key="default/a" attempt=1 trigger="configmaps"}"#);
+/// ```
+#[cfg(doctest)]
+struct TracingByDefault;

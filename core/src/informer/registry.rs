@@ -25,7 +25,7 @@
 //!     .unwrap_err();
 //! assert_eq!(
 //!     error.to_string(),
-//!     "there is an informer of pods with labels \"app=shop,tier=web\" already, with another \"strict decode\": it has \
+//!     "an informer for pods with labels \"app=shop,tier=web\" already exists with another \"strict decode\": it has \
 //!      false, but true was requested; use the same options or another factory"
 //! );
 //! ```

@@ -1,6 +1,8 @@
 //! Decodes the JSON of an object: repairs invalid UTF-8, and names the field in errors.
 
 use super::DecodeError;
+use super::json_path::Path;
+use super::presized::{Document, Presized};
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -22,21 +24,19 @@ pub(crate) fn repair_utf8(bytes: &[u8]) -> Cow<'_, str> {
 
 /// Deserializes `json`. An error starts with the path of the field, as in `spec.ports[1].addr: invalid IP address syntax`.
 pub(super) fn from_str<T: DeserializeOwned>(json: &str) -> Result<T, DecodeError> {
-    super::presized::from_str(json).map_err(|error| locate::<T>(json, error))
+    let (document, mut parser) = (Document { json, path: Path::default() }, serde_json::Deserializer::from_str(json));
+    let value = T::deserialize(Presized::new(&mut parser, &document)).map_err(|error| locate(&document, &error))?;
+    parser.end()?;
+    Ok(value)
 }
 
-/// Tracking the path allocates for every key, so it is done in a second pass, after a failure.
 #[cold]
-fn locate<T: DeserializeOwned>(json: &str, error: serde_json::Error) -> DecodeError {
-    let Err(located) = serde_path_to_error::deserialize::<_, T>(&mut serde_json::Deserializer::from_str(json)) else {
-        return error.into(); // trailing characters, which belong to no field
-    };
+fn locate(document: &Document<'_>, error: &serde_json::Error) -> DecodeError {
     let message = error.to_string();
     let position = format!(" at line {} column {}", error.line(), error.column());
     let message = message.strip_suffix(&position).unwrap_or(&message);
-    match located.path().to_string().as_str() {
-        // The top level, or a key there that cannot be read.
-        "." | "?" => DecodeError::new(message),
+    match document.path.describe(document.json).as_str() {
+        "" => DecodeError::new(message),
         path => DecodeError::new(format_args!("{}: {message}", path.escape_debug())),
     }
 }
@@ -64,6 +64,42 @@ mod tests {
         ] {
             assert_eq!(from_str::<BTreeMap<String, Vec<Port>>>(json).unwrap_err().to_string(), expected);
         }
+    }
+
+    #[test]
+    fn values_and_error_paths_equal_those_of_serde_path_to_error() {
+        #[derive(Debug, PartialEq, serde::Deserialize)]
+        enum Tree {
+            Unit,
+            Newtype(Leaf),
+            Tuple(u8, Option<Leaf>),
+            Struct { pair: (u8, u8), by_number: BTreeMap<u8, Vec<Tree>> },
+        }
+        #[derive(Debug, PartialEq, serde::Deserialize)]
+        struct Leaf(Vec<Vec<Untagged>>);
+        #[derive(Debug, PartialEq, serde::Deserialize)]
+        #[serde(untagged)]
+        enum Untagged {
+            Number(u8),
+        }
+        let valid = r#"["Unit", {"Struct": {"skipped": [[0]], "p\u0061ir": [0, 0], "by_number":
+            {"1": [], "2": [{"Tuple": [0, [[0, 0], [0]]]}, {"Newtype": [[], [0]]}]}}}]"#;
+        let mut errors = 0;
+        for (at, _) in valid.match_indices(['0', '[']).filter(|(at, _)| !valid[..*at].ends_with(['u', '0'])) {
+            for wrong in ["true", "{}", "-1", "?"] {
+                let json = [&valid[..at], wrong, &valid[at + 1..]].concat();
+                let expected = serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_str(&json));
+                match (from_str::<Vec<Tree>>(&json), expected) {
+                    (Err(found), Err(expected)) if at > 0 => {
+                        let path = expected.path().to_string().replace(".?", "");
+                        assert!(found.to_string().starts_with(&format!("{path}: ")), "{found} != {expected}");
+                        errors += 1;
+                    }
+                    (found, expected) => assert_eq!(found.ok(), expected.ok()),
+                }
+            }
+        }
+        assert!(errors > 60 && from_str::<Vec<Tree>>(valid).is_ok(), "{errors}");
     }
 
     #[test]

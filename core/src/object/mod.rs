@@ -42,6 +42,7 @@ mod identity;
 #[cfg(feature = "k8s-openapi")]
 mod interop;
 mod json;
+mod json_path;
 mod meta;
 mod metadata;
 mod metadata_only;

@@ -2,8 +2,8 @@
 //! time, for what a driver saves by leaving work to its handlers is no saving. Linux only: it reads `/proc`.
 //!
 //! ```sh
-//! cargo run --release -p informer-benches --example delivery           # 500,000 events each
-//! cargo run --release -p informer-benches --example delivery -- 20000  # another number
+//! cargo run --profile bench -p informer-benches --example delivery           # 500,000 events each
+//! cargo run --profile bench -p informer-benches --example delivery -- 20000  # another number
 //! ```
 //!
 //! The driver is saturated: its events are in memory. A handler that is late merges, unless it keeps everything; both are

@@ -1,6 +1,5 @@
 //! The code that the examples share.
 //!
-//! - [`operator`]: a complete operator, which the examples `operator` and `operator_threads` run.
 //! - [`reconcile`]: what the controller wants, as a pure function. Both runtimes share it, line for line.
 //! - [`world`]: the people and machines around it: they make, change and delete parents, restart the server, and check
 //!   at the end that every child is as it should be.
@@ -10,7 +9,6 @@
 #![forbid(unsafe_code)]
 
 pub mod bugs;
-pub mod operator;
 pub mod reconcile;
 #[cfg(test)]
 mod testkit_tests;

@@ -120,26 +120,3 @@ fn mistakes_in_a_test_get_an_error_that_names_them() {
         assert!(result.as_ref().is_err_and(|error| error.to_string().contains(cause)), "{cause}: {result:?}");
     }
 }
-
-#[test]
-fn the_example_operator_passes_exploration() {
-    const APP: &str =
-        "{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s}}";
-    const SECRET: &str = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {password: old}}";
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let _entered = runtime.enter();
-    let report = Explorer::new(|factory| Ok(crate::operator::tasks::setup(factory, "default")))
-        .manifest(include_str!("../deploy/crd.yaml"))
-        .manifest(SECRET)
-        .step("create", |cluster| cluster.apply(APP))
-        .step("delete", |cluster| cluster.delete("apps", "a"))
-        .step("create again", |cluster| cluster.apply(APP))
-        .step("scale and rotate", |cluster| {
-            cluster.patch("apps", "a", &json!({"spec": {"replicas": 2}}))?;
-            cluster.apply(&SECRET.replace("old", "new"))
-        })
-        .run()
-        .unwrap();
-    report.assert_clean();
-    assert!(report.runs > 50, "{report}");
-}

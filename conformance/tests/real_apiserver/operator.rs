@@ -8,10 +8,10 @@ mod fleet;
 mod replica;
 
 use crate::harness::{Cluster, cluster, eventually};
+use example_operator::cluster::Cluster as Apps;
 use fleet::Fleet;
 use informer_blocking::Config;
 use informer_core::rng::Rng;
-use informer_examples::operator::cluster::Cluster as Apps;
 use replica::Program;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};

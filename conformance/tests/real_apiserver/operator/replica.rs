@@ -1,8 +1,8 @@
 //! The programs that compete for the Lease. Ours are this test binary, started again.
 
+use example_operator::{tasks, threads};
 use informer_blocking::{Config, Context, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions, Observed};
 use informer_blocking::{Outcome, ReconcileError};
-use informer_examples::operator::{tasks, threads};
 use k8s_openapi::api::core::v1::Secret;
 use std::env;
 use std::path::{Path, PathBuf};

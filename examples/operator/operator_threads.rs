@@ -1,4 +1,4 @@
-//! Runs two replicas of the operator in `src/operator/threads.rs`, stops the leader midway, and checks the result.
+//! Runs two replicas of the operator in `src/threads.rs`, stops the leader midway, and checks the result.
 //!
 //! ```text
 //! cargo run --release --example operator_threads                     # on the embedded simulator
@@ -6,8 +6,8 @@
 //! cargo run --release --example operator_threads -- --replica        # one replica, as in deploy/operator.yaml
 //! ```
 
+use example_operator::{demo, threads};
 use informer_blocking::{Client, Manager};
-use informer_examples::operator::{demo, threads};
 
 fn main() -> std::process::ExitCode {
     demo::main(threads::main, |config, options| {

@@ -1,4 +1,4 @@
-//! Runs two replicas of the operator in `src/operator/tasks.rs`, stops the leader midway, and checks the result.
+//! Runs two replicas of the operator in `src/tasks.rs`, stops the leader midway, and checks the result.
 //!
 //! ```text
 //! cargo run --release --example operator                     # on the embedded simulator
@@ -6,7 +6,7 @@
 //! cargo run --release --example operator -- --replica        # one replica, as in deploy/operator.yaml
 //! ```
 
-use informer_examples::operator::{demo, tasks};
+use example_operator::{demo, tasks};
 use informer_tokio::{Client, Manager};
 
 fn main() -> std::process::ExitCode {

@@ -46,12 +46,14 @@ impl<T: Object> Compact<T> {
     /// If `T` rejects bytes that it accepted when the object was received.
     pub fn unpack(&self) -> T {
         decode_as(&self.packed.bytes(), self.packed.schema(), self.packed.resource())
-            .expect("the object was decoded successfully when it was received")
+            .expect("the object was validated when it was received")
     }
 
     fn pack(bytes: &[u8], schema: Option<Schema>, resource: &Resource) -> Result<Self, DecodeError> {
         // An object that does not fit `T` is quarantined now, as in any other cache, so that reads cannot fail.
-        decode_as::<T>(bytes, schema, resource)?;
+        if !schema.is_some_and(|schema| schema.is_known_to_decode::<T>(bytes)) {
+            decode_as::<T>(bytes, schema, resource)?;
+        }
         let Header { metadata } = decode_as(bytes, schema, resource)?;
         let owner = metadata.owner_references.first().map(|owner| owner.uid.as_str());
         Ok(Compact { packed: Packed::new(bytes, schema, resource, owner), metadata, object: PhantomData })

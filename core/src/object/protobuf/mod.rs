@@ -17,8 +17,9 @@ mod tables {
     pub(super) static KINDS: &[super::Kind] = &[];
 }
 mod timestamp;
+mod validate;
 
-use super::{DecodeError, Resource};
+use super::{DecodeError, Object, Resource};
 use alloc::string::{String, ToString};
 use core::fmt;
 use core::hash::{Hash, Hasher};
@@ -58,6 +59,11 @@ impl Schema {
     /// Decodes one object. After `None`, decode [`to_json`](Self::to_json) instead, which succeeds or explains the error.
     pub fn deserialize<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
         T::deserialize(Value { node: &Node::Root(self.0, bytes), uncovered: None }).ok()
+    }
+
+    /// True if `T` is certain to decode these bytes. It is much cheaper than decoding, but knows only common cases.
+    pub fn is_known_to_decode<T: Object>(self, bytes: &[u8]) -> bool {
+        validate::is_known_to_decode::<T>(self.0, bytes)
     }
 
     /// Converts one object to JSON.

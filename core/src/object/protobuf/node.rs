@@ -124,7 +124,7 @@ impl<'a> Members<'a> {
     }
 
     /// Returns the name of the next member, and stores its value in `value`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn next(&mut self, value: &mut Node<'a>) -> Result<Option<&'static str>, Invalid> {
         loop {
             let cursor = &mut self.cursor;

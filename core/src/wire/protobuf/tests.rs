@@ -3,6 +3,7 @@
 mod fixtures;
 mod informer;
 mod parsing;
+mod validation;
 mod values;
 
 use crate::object::protobuf::reader::write_field;

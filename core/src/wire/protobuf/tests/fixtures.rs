@@ -5,6 +5,7 @@ use super::*;
 use crate::decode::Codec;
 use crate::object::Schema;
 use crate::object::protobuf::META_VERSION;
+use crate::object::protobuf::reader::field;
 use crate::wire::protobuf::envelope::Envelope;
 use k8s_openapi::api::core::v1::{Event, Pod, Secret, Service};
 use serde_json::Value;
@@ -56,6 +57,13 @@ fn typed_objects_equal_their_json() {
         let lean = codec.without_managed_fields();
         assert_eq!(lean.build_protobuf(object), lean.build(&json));
         assert_ne!(lean.build(&json).unwrap(), whole);
+        let mut without_metadata = object;
+        field(&mut without_metadata).unwrap();
+        // A Pod's volume claim template has `managedFields` of its own.
+        if T::resource() == PODS {
+            field(&mut without_metadata).unwrap();
+        }
+        validation::check_mutations::<T>(without_metadata);
     }
     let Some(folder) = testdata("v0.36.1") else { return };
     compare::<Pod>(&folder);

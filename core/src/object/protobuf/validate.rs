@@ -1,0 +1,47 @@
+//! Establishes, without allocating, that a `k8s-openapi` type can decode an object.
+//!
+//! Those types are generated from the same definitions as the tables. They require no field, and accept every value of the
+//! right JSON type, except for some timestamps, `null` elements and invalid embedded JSON.
+
+use super::node::{Members, Node};
+use super::reader::Invalid;
+use super::schema::Kind;
+use crate::object::Object;
+use core::ops::Range;
+
+/// The years 1970 to 8999, which every time library can represent.
+const ORDINARY_SECONDS: Range<i64> = 0..221_845_392_000;
+
+/// False means only that the object has to be decoded to find out.
+pub(super) fn is_known_to_decode<T: Object>(kind: &'static Kind, bytes: &[u8]) -> bool {
+    is_generated_for::<T>(kind) && check(&Node::Root(kind, bytes)).is_ok()
+}
+
+fn is_generated_for<T: Object>(kind: &Kind) -> bool {
+    // The traits do not tell, because users implement them too. If the compiler's names change, this only gets slower.
+    core::any::type_name::<T>().starts_with("k8s_openapi::") && {
+        let resource = T::resource();
+        // A field of an alpha or beta version may have another type in another release.
+        let is_stable = matches!(&*resource.version, "v1" | "v2");
+        is_stable && resource.kind == kind.name && resource.is_api_version(kind.api_version)
+    }
+}
+
+fn check(node: &Node<'_>) -> Result<(), Invalid> {
+    match *node {
+        Node::Bool(_) | Node::Int(_) | Node::Text(_) | Node::Bytes(_) => Ok(()),
+        Node::Time { seconds, micros: None | Some(..1_000_000) } if ORDINARY_SECONDS.contains(&seconds) => Ok(()),
+        Node::Time { .. } | Node::Null | Node::Json(_) => Err(Invalid),
+        Node::Root(&Kind { message, .. }, bytes) | Node::Struct(message, bytes) => {
+            let (mut members, mut value) = (Members::new(message, bytes, None), Node::Null);
+            while members.next(&mut value)?.is_some() {
+                if !matches!(value, Node::Null | Node::Text(_)) {
+                    check(&value)?;
+                }
+            }
+            Ok(())
+        }
+        Node::List(mut list) => (0..list.len).try_for_each(|_| check(&list.next_element()?)),
+        Node::Map(mut map) => (0..map.len).try_for_each(|_| check(&map.next_entry()?.1)),
+    }
+}

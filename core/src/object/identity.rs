@@ -285,26 +285,23 @@ impl<S: AsRef<str>> Uid<S> {
 
 /// Only the canonical form (lower case, hyphens in place), so that printing gives back the same bytes.
 fn parse_uuid(text: &str) -> Option<[u8; 16]> {
-    let text = text.as_bytes();
-    if text.len() != 36 {
-        return None;
-    }
-    let mut bytes = [0; 16];
-    let mut nibbles = 0;
-    for (at, &byte) in text.iter().enumerate() {
-        let nibble = match byte {
-            b'-' if matches!(at, 8 | 13 | 18 | 23) => continue,
-            b'0'..=b'9' => byte - b'0',
-            b'a'..=b'f' => byte - b'a' + 10,
-            _ => return None,
-        };
-        if matches!(at, 8 | 13 | 18 | 23) {
-            return None;
+    // A table, because a branch on random digits is mispredicted half of the time.
+    const DIGITS: [u8; 256] = {
+        let (mut table, mut value) = ([u8::MAX; 256], 0);
+        while value < 16 {
+            table[b"0123456789abcdef"[value] as usize] = value as u8;
+            value += 1;
         }
-        bytes[nibbles / 2] = bytes[nibbles / 2] << 4 | nibble;
-        nibbles += 1;
-    }
-    Some(bytes)
+        table
+    };
+    let text: &[u8; 36] = text.as_bytes().try_into().ok()?;
+    let mut all = 0;
+    let bytes = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34].map(|at: usize| {
+        let (high, low) = (DIGITS[usize::from(text[at])], DIGITS[usize::from(text[at + 1])]);
+        all |= high | low;
+        high << 4 | low
+    });
+    (all < 16 && [8, 13, 18, 23].iter().all(|at| text[*at] == b'-')).then_some(bytes)
 }
 
 impl<A: AsRef<str>, B: AsRef<str>> PartialEq<Uid<B>> for Uid<A> {
@@ -584,5 +581,17 @@ mod tests {
         version.set(VersionRef::of("10"));
         assert!(version == Version::new("10") && version.borrowed() == VersionRef::of("10"));
         assert!(VersionRef::of("9").is_before(&version) && version.borrowed().to_version() == version);
+    }
+
+    #[test]
+    fn uid_keeps_its_text_with_any_character_in_any_position() {
+        let uuid = "01234567-89ab-cdef-0123-456789abcdef";
+        assert_eq!(parse_uuid(uuid), Some(0x0123456789abcdef_0123456789abcdef_u128.to_be_bytes()));
+        for (at, character) in (0..uuid.len()).flat_map(|at| ('\0'..='\x7f').map(move |character| (at, character))) {
+            let text = alloc::format!("{}{character}{}", &uuid[..at], &uuid[at + 1..]);
+            let mut printed = String::new();
+            UidRef::of(&text).print(|part| printed.push_str(part));
+            assert_eq!(printed, text);
+        }
     }
 }

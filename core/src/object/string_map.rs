@@ -323,11 +323,12 @@ impl<'de> Visitor<'de> for Entries {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<StringMap, A::Error> {
-        let mut text = String::new();
+        // A scratch buffer and an exact copy: growing and shrinking in place leaves holes in the heap.
+        let mut text = String::with_capacity(1024);
         while map.next_key_seed(Part(&mut text))?.is_some() {
             map.next_value_seed(Part(&mut text))?;
         }
-        Ok(StringMap::from_parts(text))
+        Ok(StringMap::from_parts(text.as_str().into()))
     }
 }
 

@@ -9,10 +9,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::task::unconstrained;
 use tokio_rustls::TlsConnector;
+
+/// rustls reads 4 KiB at a time, which without a buffer is several system calls for one object.
+const TLS_READ_BYTES: usize = 32 * 1024;
 
 /// A TCP or Unix stream, or TLS over one.
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -65,7 +68,8 @@ impl Network for TokioNetwork {
     }
 
     async fn tls(socket: TokioSocket, tls: &TlsHandshake) -> io::Result<(TokioSocket, bool)> {
-        let stream = TlsConnector::from(tls.config()).connect(tls.name(), socket.0).await?;
+        let buffered = BufReader::with_capacity(TLS_READ_BYTES, socket.0);
+        let stream = TlsConnector::from(tls.config()).connect(tls.name(), buffered).await?;
         let chose_http2 = stream.get_ref().1.alpn_protocol() == Some(ALPN_HTTP2);
         Ok((TokioSocket(Box::new(stream)), chose_http2))
     }

@@ -22,9 +22,14 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
+use std::time::Duration;
 
 /// Body bytes after which a driver lets other tasks run.
 const STRETCH: usize = 256 * 1024;
+
+/// How long a driver collects chunks of a streaming list once that is longer than [`STRETCH`]. The server sends each object
+/// separately, and waking up for each costs more than decoding a small type. The list completes at most this much later.
+const LINGER: Duration = Duration::from_millis(2);
 
 /// Runs an informer until it stops.
 pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Drive>) {
@@ -35,6 +40,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
     let mut event = None;
     let mut started = false;
     let mut stretch = 0;
+    let mut list_bytes: usize = 0;
     loop {
         let seen = core.wake().generation();
         if core.is_held() {
@@ -58,6 +64,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
                     informer.handle(now, IoEvent::Body(id, &bytes));
                 }
                 stretch += gathered;
+                list_bytes = list_bytes.saturating_add(gathered);
             }
             Some(Event::End(id, end)) => {
                 requests.remove(&id);
@@ -83,6 +90,12 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
             return;
         }
         event = inbox.next();
+        if !informer.is_streaming_list() {
+            list_bytes = 0;
+        } else if event.is_none() && list_bytes > STRETCH {
+            executor.timeout_at(executor.deadline(LINGER), poll_fn(|cx| inbox.poll_full(cx))).await;
+            event = inbox.next();
+        }
         if std::mem::take(&mut inbox.was_full) {
             stretch = 0;
             executor.yield_to_woken().await;

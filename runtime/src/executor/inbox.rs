@@ -25,6 +25,8 @@ pub(super) enum Event {
 struct Channel {
     queue: VecDeque<Event>,
     driver: Option<Waker>,
+    /// The driver is woken only for a full batch.
+    wants_batch: bool,
     /// Requests that wait for room.
     senders: Vec<Waker>,
 }
@@ -54,11 +56,21 @@ impl Inbox {
         self.next_or_register(Some(cx.waker())).map_or(Poll::Pending, Poll::Ready)
     }
 
+    /// Waits until the channel is full. The caller needs a timeout.
+    pub(super) fn poll_full(&self, cx: &mut Context<'_>) -> Poll<()> {
+        let mut channel = self.channel.lock();
+        if channel.queue.len() == BATCH {
+            return Poll::Ready(());
+        }
+        (channel.driver, channel.wants_batch) = (Some(cx.waker().clone()), true);
+        Poll::Pending
+    }
+
     fn next_or_register(&mut self, waker: Option<&Waker>) -> Option<Event> {
         if self.taken.is_empty() {
             let mut channel = self.channel.lock();
             if channel.queue.is_empty() {
-                channel.driver = waker.cloned();
+                (channel.driver, channel.wants_batch) = (waker.cloned(), false);
                 if waker.is_some() {
                     // An idle informer keeps no buffers.
                     (channel.queue, self.taken) = Default::default();
@@ -178,7 +190,8 @@ impl ResponseSink {
                 return Poll::Pending;
             }
             channel.queue.extend(event.take());
-            let driver = channel.driver.take();
+            let is_due = !channel.wants_batch || channel.queue.len() == BATCH;
+            let driver = channel.driver.take_if(|_| is_due);
             drop(channel);
             if let Some(driver) = driver {
                 driver.wake();
@@ -237,6 +250,21 @@ mod tests {
             assert_eq!(length(inbox.next()), Some(at));
         }
         assert!(inbox.next().is_none());
+    }
+
+    #[test]
+    fn driver_that_wants_a_batch_is_woken_only_by_a_full_one() {
+        let (mut inbox, cx) = (Inbox::default(), &mut Context::from_waker(Waker::noop()));
+        let (_request, sink) = inbox.open(RequestId(1));
+        let send_wakes = || try_send(&sink, 1) && sink.channel.lock().driver.is_none();
+        assert!(inbox.poll_full(cx).is_pending());
+        assert_eq!((1..=BATCH).find(|_| send_wakes()), Some(BATCH));
+        assert!(inbox.poll_full(cx).is_ready());
+        assert_eq!(std::iter::from_fn(|| inbox.next()).count(), BATCH);
+
+        // After a timeout, the next event wakes the driver again.
+        assert!(inbox.poll_full(cx).is_pending() && inbox.poll_next(cx).is_pending());
+        assert!(send_wakes());
     }
 
     #[test]

@@ -124,6 +124,11 @@ pub trait Drive: Send {
     }
     /// Frees what was kept for the next event. Call it before sleeping.
     fn rest(&mut self) {}
+    /// True during a streaming list, whose objects become visible only at its end.
+    #[doc(hidden)]
+    fn is_streaming_list(&self) -> bool {
+        false
+    }
     /// The custom source that responds to this informer's requests in place of the server.
     fn source(&self) -> Option<Source> {
         None
@@ -454,6 +459,10 @@ impl<T: Send + Sync + 'static> Drive for InformerDriver<T> {
 
     fn enter(&self) -> Option<Life> {
         Some(self.inner.status.lives.enter())
+    }
+
+    fn is_streaming_list(&self) -> bool {
+        self.machine.phase() == Phase::Streaming
     }
 
     fn source(&self) -> Option<Source> {

@@ -169,7 +169,7 @@ where
     loop {
         match core.next() {
             Work::Stop => return,
-            Work::Wait(seen, until) => _ = core.signal().wait_past(seen, until),
+            Work::Wait(seen, until) => core.signal().wait_for_work(seen, until),
             Work::Run(run) => core.reconcile(handle, run, reconcile),
         }
     }

@@ -223,7 +223,7 @@ pub struct Signal {
 #[derive(Default)]
 struct State {
     generation: u64,
-    /// Threads inside `wait_past`: without one, `notify` saves the system call.
+    /// Waiting threads that have not been notified yet. Without one, `notify` makes no system call.
     sleepers: usize,
     #[cfg(feature = "async")]
     tasks: task::Tasks,
@@ -245,7 +245,7 @@ impl Signal {
     pub fn notify(&self) {
         let mut state = self.state.lock();
         state.generation += 1;
-        let sleepers = state.sleepers;
+        let sleepers = std::mem::take(&mut state.sleepers);
         #[cfg(feature = "async")]
         let tasks = state.tasks.take();
         drop(state);
@@ -262,18 +262,28 @@ impl Signal {
         self.state.lock().generation
     }
 
+    /// Like [`wait_past`](Self::wait_past), for a thread that consumes a queue. It first lets other threads run, so that a
+    /// busy producer on the same processor adds several items instead of waking it for each one.
+    #[doc(hidden)]
+    pub fn wait_for_work(&self, seen: u64, deadline: Option<Instant>) {
+        std::thread::yield_now();
+        self.wait_past(seen, deadline);
+    }
+
     /// Blocks this thread until the generation is greater than `seen` (true) or `deadline` has passed (false).
     pub fn wait_past(&self, seen: u64, deadline: Option<Instant>) -> bool {
         let mut state = self.state.lock();
-        state.sleepers += 1;
-        while state.generation <= seen {
+        while state.generation <= seen && deadline.is_none_or(|deadline| Instant::now() < deadline) {
+            let before = state.generation;
+            state.sleepers += 1;
             state = match deadline {
                 None => self.threads.wait(state),
-                Some(deadline) if deadline <= Instant::now() => break,
                 Some(deadline) => self.threads.wait_until(state, deadline),
             };
+            if state.generation == before {
+                state.sleepers -= 1;
+            }
         }
-        state.sleepers -= 1;
         state.generation > seen
     }
 }

@@ -264,6 +264,10 @@ impl<T> Fed<T> {
 
 /// Where the objects lie that changes are of.
 fn probe_changes<T>(items: &mut [Item<T>], store: &Store<T>) {
+    if let [Item::Fresh { known, fresh }] = items {
+        *known = store.find_bytes(Obj::key_bytes(&fresh.object));
+        return;
+    }
     let mut places = SmallVec::<[Option<Slot>; COMMIT_EVENTS]>::new();
     let keys = items.iter().map(|item| match item {
         Item::Fresh { fresh, .. } => Obj::key_bytes(&fresh.object),

@@ -139,6 +139,15 @@ impl<T> Walk<T> {
         };
         objects(batch, self.made, snapshot)
     }
+
+    /// Returns the batch if the walk holds nothing else. That is the common case, and cheaper than `into_objects`.
+    #[doc(hidden)]
+    pub fn try_into_batch(self) -> Result<Batch<T>, Self> {
+        match self {
+            Walk { source: Source::Batch(batch), made: None, .. } => Ok(batch),
+            other => Err(other),
+        }
+    }
 }
 
 /// The objects of what a handler is told from, each a thing of its own to drop.

@@ -99,7 +99,7 @@ impl<T> Commit<T> {
         match &mut self.change {
             Change::Events(items) => {
                 // Not under the write lock: after many frees, one allocation can take milliseconds while glibc merges them.
-                self.told.reserve(items.len());
+                self.told.reserve_exact(items.len().next_power_of_two());
                 for item in items {
                     let Item::Fresh { known, fresh } = item else { continue };
                     if let Err(bad) = fresh.reindex(indexers, guard) {

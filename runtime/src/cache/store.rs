@@ -19,7 +19,7 @@ use crate::guard::{drop_each, drop_quietly};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use informer_core::saved::Saved;
-use informer_core::store::{Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
+use informer_core::store::{BadItem, Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
 
 /// A list that changes more objects than this is built aside, so that readers wait for a swap and not for the work.
@@ -36,6 +36,8 @@ pub struct SharedStore<T> {
     cluster_scoped: bool,
     store: RwLock<Store<T>>,
     pub(crate) views: Views<T>,
+    /// Set before readers can see the first quarantined object, and never cleared.
+    has_quarantined: AtomicBool,
     /// True while `on_first_read` is set, so that later reads do not take its lock.
     unread: AtomicBool,
     on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
@@ -76,6 +78,7 @@ impl<T> SharedStore<T> {
             cluster_scoped: false,
             store,
             views,
+            has_quarantined: AtomicBool::new(false),
             unread: AtomicBool::new(false),
             on_first_read: Mutex::new(None),
         }
@@ -158,6 +161,14 @@ impl<T> SharedStore<T> {
         f(&self.store.read())
     }
 
+    /// Why the key's object is quarantined. It takes no lock in a cache that has never quarantined anything.
+    pub(crate) fn quarantined(&self, key: &Key) -> Option<BadItem> {
+        if !self.has_quarantined.load(Ordering::Acquire) {
+            return None;
+        }
+        self.inspect(|store| store.quarantined_key(key.as_str()).cloned())
+    }
+
     /// The numbers of cached and of quarantined objects.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         self.inspect(|store| (store.len(), store.quarantined().count()))
@@ -191,11 +202,18 @@ impl<T> SharedStore<T> {
         });
         // An index may have come since the objects were decoded; from here on none can.
         commit.reindex(&indexers, &CatchUnwind);
+        let apply = |store: &mut Store<T>| {
+            let committed = store.commit(commit);
+            if store.quarantined().next().is_some() {
+                self.has_quarantined.store(true, Ordering::Release);
+            }
+            committed
+        };
         if !many {
-            return self.store.write().commit(commit);
+            return apply(&mut self.store.write());
         }
         let mut aside = self.read(Store::clone);
-        let committed = aside.commit(commit);
+        let committed = apply(&mut aside);
         std::mem::swap(&mut *self.store.write(), &mut aside);
         drop(aside); // the old root, under no lock that readers take
         committed

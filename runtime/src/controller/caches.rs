@@ -25,7 +25,7 @@ pub(super) trait SourceCache: Send + Sync {
 
 impl<T: Send + Sync + 'static> SourceCache for InformerHandle<T> {
     fn undecodable(&self, key: &Key) -> Option<BadItem> {
-        self.0.store.inspect(|store| store.quarantined_key(key.as_str()).cloned())
+        self.0.store.quarantined(key)
     }
 
     fn all_undecodable(&self, limit: usize) -> Vec<BadItem> {

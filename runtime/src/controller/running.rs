@@ -171,8 +171,9 @@ impl ControllerCore {
     pub fn next(&self) -> Work {
         let seen = self.signal.generation();
         self.tell_overdue();
-        let look_again = self.look_at_sources(Gate::look);
-        let (may_run, now) = (!self.cancellation.is_cancelled(), self.clock.now());
+        let now = self.clock.now();
+        let look_again = self.look_at_sources(now, Gate::look);
+        let may_run = !self.cancellation.is_cancelled();
         let (mut work, mut reports) = (Work::Stop, Vec::new());
         self.update(|State { machine, holds, namespaces, failing, running_since, parked, .. }| {
             if machine.is_stopped() {
@@ -223,17 +224,17 @@ impl ControllerCore {
         // Under a life: a stop waits for an observer that is being told, and for nobody who waits to look again.
         let _life = self.lives.enter();
         let seen = self.signal.generation();
-        let again = self.look_at_sources(Gate::look_before_start)?;
+        let again = self.look_at_sources(self.clock.now(), Gate::look_before_start)?;
         Some((seen, self.clock.at(again)?))
     }
 
     /// Opens the controller when its sources are ready, and ends it when one of them has ended. When to look again if nothing
     /// happens.
-    fn look_at_sources(&self, look: impl FnOnce(&mut Gate, Time) -> Look) -> Option<Time> {
+    fn look_at_sources(&self, now: Time, look: impl FnOnce(&mut Gate, Time) -> Look) -> Option<Time> {
         if self.ending.load(Ordering::Acquire) {
             return None;
         }
-        let look = look(&mut self.gate.lock(), self.clock.now());
+        let look = look(&mut self.gate.lock(), now);
         match look {
             Look::Nothing(again) => return again,
             Look::Opens => {

@@ -240,11 +240,14 @@ impl<T> Passed<T> {
 
 impl<T> Drop for Passed<T> {
     fn drop(&mut self) {
-        if self.made.is_none() && self.walk.is_none() {
-            return; // most steps: no guard is needed
+        if let Some(made) = self.made.take() {
+            drop_each(made.into_objects());
         }
-        let made = self.made.take().into_iter().flat_map(Notification::into_objects);
-        drop_each(made.chain(self.walk.take().into_iter().flat_map(Walk::into_objects)));
+        match self.walk.take().map(Walk::try_into_batch) {
+            Some(Ok(batch)) => drop_each(batch.into_objects()),
+            Some(Err(walk)) => drop_each(walk.into_objects()),
+            None => {}
+        }
     }
 }
 

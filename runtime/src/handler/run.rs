@@ -24,7 +24,7 @@ pub trait HandlerLoop: Send {
         loop {
             match self.step() {
                 Step::Delivered => {}
-                Step::Empty(seen) => _ = self.signal().wait_past(seen, None),
+                Step::Empty(seen) => self.signal().wait_for_work(seen, None),
                 Step::Closed => return,
             }
         }

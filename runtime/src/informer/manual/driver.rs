@@ -23,6 +23,8 @@ pub(crate) struct Seat<T> {
 pub(super) struct Place<T> {
     /// Away while a thread drives, so that what it calls runs under no lock.
     pub(super) driver: Option<Box<InformerDriver<T>>>,
+    /// Feeders that wait for the driver. Notifying is a system call even if there is none.
+    pub(super) waiting: usize,
     /// The adapter, or who waits for room, came while the driver was away: they are woken when that is back.
     missed: bool,
     /// The adapter is gone, and the informer ends with it.
@@ -55,8 +57,14 @@ impl<T: Send + Sync + 'static> Seat<T> {
         shared: &Arc<Shared>,
     ) -> (Arc<Self>, FedDrive<T>) {
         let life = driver.take_life();
-        let place =
-            Place { driver: Some(Box::new(driver)), missed: false, ended: false, broken: false, promised: None };
+        let place = Place {
+            driver: Some(Box::new(driver)),
+            waiting: 0,
+            missed: false,
+            ended: false,
+            broken: false,
+            promised: None,
+        };
         let seat = Arc::new(Seat { place: Mutex::new(place), free: Condvar::new(), shared: Arc::clone(shared) });
         let drive = FedDrive { seat: Arc::clone(&seat), inner: Arc::clone(inner), owed: None, _life: life };
         (seat, drive)
@@ -75,7 +83,9 @@ impl<T: Send + Sync + 'static> Seat<T> {
             if place.broken {
                 return Err(Refusal::Stopped);
             }
+            place.waiting += 1;
             place = self.free.wait(place);
+            place.waiting -= 1;
         }
     }
 
@@ -187,8 +197,11 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
         }
         place.driver = Some(driver);
         let wake = std::mem::take(&mut place.missed) || sooner;
+        let is_awaited = place.waiting > 0;
         drop(place);
-        seat.free.notify_one();
+        if is_awaited {
+            seat.free.notify_one();
+        }
         if wake {
             seat.shared.wake.notify();
         }

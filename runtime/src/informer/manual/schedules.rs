@@ -225,7 +225,9 @@ fn an_observer_that_waits_for_another_seat_without_asking_what_its_thread_has_is
             let seat = &two[1 - this].1.seat;
             let mut place = seat.place.lock();
             while place.driver.is_none() {
+                place.waiting += 1;
                 place = seat.free.wait(place);
+                place.waiting -= 1;
             }
         });
         beside_each_other(&two, first_list);

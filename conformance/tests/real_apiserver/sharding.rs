@@ -2,7 +2,8 @@
 
 use crate::harness::{Cluster, cluster, eventually};
 use informer_blocking::prelude::*;
-use informer_blocking::{ListStrategy, itself};
+use informer_blocking::{Compact, ListStrategy, itself};
+use k8s_openapi::api::core::v1::ConfigMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -38,10 +39,9 @@ fn replica() {
     let [lease, renew, retry] = [4_000, 3_000, 500].map(Duration::from_millis);
     for by in MODES {
         let selector = LabelSelector::eq("sharding", &run).unwrap();
-        let spec =
-            move || InformerSpec::<DynamicObject>::of("configmaps".parse().unwrap()).labels(&selector).page_size(5);
+        let spec = move || InformerSpec::<Compact<ConfigMap>>::new().labels(&selector).page_size(5);
         let all = manager.factory().informer_with(spec());
-        let setup = move |maps: Informer<DynamicObject>, _| {
+        let setup = move |maps: Informer<Compact<ConfigMap>>, _| {
             Controller::new(maps).watches(&all, itself()).workers(OBJECTS / 2).start(move |key, cx| {
                 let (subject, process, start) = (format!("{by} {key}"), std::process::id(), SystemTime::now());
                 thread::sleep(Duration::from_millis(300));
@@ -55,6 +55,7 @@ fn replica() {
         };
         let strategy = if by == ShardBy::Namespace { ListStrategy::Paged } else { ListStrategy::Streaming };
         let sharding = Sharding::new(&format!("{run}-{by}"), SHARDS).by(by).timing(lease, renew, retry);
+        let spec = move || if by == ShardBy::Uid { spec().json_only() } else { spec() };
         manager.sharded(sharding, move || spec().strategy(strategy), setup).unwrap();
     }
     let handle = manager.handle();

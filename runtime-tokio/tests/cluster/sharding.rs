@@ -56,7 +56,11 @@ struct Replica {
 impl Replica {
     /// Reconciles wait while `pause` is locked for writing. An unsharded source enqueues every key in every shard.
     fn start(served: &Served, sharding: Sharding, pause: &Arc<RwLock<()>>) -> Self {
-        let mut manager = manager(served, ManagerOptions::new().shutdown_timeout(LONG));
+        Replica::with_shutdown_timeout(served, sharding, pause, LONG)
+    }
+
+    fn with_shutdown_timeout(served: &Served, sharding: Sharding, pause: &Arc<RwLock<()>>, timeout: Duration) -> Self {
+        let mut manager = manager(served, ManagerOptions::new().shutdown_timeout(timeout));
         let (all, log, shards) =
             (manager.factory().informer::<ConfigMap>(), Log::default(), Arc::new(Mutex::new(Vec::new())));
         let (lines, started, pause) = (log.clone(), Arc::clone(&shards), Arc::clone(pause));
@@ -112,6 +116,21 @@ async fn shard_moves_after_its_reconciles_end_and_nothing_looks_deleted() {
     assert_eq!(second.log.until(OBJECTS).await.len(), OBJECTS);
     eventually("the old member Lease is deleted", || served.with(|server, _| server.count(&LEASES)) == 3).await;
     assert!(second.stop().await);
+}
+
+#[tokio::test]
+async fn shard_that_does_not_drain_in_time_is_fenced_and_its_lease_is_left_to_expire() {
+    let (served, pause) = (filled(), Arc::new(RwLock::new(())));
+    let _paused = pause.write().await;
+    let first = Replica::with_shutdown_timeout(&served, sharding(2).identity("first"), &pause, Duration::ZERO);
+    first.log.until(OBJECTS).await;
+    let second = Replica::start(&served, sharding(2).identity("second"), &pause);
+    eventually("one shard is cancelled", || first.cached().len() == 1).await;
+    let (_, fenced) = first.shards.lock().unwrap().iter().find(|(maps, _)| maps.is_stopped()).unwrap().clone();
+    assert!(fenced.create("ns", &ConfigMap::new("late", "1")).await.unwrap_err().is_not_sent());
+    renewals(&served).await;
+    assert_eq!((held(&served, "first", "shard").await, second.log.len()), (2, 0));
+    assert!(!first.run.is_finished());
 }
 
 #[tokio::test]

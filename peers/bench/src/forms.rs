@@ -33,7 +33,8 @@ const COMPACT: &str = "compact, no managedFields";
 const PROJECTION: &str = "projection";
 
 /// Column names, and the forms of `ours-forms`.
-const OURS: [(&str, &str); 5] = [
+const OURS: [(&str, &str); 6] = [
+    ("floor: clone a Pod, one thread", "clone"),
     (POD, "pod"),
     ("Pod, no managedFields", "lean"),
     (COMPACT, "compact"),

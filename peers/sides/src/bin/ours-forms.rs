@@ -5,7 +5,8 @@ use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
 use informer_sides::{PATIENCE, counting};
 use informer_tokio::{
-    Client, Compact, Config, DynamicObject, Factory, InformerSpec, MetadataOnly, Object, ObjectMeta, Resource,
+    Client, Compact, Config, DynamicObject, Factory, InformerSpec, Lister, MetadataOnly, Notification, Object,
+    ObjectMeta, Resource,
 };
 use k8s_openapi::api::core::v1::Pod;
 use serde::Deserialize;
@@ -13,6 +14,12 @@ use std::hint::black_box;
 
 /// The most objects that are read to measure the cost of a read.
 const READS: usize = 20_000;
+
+/// The number of different Pods that the floor clones.
+const SAMPLES: usize = 200;
+
+/// The distance between the Pods of consecutive events, as in `cmd/pods`.
+const STRIDE: usize = 7919;
 
 fn main() {
     let pods = InformerSpec::<Pod>::new;
@@ -28,8 +35,24 @@ fn main() {
         "metadata" => {
             run(InformerSpec::<MetadataOnly<Pod>>::new().without_managed_fields(), |pod| !pod.metadata.name.is_empty())
         }
+        "clone" => clone_floor(),
         other => panic!("unknown form {other:?}"),
     }
+}
+
+async fn sync<T: Object>(
+    task: &Task,
+    spec: InformerSpec<T>,
+    handler: impl FnMut(&Notification<T>) + Send + 'static,
+) -> (Factory, Lister<T>) {
+    let config = kubeconfig().map_or_else(|| Config::from_url(&task.url()), |file| Config::from_kubeconfig(file, None));
+    let factory = Factory::new(Client::connect(config.expect("a configuration")).expect("a client"));
+    let pods = factory.informer_with(spec);
+    let handler = pods.handle(handler);
+    factory.start();
+    factory.synced(PATIENCE).await.expect("a complete list");
+    assert!(handler.synced().await, "the handler has seen everything");
+    (factory, pods.lister())
 }
 
 fn run<T: Object>(spec: InformerSpec<T>, read: fn(&T) -> bool) -> ! {
@@ -39,17 +62,7 @@ fn run<T: Object>(spec: InformerSpec<T>, read: fn(&T) -> bool) -> ! {
     let mut outcome = Outcome::default();
 
     let meter = Meter::start();
-    let (_factory, pods) = runtime.block_on(async {
-        let config =
-            kubeconfig().map_or_else(|| Config::from_url(&task.url()), |file| Config::from_kubeconfig(file, None));
-        let factory = Factory::new(Client::connect(config.expect("a configuration")).expect("a client"));
-        let pods = factory.informer_with(spec);
-        let handler = pods.handle(handler);
-        factory.start();
-        factory.synced(PATIENCE).await.expect("a complete list");
-        assert!(handler.synced().await, "the handler has seen everything");
-        (factory, pods.lister())
-    });
+    let (_factory, pods) = runtime.block_on(sync(&task, spec, handler));
     outcome.sync = Some(Work::of(&meter, task.objects));
     assert_eq!(pods.len(), task.objects, "all objects are in the cache");
     outcome.settle();
@@ -67,6 +80,27 @@ fn run<T: Object>(spec: InformerSpec<T>, read: fn(&T) -> bool) -> ! {
     let meter = Meter::start();
     assert!(keys.iter().all(|key| read(&pods.get(key).expect("a cached Pod"))));
     outcome.reads = Some(Work::of(&meter, keys.len()));
+    outcome.print_and_exit()
+}
+
+/// The floor for any cache of whole `k8s-openapi` Pods: allocating and freeing them on one thread, with no IO or parsing.
+fn clone_floor() -> ! {
+    let (task, mut outcome) = (Task::from_args(), Outcome::default());
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+    // Compact storage, so that the clones do not find freed memory to reuse.
+    let (_factory, pods) = runtime.block_on(sync(&task, InformerSpec::<Compact<Pod>>::new(), counting(0).0));
+    let samples: Vec<_> = pods.list().iter().step_by(task.objects.div_ceil(SAMPLES)).map(|pod| pod.unpack()).collect();
+    let clone = |n: usize, of: usize| samples[n * samples.len() / of].clone();
+
+    let meter = Meter::start();
+    let mut cache: Vec<_> = (0..task.objects).map(|n| clone(n, task.objects)).collect();
+    outcome.sync = Some(Work::of(&meter, task.objects));
+    if task.events > 0 {
+        let meter = Meter::start();
+        (0..task.events).for_each(|n| cache[n * STRIDE % task.objects] = clone(n, task.events));
+        outcome.events = Some(Work::of(&meter, task.events));
+    }
+    black_box(&cache);
     outcome.print_and_exit()
 }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::object::Schema;
-use k8s_openapi::api::core::v1::{Event, Pod, Secret};
+use k8s_openapi::api::core::v1::{Event, Pod, Secret, Service};
 
 fn schema<T: Object>() -> Schema {
     Schema::find("v1", &T::resource().kind).unwrap()
@@ -28,7 +28,9 @@ pub(super) fn check_mutations<T: Object>(object: &[u8]) {
 fn damaged_object_is_accepted_only_if_it_decodes() {
     let metadata = nested(1, &[bytes(1, "a"), int(7, i64::MIN), bytes(8, int(1, 1 << 37)), pair(11, "app", "shop")]);
     let container = nested(2, &[bytes(1, "main"), bytes(6, int(3, i64::MAX)), bytes(8, nested(1, &[bytes(1, "cpu")]))]);
-    check_mutations::<Pod>(&[metadata.clone(), bytes(2, container), bytes(3, bytes(2, bytes(3, "")))].concat());
+    check_mutations::<Pod>(
+        &[metadata.clone(), bytes(2, container), bytes(3, nested(2, &[bytes(3, ""), bytes(4, int(1, 1))]))].concat(),
+    );
     check_mutations::<Secret>(&[metadata, pair(2, "key", "value")].concat());
 }
 
@@ -41,6 +43,15 @@ fn unusual_timestamps_are_left_to_the_decoder() {
     assert_eq!([outcome(0, 0), outcome(221_845_391_999, 999_999_999)], [(true, true); 2]);
     assert_eq!(outcome(-1, 0), (false, true));
     assert_eq!([outcome(253_402_300_799, 0), outcome(0, 1_000_000_000)], [(false, false); 2]);
+}
+
+#[test]
+fn condition_without_its_required_timestamp_is_not_accepted() {
+    for (time, is_valid) in [(bytes(4, int(1, 1)), true), (bytes(4, ""), false), (Vec::new(), false)] {
+        let (schema, service) = (schema::<Service>(), bytes(3, nested(2, &[bytes(1, "Ready"), time])));
+        assert_eq!(schema.deserialize::<Service>(&service).is_some(), is_valid);
+        assert_eq!(schema.is_known_to_decode::<Service>(&service), is_valid);
+    }
 }
 
 #[test]

@@ -38,7 +38,7 @@
 //! ```
 
 use crate::listener::{Cause, Notification};
-use crate::object::{Meta, Object};
+use crate::object::{Meta, Object, ObjectMeta};
 use crate::selector::LabelSelector;
 
 /// A predicate's decision on one notification.
@@ -56,6 +56,32 @@ impl Vote {
     const fn of(passes: bool) -> Vote {
         if passes { Vote::Pass } else { Vote::Drop }
     }
+
+    fn and(self, other: impl Fn() -> Vote) -> Vote {
+        match self {
+            Vote::Drop => Vote::Drop,
+            Vote::Pass => other(),
+            Vote::Abstain if other() == Vote::Drop => Vote::Drop,
+            Vote::Abstain => Vote::Abstain,
+        }
+    }
+
+    fn or(self, other: impl Fn() -> Vote) -> Vote {
+        match self {
+            Vote::Pass => Vote::Pass,
+            Vote::Drop => other(),
+            Vote::Abstain if other() == Vote::Pass => Vote::Pass,
+            Vote::Abstain => Vote::Abstain,
+        }
+    }
+
+    fn negated(self) -> Vote {
+        match self {
+            Vote::Pass => Vote::Drop,
+            Vote::Drop => Vote::Pass,
+            Vote::Abstain => Vote::Abstain,
+        }
+    }
 }
 
 /// Decides which notifications trigger a reconcile. It should be a pure function of the notification.
@@ -68,6 +94,12 @@ pub trait Predicate<T>: Send + Sync + 'static {
     /// Like [`passes`](Self::passes), but may abstain. Combinators call this.
     fn vote(&self, event: &Notification<T>) -> Vote {
         Vote::of(self.passes(event))
+    }
+
+    /// The vote on an object that could not be decoded. It must not block.
+    #[doc(hidden)]
+    fn vote_on_metadata(&self, _metadata: &ObjectMeta) -> Vote {
+        Vote::Abstain
     }
 
     /// True for the built-in predicates about changes. They abstain from every addition and deletion, and never block.
@@ -120,6 +152,10 @@ impl<T, P: Predicate<T>> Predicate<T> for When<P> {
     fn vote(&self, event: &Notification<T>) -> Vote {
         self.0.vote(event)
     }
+
+    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+        self.0.vote_on_metadata(metadata)
+    }
 }
 
 /// Wraps a predicate so that it can be combined. Negating a closure negates its result for every notification,
@@ -171,7 +207,7 @@ pub fn finalizers_changed() -> When<MetadataChanged> {
 }
 
 /// Passes events whose old or new object matches `selector`, so an object is also reconciled when it enters or leaves the
-/// selection.
+/// selection. Those two changes pass its negation too.
 ///
 /// A label change does not raise the generation. To combine the two, write
 /// `labels_match(selector).and(generation_changed().or(labels_changed()))`.
@@ -285,7 +321,18 @@ impl<T: Object> Predicate<T> for MetadataChanged {
 
 impl<T: Object> Predicate<T> for LabelsMatch {
     fn passes(&self, event: &Notification<T>) -> bool {
-        event.old().into_iter().chain([event.object()]).any(|object| self.0.matches(object.metadata()))
+        self.vote(event) != Vote::Drop
+    }
+
+    fn vote(&self, event: &Notification<T>) -> Vote {
+        let matches = self.0.matches(event.object().metadata());
+        // Entering or leaving a selection is also leaving or entering its negation.
+        let crosses = event.old().is_some_and(|old| self.0.matches(old.metadata()) != matches);
+        if crosses { Vote::Abstain } else { Vote::of(matches) }
+    }
+
+    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+        Vote::of(self.0.matches(metadata))
     }
 }
 
@@ -318,12 +365,11 @@ impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for And<P, Q> {
     }
 
     fn vote(&self, event: &Notification<T>) -> Vote {
-        match self.0.vote(event) {
-            Vote::Drop => Vote::Drop,
-            Vote::Pass => self.1.vote(event),
-            Vote::Abstain if self.1.vote(event) == Vote::Drop => Vote::Drop,
-            Vote::Abstain => Vote::Abstain,
-        }
+        self.0.vote(event).and(|| self.1.vote(event))
+    }
+
+    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+        self.0.vote_on_metadata(metadata).and(|| self.1.vote_on_metadata(metadata))
     }
 }
 
@@ -337,12 +383,11 @@ impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for Or<P, Q> {
     }
 
     fn vote(&self, event: &Notification<T>) -> Vote {
-        match self.0.vote(event) {
-            Vote::Pass => Vote::Pass,
-            Vote::Drop => self.1.vote(event),
-            Vote::Abstain if self.1.vote(event) == Vote::Pass => Vote::Pass,
-            Vote::Abstain => Vote::Abstain,
-        }
+        self.0.vote(event).or(|| self.1.vote(event))
+    }
+
+    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+        self.0.vote_on_metadata(metadata).or(|| self.1.vote_on_metadata(metadata))
     }
 }
 
@@ -356,11 +401,11 @@ impl<T, P: Predicate<T>> Predicate<T> for Not<P> {
     }
 
     fn vote(&self, event: &Notification<T>) -> Vote {
-        match self.0.vote(event) {
-            Vote::Pass => Vote::Drop,
-            Vote::Drop => Vote::Pass,
-            Vote::Abstain => Vote::Abstain,
-        }
+        self.0.vote(event).negated()
+    }
+
+    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+        self.0.vote_on_metadata(metadata).negated()
     }
 }
 
@@ -507,7 +552,9 @@ mod tests {
     fn labels_match_passes_entering_and_leaving() {
         let (predicate, mine) = (labels_match("a=1".parse().unwrap()), r#""labels": {"a": "1"}"#);
         let events = [update("", mine), update(mine, mine), update(mine, ""), update("", ""), added(), deleted()];
-        assert_eq!(events.map(|event| predicate.passes(&event)), [true, true, true, false, false, false]);
+        assert_eq!(events.each_ref().map(|event| predicate.passes(event)), [true, true, true, false, false, false]);
+        let negated = predicate.not();
+        assert_eq!(events.map(|event| negated.passes(&event)), [true, false, true, true, true, true]);
     }
 
     #[test]

@@ -1,17 +1,16 @@
 //! A controller's sources: handlers that turn an informer's notifications into keys.
 
 use super::running::ControllerCore;
-use crate::cache::store::SharedStore;
 use crate::guard::Quiet;
 use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::sync::{Arc, Signal};
-use informer_core::controller::{Keys, Mapper, Predicate, itself};
+use informer_core::controller::{Keys, Mapper, Predicate, Vote, itself};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
-use informer_core::{Key, Object};
+use informer_core::{Key, Object, ObjectMeta};
 
 /// Notifications that may wait for a source of a manually populated informer. Backpressure is an error for a feeder, so this
 /// limit only guards against running out of memory.
@@ -45,18 +44,23 @@ pub(super) fn primary<T: Object>(
 ) -> Attached {
     let built_in = predicates.iter().all(|predicate| predicate.only_filters_updates());
     let mut options = options(informer);
+    let predicates = Arc::new(predicates);
     if reconcile_undecodable {
-        let (sink, store) = (sink.clone(), Arc::clone(&informer.0.store));
-        options.on_synced = Some(Arc::new(move || sink.enqueue(quarantined_keys(&store), Priority::Low)));
+        let (sink, store, predicates) = (sink.clone(), Arc::clone(&informer.0.store), Arc::clone(&predicates));
+        options.on_synced = Some(Arc::new(move || {
+            let selected = store.undecodable().into_iter().filter(|object| selects(&predicates, object.metadata()));
+            sink.enqueue(selected.map(|object| object.key().clone()), Priority::Low);
+        }));
     }
-    let lister = informer.lister();
+    let (lister, filters) = (informer.lister(), Arc::clone(&predicates));
     options.on_quarantine = on_quarantine(&sink, move |sink, change| {
         let (key, left) = (change.key(), change.after().is_none());
         if left {
             sink.core.release(key);
         }
+        let is_selected = change.before().into_iter().chain(change.after()).any(|state| selects(&filters, state));
         // The deletion of a never-decoded object has no notification. The user's own predicate might have rejected it.
-        if reconcile_undecodable || (left && built_in && !lister.has(key)) {
+        if (reconcile_undecodable && is_selected) || (left && built_in && !lister.has(key)) {
             sink.enqueue([key.clone()], Priority::Normal);
         }
     });
@@ -82,11 +86,12 @@ pub(super) fn secondary<T: Object>(
         }
         sink.enqueue(keys, Priority::Normal);
     });
-    attach(informer, options, sink, predicates, mapper, may_block)
+    attach(informer, options, sink, Arc::new(predicates), mapper, may_block)
 }
 
-fn quarantined_keys<T>(store: &SharedStore<T>) -> Vec<Key> {
-    store.read(|store| store.quarantined().filter_map(|bad| bad.key.clone()).collect())
+/// False if a predicate rejects an undecodable object with this metadata.
+fn selects<T: Object>(predicates: &Predicates<T>, metadata: &ObjectMeta) -> bool {
+    predicates.iter().all(|predicate| predicate.vote_on_metadata(metadata) != Vote::Drop)
 }
 
 /// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
@@ -111,7 +116,7 @@ fn attach<T: Object>(
     informer: &InformerHandle<T>,
     options: HandlerOptions,
     sink: Sink,
-    predicates: Predicates<T>,
+    predicates: Arc<Predicates<T>>,
     mapper: impl Mapper<T>,
     may_block: bool,
 ) -> Attached {

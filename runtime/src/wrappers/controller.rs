@@ -112,7 +112,8 @@ macro_rules! controller_methods {
                 /// Also reconciles keys whose object cannot be decoded. By default they wait until it decodes or is deleted.
                 ///
                 /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
-                /// old version for such an object. Every change to it triggers a reconcile, regardless of predicates.
+                /// old version for such an object. Every change to it triggers a reconcile, unless `labels_match` rejects it.
+                /// Other predicates need a decoded object and are not asked.
                 #[must_use]
                 pub fn reconcile_undecodable(mut self) -> Self {
                     self.builder = self.builder.reconcile_undecodable();

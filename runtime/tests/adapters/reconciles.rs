@@ -2,7 +2,7 @@
 //! macros `reconcile!` (the body of a reconciler) and `wait!` (awaits a call).
 
 use super::adapter::prelude::*;
-use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed};
+use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};
 use super::{key_source, on_runtime};
 use crate::support::{ConfigMap, Log, Widget};
 use informer_sim::{Options, Served, Server};
@@ -212,6 +212,26 @@ fn reconcile_undecodable_sees_each_change_with_its_error() {
         until(|| seen.len() == 3);
         let invalid = "a spec.addr: invalid IPv4 address syntax";
         assert_eq!(seen.lines(), [invalid, invalid, "a gone"]);
+    });
+}
+
+#[test]
+fn reconcile_undecodable_skips_objects_that_a_label_predicate_rejects() {
+    with_cluster(|cluster| {
+        let paused = |addr| {
+            cluster.put::<Site>("paused", json!({"metadata": {"labels": {"paused": ""}}, "spec": {"addr": addr}}))
+        };
+        paused("nonsense");
+        cluster.site("a", "nonsense");
+        let active = labels_match("paused".parse().unwrap()).not().and(generation_changed().or(labels_changed()));
+        let (_, seen) = cluster.start(cluster.sites().reconcile_undecodable().when(active));
+        ["10.0.0.1", "nonsense", "10.0.0.2"].into_iter().for_each(paused);
+        cluster.site("last", "10.0.0.3");
+        until(|| seen.len() >= 2);
+        assert_eq!(seen.lines(), ["a spec.addr: invalid IPv4 address syntax", "last 10.0.0.3"]);
+        cluster.site("paused", "10.0.0.2");
+        until(|| seen.len() == 3);
+        assert_eq!(seen.lines()[2], "paused 10.0.0.2");
     });
 }
 

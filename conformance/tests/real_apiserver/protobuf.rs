@@ -195,6 +195,12 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
         let after = lister.get(&key).unwrap();
         assert_eq!((Obj::ptr_eq(&before, &after), &after.unpack()), (is_kept, &expected));
     }
+    let (next, whole) =
+        (factory(&cluster, InformerDefaults::new()), InformerSpec::<Compact<Pod>>::new().namespace(&namespace));
+    let saved = whole.read_saved(lines.iter().map(String::as_str), |json| Ok(serde_json::from_str(json)?)).unwrap();
+    let lister = next.informer_with(whole.preloaded(saved)).lister();
+    sync(&next);
+    assert!(lister.get(&key).unwrap().unpack().metadata.managed_fields.is_some(), "the saved Pod lacks them");
     admin.must("DELETE", &format!("{path}/a"), "");
     while reconciled.recv_timeout(PATIENCE).unwrap().is_some() {}
 }

@@ -89,6 +89,13 @@ impl DecodeJob {
         self.bytes() - self.unchanged.1
     }
 
+    /// Makes the content hashes depend on whether `codec` keeps `managedFields`, so that objects which were saved with the
+    /// other setting are decoded again. Call it before [`probe`](Self::probe).
+    #[doc(hidden)]
+    pub fn hash_for<T>(&mut self, codec: &Codec<T>) {
+        self.hash_seed ^= u64::from(!codec.keeps_managed_fields());
+    }
+
     /// Looks up every item in the store: what has the same uid, version and content need not be built again. Call it
     /// under the read lock; it runs no user code.
     pub fn probe<T>(&mut self, store: &Store<T>) {

@@ -510,6 +510,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 }
                 Output::Decode(mut job) => {
                     self.wake();
+                    job.hash_for(&self.codec);
                     // An index may go while this decodes, and then its function with this.
                     let indexers = Quiet::new(self.inner.store.read(|store| {
                         job.probe(store);

@@ -113,6 +113,13 @@ macro_rules! running_informer {
             }
         }
 
+        impl<T> Drop for RunningInformer<T> {
+            fn drop(&mut self) {
+                // Without this, the factory would warn that it was dropped while running.
+                self.factory.request_stop();
+            }
+        }
+
         impl<T> Deref for RunningInformer<T> {
             type Target = Informer<T>;
 

@@ -241,7 +241,7 @@ fn bounds() -> Vec<Bound> {
     for ours in [TOKIO, BLOCKING] {
         let (time, stall, peak) = ((ours, row("relist")), (ours, row("relist-stall")), (ours, row("relist-peak")));
         bounds.extend([
-            Bound::new("relist beside draining its bytes", time, (CONTROL, row("relist")), AtMost(6.0)),
+            Bound::new("relist beside draining its bytes", time, (CONTROL, row("relist")), AtMost(4.0)),
             Bound::absolute("relist: stall of a reader, ms", stall, AtMost(1.0)),
             Bound::new("relist: peak memory beside settled memory", peak, (ours, row("relist-settled")), AtMost(1.1)),
             Bound::absolute("relist: notifications", (ours, row("relist-told")), AtMost(0.0)),

@@ -6,7 +6,10 @@ use informer_core::saved::{Saved, SavedError};
 
 macro_rules! released {
     ($file:literal) => {
-        include_str!(concat!("../fixtures/0.1.0/", $file)).trim_end()
+        released!("0.1.0", $file)
+    };
+    ($release:literal, $file:literal) => {
+        include_str!(concat!("../fixtures/", $release, "/", $file)).trim_end()
     };
 }
 
@@ -96,6 +99,9 @@ fn released_saved_state_opens() {
         (spec(), released!("dynamic.jsonl")),
         (selected(), released!("selectors.jsonl")),
         (spec().schema("pods v1"), released!("own-schema.jsonl")),
+        (spec(), released!("531468e", "dynamic.jsonl")),
+        (selected(), released!("531468e", "selectors.jsonl")),
+        (spec().schema("pods v1"), released!("531468e", "own-schema.jsonl")),
     ] {
         let (_factory, informer) = open(spec, file);
         assert_eq!(versions(&informer), ["web/a@5", "web/b@5"]);
@@ -104,6 +110,17 @@ fn released_saved_state_opens() {
     assert_eq!(labels(&open(typed(), released!("typed.jsonl")).1), ["x", "x"]);
     assert!(matches!(read(&spec(), released!("selectors.jsonl")), Err(SavedError::Other { .. })));
     assert!(matches!(read(&spec(), released!("typed.jsonl")), Err(SavedError::OtherSchema { .. })));
+}
+
+#[test]
+fn released_content_hashes_still_match() {
+    let items = [item("a", "x"), item("b", "y")].map(|item| with_extra_field(&item));
+    for (spec, file) in [
+        (typed(), released!("531468e", "typed.jsonl")),
+        (typed().without_managed_fields(), released!("531468e", "without-managed-fields.jsonl")),
+    ] {
+        assert_eq!(first_list(spec, file, &items), ("xy".into(), "b".into()));
+    }
 }
 
 #[test]

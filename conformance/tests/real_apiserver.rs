@@ -26,6 +26,8 @@ mod definition;
 mod deletion;
 #[path = "real_apiserver/discovery.rs"]
 mod discovery;
+#[path = "real_apiserver/failover.rs"]
+mod failover;
 #[path = "real_apiserver/frozen.rs"]
 mod frozen;
 #[path = "real_apiserver/harness.rs"]
@@ -36,6 +38,8 @@ mod http;
 mod kinds;
 #[path = "real_apiserver/kubectl.rs"]
 mod kubectl;
+#[path = "real_apiserver/late_watches.rs"]
+mod late_watches;
 #[path = "real_apiserver/namespaces.rs"]
 mod namespaces;
 #[path = "real_apiserver/network.rs"]

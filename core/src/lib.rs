@@ -39,6 +39,8 @@ macro_rules! debug_is_display {
     };
 }
 
+#[doc(hidden)]
+pub mod __private;
 mod compat;
 pub mod controller;
 pub mod credentials;

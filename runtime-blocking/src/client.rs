@@ -31,6 +31,7 @@ pub struct Client {
 }
 
 informer_runtime::client_api!(blocking);
+informer_runtime::__context_ext!();
 
 impl Client {
     /// Creates a client. Connections are opened when they are needed.
@@ -41,7 +42,8 @@ impl Client {
     /// runtime does not support.
     pub fn connect(config: Config) -> Result<Self, Error> {
         config.check()?;
-        Ok(Client { transport: Arc::new(Transport::new(config)?), settings: ClientSettings::default() })
+        let settings = informer_runtime::__private::client_settings(&config);
+        Ok(Client { transport: Arc::new(Transport::new(config)?), settings })
     }
 
     /// The configuration of this client.

@@ -112,10 +112,8 @@ impl<T: Object> Controller<T> {
                 work(&core, &handle, &**reconcile);
             });
         }
-        if core.has_deadline() {
-            let core = Arc::clone(&core);
-            factory.spawn("informer-deadline", Some(lives.enter()), move || watch(&core));
-        }
+        let watched = Arc::clone(&core);
+        factory.spawn("informer-watchdog", Some(lives.enter()), move || watch(&watched));
         RunningController { workers: Workers { core, lives, factory } }
     }
 
@@ -175,7 +173,7 @@ where
     }
 }
 
-/// Looks for reconciles over their deadline, while workers may all be taken.
+/// Reports slow and overdue reconciles, even when all workers are busy.
 fn watch(core: &ControllerCore) {
     while let Some((seen, until)) = core.watch() {
         core.watch_signal().wait_past(seen, Some(until));

@@ -8,12 +8,13 @@
 use crate::client::Client;
 use crate::driver::Driver;
 use crate::shared::{ForDriver, Inner, no_thread};
+use informer_runtime::__private::{FactoryCatchUp, with_factory_client};
 use informer_runtime::factory::{FactoryCore, FactoryOptions};
 use informer_runtime::sync::Arc;
 use informer_runtime::sync::mailbox::Inbox;
 use informer_runtime::{Error, guard};
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Creates, starts and stops informers that share a client. There is one informer per type and scope, however often it is
 /// requested.
@@ -110,7 +111,7 @@ impl Factory {
     #[doc(alias = "NewSharedInformerFactoryWithOptions")]
     pub fn with_options(client: Client, options: FactoryOptions) -> Self {
         let inner = Arc::new(Inner {
-            core: FactoryCore::new(client.config().clone(), options),
+            core: FactoryCore::new(client.config().clone(), with_factory_client(options, client.clone())),
             client,
             inbox: Inbox::default(),
         });
@@ -142,6 +143,24 @@ impl Factory {
     #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
     pub fn synced(&self, within: Duration) -> Result<(), Error> {
         self.inner.core.wait_synced(within)
+    }
+
+    /// Waits until every cache contains all writes that the server had completed before this call.
+    ///
+    /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
+    /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
+    /// [`Error::Stopped`] if the factory has stopped.
+    pub fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
+        let (wait, deadline) =
+            (FactoryCatchUp::new(&self.inner.core)?, informer_runtime::sync::deadline(Instant::now(), timeout));
+        while let Some(seen) = wait.poll(Instant::now() >= deadline)? {
+            self.inner.core.changed().wait_past(seen, Some(deadline));
+        }
+        Ok(())
     }
 
     /// Stops everything, and waits until all threads, handler calls and reconciles have ended. Caches stay readable.

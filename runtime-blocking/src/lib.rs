@@ -113,7 +113,7 @@ mod shared;
 mod standalone;
 mod transport;
 
-pub use client::{Api, Client, EventRecorder};
+pub use client::{Api, Client, ContextExt, EventRecorder};
 pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
@@ -130,6 +130,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_blocking::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer, Manager};
+    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager};
     pub use informer_runtime::prelude::*;
 }

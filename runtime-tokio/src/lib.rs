@@ -140,7 +140,7 @@ mod standalone;
 mod time;
 mod transport;
 
-pub use client::{Api, Client, EventRecorder};
+pub use client::{Api, Client, ContextExt, EventRecorder};
 pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
@@ -157,6 +157,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_tokio::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, Controller, EventRecorder, Factory, Informer, Manager};
+    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager};
     pub use informer_runtime::prelude::*;
 }

@@ -25,6 +25,7 @@ mod response;
 mod scale;
 mod scope;
 mod settings;
+pub(crate) mod tracked_write;
 mod verbs;
 
 pub use crate::error::ApiError;
@@ -44,6 +45,7 @@ pub use scale::Scale;
 #[doc(hidden)]
 pub use scope::{RequestScope, with_scope};
 pub use settings::DEFAULT_TIMEOUT;
+pub(crate) use tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 
 #[cfg(test)]
 mod tests;

@@ -1,16 +1,16 @@
 //! Controllers: sources enqueue keys, and workers pass them to a reconciler with a [`Context`].
 //!
 //! ```text
-//! notification ─► predicates ─► mapper ─► queue ─► holds ─► reconciler ─► done, requeue or retry
+//! notification ─► predicates ─► mapper ─► queue ─► admission ─► reconciler ─► done, requeue or retry
 //! ```
 
+mod barrier;
 mod builder;
 mod caches;
-mod context;
+pub(crate) mod context;
 mod failures;
-mod holds;
 mod inferred_owner;
-mod namespaces;
+mod own_writes;
 mod reconcile;
 mod running;
 #[cfg(all(test, shuttle))]
@@ -20,8 +20,10 @@ mod source;
 mod startup;
 mod status;
 mod testing;
+mod watchdog;
 
 pub use crate::observe::Awaited;
+pub(crate) use barrier::Barrier;
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;

@@ -90,6 +90,8 @@ pub struct Lagging {
     pub dead: bool,
     /// What failed last.
     pub failure: Option<Failure>,
+    /// The handlers that apply backpressure.
+    pub(crate) blocked_by: Vec<String>,
 }
 
 impl fmt::Display for Lagging {
@@ -104,6 +106,9 @@ impl fmt::Display for Lagging {
             // What is fed before the start counts, too.
             _ if self.fed => write!(f, "{}: nothing was fed yet: call Feeder::list", self.subject),
             (_, false) => write!(f, "{}: not started; call start() after asking for an informer", self.subject),
+            _ if !self.blocked_by.is_empty() => {
+                write!(f, "{}: blocked by {}", self.subject, self.blocked_by.join(", "))
+            }
             (Some(failure), true) => write!(f, "{failure}"),
             (None, true) => write!(f, "{}: no response yet", self.subject),
         }
@@ -280,7 +285,14 @@ mod tests {
 
     #[test]
     fn a_main_that_returns_an_error_prints_what_a_person_can_read() {
-        let pods = Lagging { subject: "pods".into(), fed: false, started: true, dead: false, failure: None };
+        let pods = Lagging {
+            subject: "pods".into(),
+            fed: false,
+            started: true,
+            dead: false,
+            failure: None,
+            blocked_by: Vec::new(),
+        };
         let error = Error::NotSynced(vec![pods]);
         assert_eq!(format!("{error:?}"), "an informer is not synced in time: pods: no response yet");
     }

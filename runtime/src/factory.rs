@@ -1,11 +1,13 @@
 //! [`FactoryCore`]: the informers of one client, without threads or tasks.
 
+pub(crate) mod catch_up;
 mod options;
 mod refcount;
 pub(crate) mod registry;
 
 #[doc(hidden)]
 pub use crate::sync::{Life, Lives};
+pub(crate) use options::AnyClient;
 pub use options::FactoryOptions;
 #[doc(hidden)]
 pub use refcount::Lease;
@@ -49,6 +51,9 @@ pub struct FactoryCore {
     /// Those that run; their workers keep them.
     controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
     run_condition: RunCondition,
+    /// False while a manager holds the controllers until the caches have caught up.
+    pub(crate) fresh: Arc<AtomicBool>,
+    pub(crate) client: Option<AnyClient>,
     held: AtomicBool,
     lives: Arc<Lives>,
 }
@@ -60,9 +65,11 @@ impl FactoryCore {
         let of_tasks = options.async_runtime.is_some();
         let helpers = options.decode_threads.unwrap_or_else(|| DecodePool::by_default(of_tasks));
         let make = if of_tasks { DecodePool::of_tasks } else { DecodePool::new };
+        let server = config.server.to_string().into();
         let core = FactoryCore {
             config,
             shared: Arc::new(Shared {
+                server,
                 clock: options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now)),
                 wake: Signal::new(),
                 changed: Arc::new(Signal::new()),
@@ -76,7 +83,9 @@ impl FactoryCore {
                 decode_pool: Arc::new(make(helpers, Arc::clone(&lives))),
             }),
             gate: options.gate,
-            registry: Arc::new(InformerRegistry::new()),
+            registry: Arc::new(InformerRegistry::new(options.parent, options.needs_fresh_caches)),
+            fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
+            client: options.client,
             controllers: Mutex::default(),
             run_condition: RunCondition::default(),
             held: AtomicBool::new(false),
@@ -306,6 +315,10 @@ impl FactoryCore {
     #[doc(hidden)]
     pub fn set_run_condition(&self, may_run: Arc<dyn Fn() -> bool + Send + Sync>) {
         assert!(self.run_condition.set(may_run).is_ok(), "this factory already has a run condition");
+    }
+
+    pub(crate) fn is_fresh(&self) -> bool {
+        self.fresh.load(Ordering::SeqCst)
     }
 
     pub(crate) fn run_condition(&self) -> RunCondition {

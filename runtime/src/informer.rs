@@ -1,11 +1,13 @@
 //! Shared informers: [`InformerSpec`] describes one, and [`InformerHandle`] gives access to a running one.
 
 mod adapter;
+mod any_cache;
 mod context;
 pub(crate) mod decode_pool;
 mod defaults;
 #[doc(hidden)]
 pub mod driver;
+mod freshness;
 mod handle;
 mod health;
 mod machine;
@@ -24,8 +26,10 @@ pub mod wait;
 
 #[doc(hidden)]
 pub use adapter::ForAdapters;
+pub(crate) use any_cache::AnyCache;
 pub(crate) use context::Shared;
 pub use defaults::InformerDefaults;
+pub(crate) use freshness::{ChangeListener, Round};
 pub use handle::InformerHandle;
 pub use health::{Health, InformerHealth};
 pub use namespaces::Namespaces;

@@ -4,6 +4,8 @@
 //! adds sockets, a clock, and threads or tasks. The items that only adapters use are hidden from this documentation.
 #![forbid(unsafe_code)]
 
+#[doc(hidden)]
+pub mod __private;
 pub mod api;
 pub mod cache;
 pub mod clock;

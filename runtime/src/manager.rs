@@ -5,7 +5,7 @@ mod handle;
 mod hooks;
 #[cfg(feature = "http-server")]
 mod http;
-mod lifecycle;
+pub(crate) mod lifecycle;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod options;

@@ -8,9 +8,10 @@ mod options;
 mod poller;
 mod slot;
 
-pub(crate) use group::ShardGroup;
+pub(crate) use group::{ShardGroup, ShardStatus};
 #[doc(hidden)]
 pub use host::{ManagedFactory, ShardHost};
 pub use options::Sharding;
 #[doc(hidden)]
 pub use poller::{LeasePoller, PollStep};
+pub(crate) use slot::{ABORT_TIMEOUT, ShardFailure};

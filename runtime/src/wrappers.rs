@@ -12,6 +12,7 @@
 #![allow(clippy::crate_in_macro_def)]
 
 mod client;
+mod context;
 mod controller;
 mod factory;
 mod informer;

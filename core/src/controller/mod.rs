@@ -82,6 +82,7 @@
 //! ```
 
 pub mod acked;
+pub(crate) mod admission;
 mod dispatch;
 mod outcome;
 mod overdue;

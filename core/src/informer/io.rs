@@ -85,6 +85,10 @@ pub enum Input<'a, T> {
     /// Relists the newest state and decodes every object, changed or not. Handlers receive an update for each. Ignored
     /// before `Start` and by a manually fed informer.
     Refresh,
+    /// Brings the store up to date with every write that the server has completed by now. Pass increasing numbers, from 1:
+    /// [`Informer::caught_up`](super::Informer::caught_up) reaches this one when that is done. Before `Start`, it costs no
+    /// extra request. Ignored by a manually fed informer.
+    CatchUp(u64),
 }
 
 /// An action for the driver to perform.

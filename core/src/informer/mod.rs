@@ -116,6 +116,7 @@ enum Work<T> {
     Decode(Ticket, RawBatch),
     Finish { attempt: u64, phase: Phase, version: Version, set_back: bool },
     Bookmark(Version),
+    CaughtUp(u64),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -239,6 +240,11 @@ impl<T> Informer<T> {
         self.populated
     }
 
+    /// The highest [`Input::CatchUp`] that is complete, or 0.
+    pub fn caught_up(&self) -> u64 {
+        self.reflector.caught_up()
+    }
+
     /// Counters.
     pub fn stats(&self) -> Stats {
         self.stats
@@ -311,6 +317,7 @@ impl<T> Informer<T> {
                     handler.full = full;
                 }
             }
+            Input::CatchUp(round) => self.reflector.request_catch_up(round),
             Input::Refresh => {
                 // Same uid and version do not mean same bytes: nothing of this list counts as unchanged.
                 self.refresh = self.reflector.refresh(now).or(self.refresh);
@@ -356,6 +363,7 @@ impl<T> Informer<T> {
     /// Carries effects and work forward as far as they go without the driver.
     fn pump(&mut self, now: Time) {
         loop {
+            self.reflector.advance_catch_up(now);
             while let Some(effect) = self.reflector.poll() {
                 self.effect(effect);
             }
@@ -443,6 +451,7 @@ impl<T> Informer<T> {
                 Some(Work::Bookmark(waiting)) => *waiting = version,
                 _ => self.work.push_back(Work::Bookmark(version)),
             },
+            Effect::CaughtUp(round) => self.work.push_back(Work::CaughtUp(round)),
             Effect::Failure(failure) => self.failure(failure),
             Effect::Progress(progress) => self.outputs.push_back(Output::Notice(Notice::Progress(progress))),
             Effect::Phase(phase) => self.outputs.push_back(Output::Notice(Notice::Phase(phase))),
@@ -492,13 +501,15 @@ impl<T> Informer<T> {
                 false
             }
             Work::Finish { attempt: finished, .. } => *finished != attempt,
-            Work::Decode(..) | Work::Bookmark(_) | Work::Fed(_) => true,
+            Work::Decode(..) | Work::Bookmark(_) | Work::CaughtUp(_) | Work::Fed(_) => true,
         });
     }
 
     /// Drops the events that follow a list which was not accepted: they build on it.
     fn drop_events(&mut self) {
-        while let Some(Work::Decode(Ticket { staged: false, .. }, _) | Work::Bookmark(_)) = self.work.front() {
+        while let Some(Work::Decode(Ticket { staged: false, .. }, _) | Work::Bookmark(_) | Work::CaughtUp(_)) =
+            self.work.front()
+        {
             if let Some(Work::Decode(_, batch)) = self.work.pop_front() {
                 self.waiting_bytes -= batch.bytes_len();
             }
@@ -548,6 +559,10 @@ impl<T> Informer<T> {
             }
             Some(Work::Bookmark(version)) => {
                 self.queue.bookmark(version);
+                true
+            }
+            Some(Work::CaughtUp(round)) => {
+                self.reflector.catch_up_committed(round);
                 true
             }
             Some(Work::Fed(fed)) => {

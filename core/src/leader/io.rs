@@ -8,7 +8,8 @@ use core::fmt;
 /// The fields of a Lease that an election reads. Timestamps are not among them, because they come from other clocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// `metadata.resourceVersion`.
+    /// A value that changes with every renewal; the election only compares it for equality. Derive it from the uid and
+    /// the spec. `metadata.resourceVersion` is safe too, but then an edit of the metadata delays a takeover.
     pub version: Version,
     /// `spec.holderIdentity`; empty if the Lease is free.
     pub holder: String,
@@ -23,7 +24,7 @@ pub enum Request {
     Get,
     /// Create the Lease. The record's version is empty.
     Create(Record),
-    /// Replace the Lease if it still has the record's version, which is that of the last [`Response::Lease`].
+    /// Replace the Lease if it has not changed since the last [`Response::Lease`].
     Update(Record),
 }
 

@@ -134,7 +134,6 @@ impl Exchange {
         matches!(self.stage, Stage::Connecting | Stage::AwaitingHead)
     }
 
-    #[cfg(any(test, debug_assertions))]
     pub(super) fn is_paused(&self) -> bool {
         self.paused_at.is_some()
     }

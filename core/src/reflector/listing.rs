@@ -102,6 +102,7 @@ impl Reflector {
 
     fn begin_pages_at(&mut self, now: Time, ask: Ask, limit: u32) {
         let attempt = self.next_attempt();
+        self.memory.catch_up.list_sent(attempt, &ask);
         let mut query = Vec::new();
         if limit > 0 {
             query.push(("limit", limit.to_string()));
@@ -238,6 +239,7 @@ impl Reflector {
             self.begin_pages_at(now, Ask::Latest, self.config.page_size);
             return;
         }
+        self.memory.catch_up.bytes = listing.meter.bytes();
         self.memory.echoed = matches!(&listing.ask, Ask::NotOlder(asked) if *asked == version);
         if set_back {
             self.memory.set_back = Some(listing.attempt);
@@ -273,6 +275,7 @@ impl Reflector {
     /// The list is in the cache.
     pub(crate) fn applied(&mut self, now: Time, attempt: u64) {
         self.memory.set_back = self.memory.set_back.filter(|from| attempt < *from);
+        self.memory.catch_up.list_committed(attempt);
         if let State::Listing(Listing { exchange: None, attempt: mine, version: Some(version), .. }) = &self.state {
             if *mine == attempt {
                 self.memory.version = version.clone();

@@ -39,6 +39,7 @@
 //! - The version to resume from never comes from an ERROR event, an object of another kind, or one without a version.
 
 mod backoff;
+mod catch_up;
 mod exchange;
 pub(crate) mod failure;
 mod health;
@@ -69,6 +70,7 @@ use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use backoff::{BackingOff, Backoff, Next, Wait};
+use catch_up::CatchUp;
 use core::fmt;
 use exchange::Exchange;
 use failure::{Fault, Repeats};
@@ -222,6 +224,8 @@ pub(crate) enum Effect {
     },
     /// Everything up to this version was sent.
     Bookmark(Version),
+    /// Everything that this round of catching up needs was sent.
+    CaughtUp(u64),
     Failure(Failure),
     Phase(Phase),
     Progress(ListProgress),
@@ -280,6 +284,7 @@ struct Memory {
     wall: Option<(Duration, Time)>,
     repeats: Repeats,
     record: Record,
+    catch_up: CatchUp,
 }
 
 /// The machine.
@@ -323,6 +328,7 @@ impl Reflector {
                 wall: None,
                 repeats: Repeats::default(),
                 record: Record::default(),
+                catch_up: CatchUp::default(),
             },
             accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
@@ -462,7 +468,7 @@ impl Reflector {
 
     /// Fires what is due.
     pub(crate) fn tick(&mut self, now: Time) {
-        let Some(due) = self.deadline().filter(|deadline| deadline.at <= now) else { return };
+        let Some(due) = self.state_deadline().filter(|deadline| deadline.at <= now) else { return };
         // While nobody answers, all of the time counts as such, when the next watch is answered.
         if self.memory.unanswered_since.is_none() && !matches!(self.state, State::Opening(_)) {
             self.memory.not_silent(now, due.at);
@@ -481,6 +487,10 @@ impl Reflector {
 
     /// The only place where a reflector's timer comes from.
     pub(crate) fn deadline(&self) -> Option<Deadline> {
+        Deadline::sooner(self.state_deadline(), self.catch_up_deadline())
+    }
+
+    fn state_deadline(&self) -> Option<Deadline> {
         let tuning = &self.config.tuning;
         match &self.state {
             State::Idle | State::Stopped => None,
@@ -786,7 +796,7 @@ impl Ask {
 
 impl Memory {
     fn ask(&self) -> Ask {
-        if self.latest {
+        if self.latest || self.catch_up.is_pending() {
             Ask::Latest
         } else if self.version.is_unset() {
             Ask::Any

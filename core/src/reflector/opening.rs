@@ -32,7 +32,13 @@ impl Opening {
 
 impl Reflector {
     pub(super) fn begin_watch(&mut self, now: Time) {
-        let timeout = self.watch_timeout();
+        if !self.send_catch_up(now) {
+            let timeout = self.watch_timeout();
+            self.send_watch(now, timeout);
+        }
+    }
+
+    pub(super) fn send_watch(&mut self, now: Time, timeout: u64) {
         let query = vec![
             ("watch", "true".into()),
             ("allowWatchBookmarks", "true".into()),

@@ -11,8 +11,8 @@
 //!   └ refused, broken, late, unreadable: reported, Backoff, then Opening at the same version
 //! ```
 //!
-//! Invariants: a probe changes nothing in the cache; a probe that failed never leads to a list. That the answer is newer
-//! than our version is no news: versions are counted over all objects, and ours may be the only ones at rest.
+//! Invariants: a probe changes nothing in the cache; a probe that failed leads to a list only while catching up. That the
+//! answer is newer than our version is no news: versions are counted over all objects, and ours may be the only ones at rest.
 
 use super::backoff::{Next, Wait};
 use super::exchange::Exchange;
@@ -134,6 +134,7 @@ impl Reflector {
     fn probed(&mut self, now: Time, newest: Version) {
         self.memory.heard(now);
         if !self.memory.is_older(&newest) {
+            self.memory.catch_up.probed(now, &newest);
             self.begin_watch(now);
             return;
         }

@@ -50,6 +50,10 @@ impl Meter {
         })
     }
 
+    pub(super) fn bytes(&self) -> u64 {
+        self.progress.bytes
+    }
+
     /// Records the `remainingItemCount` of a page.
     pub(super) fn expect(&mut self, remaining: Option<u64>) {
         self.progress.total = remaining.map(|remaining| remaining.saturating_add(self.progress.objects));

@@ -82,6 +82,7 @@ impl Reflector {
             Ask::NotOlder(version) => version.to_string(),
         };
         let attempt = self.next_attempt();
+        self.memory.catch_up.list_sent(attempt, &ask);
         let timeout = self.watch_timeout();
         let query = vec![
             ("watch", "true".into()),
@@ -178,6 +179,7 @@ impl Reflector {
             self.begin_stream(now);
             return None;
         }
+        self.memory.catch_up.bytes = streaming.meter.bytes();
         self.memory.echoed = matches!(&streaming.ask, Ask::NotOlder(asked) if *asked == version);
         self.memory.heard(now);
         self.memory.repeats.forget(Phase::Streaming);

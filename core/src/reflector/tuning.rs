@@ -94,6 +94,9 @@ pub struct Tuning {
     /// The delay between two lists of a resource that cannot be watched, plus up to a quarter of jitter. Never less
     /// than `pace`. Default: 30 s.
     pub poll_interval: Duration,
+    /// To catch up with the server, a collection of up to this many bytes is listed again: 4 MiB. A larger one waits for
+    /// a bookmark instead, which takes one to two seconds.
+    pub catch_up_relist_bytes: u64,
 }
 
 impl Default for Tuning {
@@ -122,6 +125,7 @@ impl Default for Tuning {
             unbookmarked_streams: 2,
             pages: 100_000,
             streaming_stall: s(15),
+            catch_up_relist_bytes: 4 << 20,
             poll_interval: s(30),
         }
     }

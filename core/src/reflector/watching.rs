@@ -116,6 +116,7 @@ impl Reflector {
                 break;
             }
             taken += 1;
+            self.memory.catch_up.count(&item);
             // An object without a version does not move the cursor.
             if !item.version.is_empty() {
                 let version = VersionRef::of(item.version);

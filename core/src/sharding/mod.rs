@@ -94,6 +94,12 @@ impl Assignment {
         self.leases.get(lease).is_some_and(|(record, _)| record.holder.is_empty())
     }
 
+    /// The unexpired holder of a Lease in the last list.
+    pub fn holder(&self, lease: &str) -> Option<&str> {
+        let (record, since) = self.leases.get(lease)?;
+        (!record.holder.is_empty() && self.listed_at < *since + record.duration).then_some(&record.holder)
+    }
+
     /// Creates a candidate for a Lease. The time for which lists have shown it unchanged counts towards its expiry.
     pub fn election(&self, lease: &str, timing: Timing, seed: u64) -> Election {
         let mut election = Election::new(&self.identity, timing, seed);
@@ -110,10 +116,9 @@ impl Assignment {
 
     /// The name, layout and unexpired holder of each Lease with this role.
     fn leases_of(&self, role: &'static str) -> impl Iterator<Item = (&str, &str, Option<&str>)> {
-        self.leases.iter().filter_map(move |(name, (record, since))| {
+        self.leases.keys().filter_map(move |name| {
             let (layout, its_role) = name.rsplit_once('-')?.0.rsplit_once('-')?;
-            let is_held = !record.holder.is_empty() && self.listed_at < *since + record.duration;
-            (its_role == role).then_some((name.as_str(), layout, is_held.then_some(record.holder.as_str())))
+            (its_role == role).then_some((name.as_str(), layout, self.holder(name)))
         })
     }
 }

@@ -31,11 +31,11 @@ impl Object for StrictWidget {
     }
 }
 
-fn options() -> ManagerOptions {
+pub(crate) fn options() -> ManagerOptions {
     ManagerOptions::new().handle_signals(false).listen(([127, 0, 0, 1], 0))
 }
 
-fn get(manager: &ManagerHandle, path: &str) -> (u16, String) {
+pub(crate) fn get(manager: &ManagerHandle, path: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(manager.local_addr().unwrap()).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
     let response = io::read_to_string(stream).unwrap();
@@ -130,7 +130,7 @@ fn metrics_have_the_expected_values() {
             (r#"workqueue_retries_total{controller="widget",name="widget"}"#, 1),
             (r#"informer_cache_objects{resource="configmaps"}"#, 4),
             (r#"informer_quarantined_objects{resource="widgets.example.com"}"#, 1),
-            (r#"informer_relists_total{resource="configmaps"}"#, 0),
+            (r#"informer_relists_total{resource="configmaps"}"#, 2),
             (r#"informer_staleness_seconds{resource="configmaps"}"#, 0),
             (r#"leader_election_master_status{name="widget-operator"}"#, 1),
             (&requests(r#"code="201",method="POST""#), 1),

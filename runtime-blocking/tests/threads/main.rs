@@ -15,6 +15,7 @@ mod reconciles;
 mod sockets;
 mod sources;
 #[cfg(target_os = "linux")]
+mod stalls;
 mod start;
 mod stop;
 mod support;

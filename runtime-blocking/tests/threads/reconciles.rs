@@ -15,6 +15,12 @@ macro_rules! wait {
     };
 }
 
+macro_rules! background {
+    ($body:expr) => {
+        std::thread::spawn(move || $body)
+    };
+}
+
 #[path = "../../../runtime/tests/adapters/reconciles.rs"]
 mod shared;
 

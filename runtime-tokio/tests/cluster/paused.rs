@@ -281,3 +281,21 @@ async fn quiet_watch_of_a_custom_source_stays_open() {
     assert_eq!(calls.lines(), ["list", "watch 1"]);
     assert!(maps.last_failure().is_none() && maps.degraded_since().is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn slow_reconcile_is_logged_by_key_each_time_its_age_doubles() {
+    let (sender, mut lines) = unbounded_channel();
+    let factory = Factory::offline_with(FactoryOptions::observed(Arc::new(move |observed| {
+        if observed.is_failure() {
+            _ = sender.send(observed.to_string());
+        }
+    })));
+    let (informer, feeder) = fed(&factory);
+    feeder.list([pod()], Version::new("1")).unwrap();
+    Controller::new(informer).workers(1).start(|_, _| pending());
+    factory.start();
+    for age in [30, 60, 120] {
+        let expected = format!("controller of pods: the reconcile of web/a has been running for {age} s");
+        assert_eq!(timeout(HOUR, lines.recv()).await.unwrap(), Some(expected));
+    }
+}

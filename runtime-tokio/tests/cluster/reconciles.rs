@@ -17,6 +17,13 @@ macro_rules! wait {
     };
 }
 
+macro_rules! background {
+    ($body:expr) => {{
+        let runtime = tokio::runtime::Handle::current();
+        std::thread::spawn(move || runtime.block_on(async move { $body }))
+    }};
+}
+
 #[path = "../../../runtime/tests/adapters/reconciles.rs"]
 mod shared;
 

@@ -10,6 +10,7 @@ use super::call::{Call, append};
 use super::operation::{Decoder, Operation};
 use super::report::{RequestReport, Written};
 use super::settings::ClientSettings;
+use super::tracked_write::TrackedWrite;
 use crate::clock::{random_seed, system_wall_clock};
 use crate::config::Config;
 use crate::error::{ApiError, Error};
@@ -19,6 +20,7 @@ use crate::transport::request::Outgoing;
 use crate::transport::send_gate::SendGate;
 use informer_core::rng::Rng;
 use informer_core::wire::{Head, Status};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -38,6 +40,7 @@ pub struct Execution<R> {
     attempt: Option<(Instant, Arc<SendGate>)>,
     /// An earlier attempt got a 5xx, and so may have been applied.
     maybe_applied: bool,
+    tracked: Option<AssertUnwindSafe<TrackedWrite>>,
 }
 
 /// What the adapter does next.
@@ -94,7 +97,11 @@ impl<R> Execution<R> {
     /// Starts the timeout, and captures the current request scope.
     pub fn new(operation: Operation<R>, settings: &ClientSettings, now: Instant) -> Self {
         let mut settings = settings.clone();
-        if let Some(scope) = super::scope::current() {
+        let mut scopes: Vec<_> = settings.scope.take().into_iter().chain(super::scope::current()).collect();
+        scopes.dedup_by(|one, other| Arc::ptr_eq(one, other));
+        let callbacks = scopes.iter().filter_map(|scope| scope.track_write());
+        let tracked = TrackedWrite::start(&operation.request, &settings.server, callbacks).map(AssertUnwindSafe);
+        for scope in scopes {
             let fence = Arc::clone(&scope);
             settings.fences.push(Arc::new(move || fence.may_write()));
             settings.hooks.push(Arc::new(move |report| scope.report(report)));
@@ -109,6 +116,7 @@ impl<R> Execution<R> {
             has_token: false,
             attempt: None,
             maybe_applied: false,
+            tracked,
         }
     }
 
@@ -132,6 +140,7 @@ impl<R> Execution<R> {
         let gate = Arc::new(SendGate::new(fences));
         // The transport checks again once it has a connection.
         gate.check().map_err(|fault| self.not_sent(fault))?;
+        self.tracked.iter_mut().for_each(|tracked| tracked.sending(&gate));
         self.attempt = Some((now, Arc::clone(&gate)));
         Ok(Step::Send(Attempt { call: self.call.clone(), gate, deadline: self.deadline }))
     }
@@ -175,7 +184,7 @@ impl<R> Execution<R> {
         Error::not_sent(self.call.request.describe(), fault.text, fault.source)
     }
 
-    fn report(&self, response: Option<&Response>, sent: bool, duration: Duration) {
+    fn report(&mut self, response: Option<&Response>, sent: bool, duration: Duration) {
         if self.settings.hooks.is_empty() {
             return;
         }
@@ -190,6 +199,9 @@ impl<R> Execution<R> {
             written: response.and_then(|response| Written::read(request, response.head.status, &response.body)),
         };
         self.settings.hooks.iter().for_each(|hook| hook(&report));
+        if let (Some(tracked), Some(code)) = (&mut self.tracked, report.code) {
+            tracked.responded(code, report.written);
+        }
     }
 }
 

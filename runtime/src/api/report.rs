@@ -1,6 +1,7 @@
 //! [`RequestReport`]: what a request hook learns about each finished request.
 
 use super::request::ApiRequest;
+use informer_core::object::StringMap;
 use informer_core::wire::Verb;
 use informer_core::{Key, ObjectMeta, Resource, Uid, Version};
 use serde::Deserialize;
@@ -46,6 +47,8 @@ pub struct Written {
     pub is_delete: bool,
     /// True if the response shows that the object no longer exists.
     pub is_gone: bool,
+    /// `None` if the response is not the object itself.
+    pub(crate) labels: Option<StringMap>,
 }
 
 #[derive(Deserialize)]
@@ -89,6 +92,7 @@ impl Written {
             version,
             is_delete,
             is_gone: finalized || (request.verb == Verb::Delete && meta.deletion_timestamp.is_none()),
+            labels: matches!(&*request.subresource, "" | "status").then(|| meta.labels.clone()),
         })
     }
 }

@@ -1,6 +1,7 @@
 //! [`RequestScope`]: a write fence and request hook for all calls that start inside a closure, whatever their client.
 
 use super::report::RequestReport;
+use super::tracked_write::WriteCallback;
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -10,6 +11,10 @@ pub trait RequestScope: Send + Sync {
     fn may_write(&self) -> bool;
     /// Called after each request, on the caller's thread or task.
     fn report(&self, report: &RequestReport);
+    /// Called when a write starts. The callback receives its outcome, even if the call is cancelled.
+    fn track_write(&self) -> Option<WriteCallback> {
+        None
+    }
 }
 
 thread_local! {

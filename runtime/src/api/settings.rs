@@ -1,6 +1,7 @@
 //! [`ClientSettings`]: everything in a client except its connections.
 
 use super::report::RequestHook;
+use super::scope::RequestScope;
 use crate::sync::{Mutex, deadline};
 use crate::transport::send_gate::WriteFence;
 use informer_core::queue::Bucket;
@@ -24,6 +25,10 @@ pub struct ClientSettings {
     pub rate_limit: Option<Arc<RateLimit>>,
     pub fences: Vec<WriteFence>,
     pub hooks: Vec<RequestHook>,
+    /// The URL of the server.
+    pub(crate) server: Arc<str>,
+    /// The reconcile that the client is bound to.
+    pub(crate) scope: Option<Arc<dyn RequestScope>>,
 }
 
 // The callbacks are only called, so a panic cannot leave the settings half changed.
@@ -32,8 +37,16 @@ impl RefUnwindSafe for ClientSettings {}
 
 impl Default for ClientSettings {
     fn default() -> Self {
-        let (fences, hooks) = Default::default();
-        ClientSettings { timeout: DEFAULT_TIMEOUT, field_manager: "".into(), rate_limit: None, fences, hooks }
+        let (fences, hooks, server, scope) = Default::default();
+        ClientSettings {
+            timeout: DEFAULT_TIMEOUT,
+            field_manager: "".into(),
+            rate_limit: None,
+            fences,
+            hooks,
+            server,
+            scope,
+        }
     }
 }
 

@@ -1,21 +1,20 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
-use super::caches::SourceCache;
-use super::holds::Holds;
+use super::caches::SourceCaches;
 use super::inferred_owner::InferredOwner;
-use super::namespaces::NamespaceHolds;
 use super::running::{ControllerCore, PRIMARY, State};
-use super::scope::Cancellation;
+use super::scope::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
 use super::startup::{Gate, Source};
 use crate::clock::random_seed;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
-use crate::informer::InformerHandle;
+use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex, Signal};
 use crate::workqueue::RateLimiter;
+use informer_core::__private::Admission;
 use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, controller_of};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
@@ -24,14 +23,14 @@ use informer_core::{Key, Object};
 type Attach = Box<dyn FnOnce(Sink) -> (Source, Box<dyn HandlerLoop>) + Send>;
 
 /// A source that is not attached yet: its name as a trigger, its cache, and how to attach it.
-type Planned = (String, Box<dyn SourceCache>, Attach);
+type Planned = (String, Arc<dyn AnyCache>, Attach);
 
 fn plan<T: Object>(
     informer: &InformerHandle<T>,
     attach: impl FnOnce(&InformerHandle<T>, Sink) -> Attached + Send + 'static,
 ) -> Planned {
     let informer = informer.clone();
-    let (name, cache) = (informer.resource().to_string(), Box::new(informer.clone()));
+    let (name, cache) = (informer.resource().to_string(), Arc::clone(&informer.0));
     let attach = move |sink| {
         let (registration, handler) = attach(&informer, sink);
         (Source::new(&informer, registration), handler)
@@ -173,10 +172,10 @@ impl<T: Object> ControllerBuilder<T> {
         let (source_names, caches, attach): (Vec<_>, Vec<_>, Vec<_>) =
             [primary].into_iter().chain(self.sources).collect();
         let signal = Arc::new(Signal::new());
-        let namespaces = NamespaceHolds::new(&caches, &signal);
-        let holds = Holds::new(caches, self.reconcile_undecodable);
-        let core = Arc::new(ControllerCore {
-            state: Mutex::new(State::new(Controller::new(config), holds, namespaces)),
+        let caches = SourceCaches::new(caches, self.reconcile_undecodable, &signal);
+        let admission = Admission::new(self.own_writes_timeout.unwrap_or_default());
+        let core = Arc::new_cyclic(|controller| ControllerCore {
+            state: Mutex::new(State::new(Controller::new(config), admission, caches)),
             cluster_scoped: !self.primary.resource().namespaced,
             signal,
             clock: factory.clock(),
@@ -186,8 +185,15 @@ impl<T: Object> ControllerBuilder<T> {
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
             limiter: Quiet::new(self.limiter),
-            cancellation: Arc::new(Cancellation::new(factory.run_condition())),
-            own_writes_timeout: self.own_writes_timeout,
+            scope: Arc::new(ControllerScope {
+                controller: controller.clone(),
+                client: factory.client.clone(),
+                tracks_writes: self.own_writes_timeout.is_some(),
+                condition: factory.run_condition(),
+                aborted: AtomicBool::new(false),
+                on_abort: Signal::new(),
+            }),
+            fresh: Arc::clone(&factory.fresh),
             gate: Mutex::new(Gate::default()),
             ending: AtomicBool::new(false),
             registry: Arc::downgrade(factory.registry()),

@@ -1,75 +1,106 @@
-//! What a controller asks of its sources' caches, whatever their object types.
+//! [`SourceCaches`]: the state of a controller's caches, as the core's admission machine reads it.
 
-use crate::api::Written;
-use crate::informer::InformerHandle;
-use crate::informer::namespaces::NamespaceSet;
-use crate::sync::Arc;
-use informer_core::store::{BadItem, Goal};
-use informer_core::{Key, Resource};
+use super::own_writes::ExpectedWrite;
+use crate::informer::namespaces::{NamespaceGuard, NamespaceSet};
+use crate::informer::{AnyCache, ChangeListener};
+use crate::sync::{Arc, Signal};
+use informer_core::__private::{Admission, Caches, HoldReason};
+use informer_core::Key;
+use std::collections::BTreeSet;
 
-/// These methods run no user code, so they can be called under the controller's lock.
-pub(super) trait SourceCache: Send + Sync {
-    /// Why the newest version of the object does not decode, if it does not.
-    fn undecodable(&self, key: &Key) -> Option<BadItem>;
-    /// Up to `limit` objects that do not decode.
-    fn all_undecodable(&self, limit: usize) -> Vec<BadItem>;
-    /// True if this is a cache of `resource`, in any API version.
-    fn stores(&self, resource: &Resource) -> bool;
-    /// True if the write is in this cache's resource and namespace, and has not arrived.
-    fn lacks(&self, write: &Written) -> bool;
-    /// True if this is a shard's cache and the key may belong to another shard.
-    fn is_outside_shard(&self, key: &Key) -> bool;
-    /// The namespaces of a multi-namespace informer.
-    fn namespaces(&self) -> Option<Arc<NamespaceSet>>;
+pub(super) struct SourceCaches {
+    /// The primary cache comes first. Empty once the controller has stopped.
+    pub(super) all: Vec<Arc<dyn AnyCache>>,
+    namespaces: Vec<Arc<NamespaceSet>>,
+    /// The sum of their generations at the last check.
+    generation: u64,
+    /// Keeps the namespace of the last admitted key in the caches.
+    pub(super) guards: Vec<NamespaceGuard>,
+    /// The namespaces that were reported as missing from a source.
+    reported: BTreeSet<String>,
+    reconcile_undecodable: bool,
+    pub(super) listener: Arc<ChangeListener>,
 }
 
-impl<T: Send + Sync + 'static> SourceCache for InformerHandle<T> {
-    fn undecodable(&self, key: &Key) -> Option<BadItem> {
-        self.0.store.quarantined(key)
+impl SourceCaches {
+    /// `workers` is notified when a held key may have become ready.
+    pub(super) fn new(all: Vec<Arc<dyn AnyCache>>, reconcile_undecodable: bool, workers: &Arc<Signal>) -> Self {
+        let namespaces: Vec<_> = all.iter().filter_map(|cache| cache.namespaces().cloned()).collect();
+        namespaces.iter().for_each(|set| set.subscribe(workers));
+        let (listener, (guards, reported)) = (ChangeListener::new(Arc::clone(workers)), Default::default());
+        SourceCaches { all, namespaces, generation: 0, guards, reported, reconcile_undecodable, listener }
     }
 
-    fn all_undecodable(&self, limit: usize) -> Vec<BadItem> {
-        self.0.store.inspect(|store| store.quarantined().take(limit).cloned().collect())
+    /// Reports the changes since the last call. Returns true if namespaces have changed.
+    pub(super) fn report_changes(&mut self, admission: &mut Admission<ExpectedWrite>) -> bool {
+        if self.listener.take_change() {
+            admission.recheck(HoldReason::OwnWrites);
+        }
+        let generation = self.namespaces.iter().map(|set| set.generation()).sum();
+        let changed = std::mem::replace(&mut self.generation, generation) != generation;
+        if changed {
+            admission.recheck(HoldReason::Namespace);
+            let mut reported = std::mem::take(&mut self.reported);
+            reported.retain(|namespace| self.source_without(namespace).is_some());
+            self.reported = reported;
+        }
+        changed
     }
 
-    fn stores(&self, resource: &Resource) -> bool {
-        (&self.resource().group, &self.resource().plural) == (&resource.group, &resource.plural)
+    /// The name of a source that lacks the key's namespace, unless that was returned before.
+    pub(super) fn newly_unwatched(&mut self, key: &Key) -> Option<String> {
+        let namespace = Some(key.namespace()).filter(|name| !name.is_empty() && !self.reported.contains(*name))?;
+        let source = self.source_without(namespace)?.subject().to_string();
+        self.reported.insert(namespace.into());
+        Some(source)
     }
 
-    fn namespaces(&self) -> Option<Arc<NamespaceSet>> {
-        self.0.namespaces.clone()
+    fn source_without(&self, namespace: &str) -> Option<&Arc<NamespaceSet>> {
+        self.namespaces.iter().find(|set| !set.contains(namespace)).filter(|_| self.primary_watches(namespace))
     }
+
+    fn primary_watches(&self, namespace: &str) -> bool {
+        self.all.first().and_then(|primary| primary.namespaces()).is_none_or(|set| set.contains(namespace))
+    }
+
+    /// The cache whose undecodable objects are not reconciled.
+    pub(super) fn blocking_cache(&self) -> Option<&Arc<dyn AnyCache>> {
+        self.all.first().filter(|_| !self.reconcile_undecodable)
+    }
+}
+
+impl Caches for SourceCaches {
+    type Write = ExpectedWrite;
 
     fn is_outside_shard(&self, key: &Key) -> bool {
+        let Some(primary) = self.all.first() else { return false };
         // With shards by UID, only a cached object proves that the key is ours.
-        let is_cached = || {
-            self.0
-                .store
-                .inspect(|store| store.get(key.as_str()).is_some() || store.quarantined_key(key.as_str()).is_some())
-        };
-        self.0.shard.is_some_and(|shard| !shard.contains(key.namespace(), key.name(), None).unwrap_or_else(is_cached))
+        let is_cached = || primary.has_object(key, None);
+        primary
+            .shard()
+            .is_some_and(|shard| !shard.contains(key.namespace(), key.name(), None).unwrap_or_else(is_cached))
     }
 
-    fn lacks(&self, write: &Written) -> bool {
-        let uid = || write.uid.as_ref().map(ToString::to_string);
-        let in_scope = match &self.0.namespaces {
-            Some(namespaces) => namespaces.contains(write.key.namespace()),
-            None => self.0.scope.namespace.as_ref().is_none_or(|namespace| namespace == write.key.namespace()),
-        };
-        in_scope
-            && self.0.shard.and_then(|shard| shard.contains(write.key.namespace(), write.key.name(), uid().as_deref()))
-                != Some(false)
-            && self.stores(&write.resource)
-            && self.0.store.inspect(|store| {
-                if write.is_gone {
-                    // The response to a delete may carry the version from before it.
-                    let cached = store.get(write.key.as_str());
-                    return cached.is_some_and(|cached| write.uid.as_ref().is_none_or(|uid| cached.uid() == *uid));
-                }
-                write
-                    .version
-                    .as_ref()
-                    .is_some_and(|version| matches!(Goal::new(version.clone()).seen(store, &write.key), Ok(None)))
-            })
+    /// A cluster-scoped key may depend on objects anywhere, so it needs all namespaces.
+    fn is_namespace_ready(&mut self, key: &Key) -> bool {
+        self.guards.clear();
+        self.guards.extend(self.namespaces.iter().map_while(|set| set.guard(key.namespace())));
+        self.guards.len() == self.namespaces.len()
+    }
+
+    fn is_namespace_watched(&self, key: &Key) -> bool {
+        self.primary_watches(key.namespace())
+    }
+
+    fn is_undecodable(&self, key: &Key) -> bool {
+        self.blocking_cache().is_some_and(|primary| primary.undecodable(key).is_some())
+    }
+
+    fn contains(&self, write: &ExpectedWrite) -> bool {
+        write.has_arrived(&self.listener)
+    }
+
+    fn catch_up(&self, write: &mut ExpectedWrite) {
+        write.catch_up();
     }
 }

@@ -1,11 +1,15 @@
 //! [`Context`]: what a reconciler receives with its key.
 
-use super::scope::Cancellation;
+use super::scope::ReconcileScope;
+use crate::api::adapter::ClientSettings;
 use crate::cache::lister::Lister;
+use crate::factory::AnyClient;
 use crate::sync::Arc;
 use informer_core::store::Lookup;
 use informer_core::{Key, Obj};
+use std::any::Any;
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::time::Instant;
 
 /// What a reconciler receives with its key: the primary cache, the attempt number and the cancellation state.
@@ -47,7 +51,9 @@ pub struct Context<T> {
     pub(super) lister: Lister<T>,
     pub(super) attempt: u32,
     pub(super) deadline: Option<Instant>,
-    pub(super) cancellation: Option<Arc<Cancellation>>,
+    pub(super) scope: Option<Arc<ReconcileScope>>,
+    /// Replaces the factory's client.
+    pub(super) client: AssertUnwindSafe<Option<AnyClient>>,
 }
 
 impl<T> Clone for Context<T> {
@@ -56,7 +62,8 @@ impl<T> Clone for Context<T> {
             lister: self.lister.clone(),
             attempt: self.attempt,
             deadline: self.deadline,
-            cancellation: self.cancellation.clone(),
+            scope: self.scope.clone(),
+            client: AssertUnwindSafe(self.client.clone()),
         }
     }
 }
@@ -64,7 +71,7 @@ impl<T> Clone for Context<T> {
 impl<T: Send + Sync + 'static> Context<T> {
     /// A context for a test: the first attempt, with no deadline. `lister` comes from [`Lister::of`] or an informer.
     pub fn new(lister: Lister<T>) -> Self {
-        Context { lister, attempt: 1, deadline: None, cancellation: None }
+        Context { lister, attempt: 1, deadline: None, scope: None, client: AssertUnwindSafe(None) }
     }
 
     /// Sets the attempt number.
@@ -103,7 +110,7 @@ impl<T: Send + Sync + 'static> Context<T> {
     /// True once the controller was aborted or the process has lost leadership. A long reconcile on a thread should check this
     /// and return; an async one is dropped at its next `await`. API writes fail from then on.
     pub fn is_cancelled(&self) -> bool {
-        self.cancellation.as_ref().is_some_and(|cancellation| cancellation.is_cancelled())
+        self.scope.as_ref().is_some_and(|scope| scope.shared.is_cancelled())
     }
 
     /// True if the newest version of the object could not be decoded.
@@ -126,6 +133,21 @@ impl<T: Send + Sync + 'static> Context<T> {
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
+}
+
+/// Implements `ContextExt::client`.
+pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -> &mut ClientSettings) -> Option<C> {
+    let mut client =
+        cx.client.as_ref().or_else(|| cx.scope.as_ref()?.shared.client.as_ref())?.downcast_ref::<C>()?.clone();
+    if let Some(scope) = &cx.scope {
+        settings(&mut client).scope = Some(scope.clone());
+    }
+    Some(client)
+}
+
+/// Implements `ContextExt::with_client`.
+pub fn with_context_client<T>(cx: Context<T>, client: impl Any + Send + Sync) -> Context<T> {
+    Context { client: AssertUnwindSafe(Some(Arc::new(client))), ..cx }
 }
 
 impl<T> fmt::Debug for Context<T> {

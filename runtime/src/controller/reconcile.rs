@@ -2,13 +2,15 @@
 
 use super::context::Context;
 use super::running::ControllerCore;
-use super::scope::Scope;
+use super::scope::ReconcileScope;
+use crate::api::{RequestScope, with_scope};
 use crate::guard;
 use crate::informer::InformerHandle;
 use crate::observe::tracing::Span;
-use crate::sync::Arc;
+use crate::sync::{Arc, Mutex};
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
 use informer_core::{Key, Object};
+use std::time::Duration;
 
 impl ControllerCore {
     /// Runs a blocking reconciler and records its result.
@@ -18,9 +20,9 @@ impl ControllerCore {
         run: Run,
         reconciler: impl FnOnce(Key, Context<T>) -> Result<Outcome, ReconcileError>,
     ) {
-        let (scope, context) = (self.scope(&run), self.context(primary, &run));
+        let (scope, context) = self.begin(primary, &run);
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        self.end(run, result.map_or_else(Verdict::Panicked, Verdict::from), scope.into_effects());
+        self.end(run, result.map_or_else(Verdict::Panicked, Verdict::from), scope.retry_after());
     }
 
     /// Runs an async reconciler and records its result. Its future is dropped on cancellation, or when `timeout` completes.
@@ -35,17 +37,17 @@ impl ControllerCore {
         use std::pin::pin;
         use std::task::Poll;
 
-        let (scope, context) = (self.scope(&run), self.context(primary, &run));
+        let (scope, context) = self.begin(primary, &run);
         let verdict = match scope.run(|| guard::call(|| reconciler(run.key().clone(), context))) {
             Err(panic) => Verdict::Panicked(panic),
             // The future is dropped at the end of this block, before its key can run again.
             Ok(future) => {
                 let (mut future, mut timeout) = (pin!(guard::guarded(future)), pin!(timeout));
-                let mut aborted = pin!(self.cancellation.signal.past(0));
+                let mut aborted = pin!(self.scope.on_abort.past(0));
                 let cancelled =
                     || Poll::Ready(Verdict::Retry("cancelled by an abort or the loss of leadership".into()));
                 std::future::poll_fn(|cx| {
-                    if self.cancellation.is_cancelled() {
+                    if self.scope.is_cancelled() {
                         return cancelled();
                     }
                     if let Poll::Ready(result) = scope.run(|| future.as_mut().poll(cx)) {
@@ -59,17 +61,43 @@ impl ControllerCore {
                 .await
             }
         };
-        self.end(run, verdict, scope.into_effects());
+        self.end(run, verdict, scope.retry_after());
     }
 
     /// The context to pass to the reconciler of `run`.
     pub fn context<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> Context<T> {
-        let cancellation = Some(Arc::clone(&self.cancellation));
-        Context { lister: informer.lister(), attempt: run.attempt(), deadline: self.until(run), cancellation }
+        self.begin(informer, run).1
     }
 
-    fn scope(&self, run: &Run) -> Scope {
-        let span = Span::reconcile(self.name(), run, self.trigger(run.source()));
-        Scope::new(Arc::clone(&self.cancellation), self.own_writes_timeout.is_some(), span)
+    fn begin<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> (Entered, Context<T>) {
+        let scope = Arc::new(ReconcileScope {
+            shared: Arc::clone(&self.scope),
+            key: run.key().clone(),
+            retry_after: Mutex::default(),
+        });
+        let context = Context {
+            attempt: run.attempt(),
+            deadline: self.until(run),
+            scope: Some(Arc::clone(&scope)),
+            ..Context::new(informer.lister())
+        };
+        (Entered { scope, span: Span::reconcile(self.name(), run, self.trigger(run.source())) }, context)
+    }
+}
+
+/// What is current on the thread while the reconciler runs.
+struct Entered {
+    scope: Arc<ReconcileScope>,
+    span: Span,
+}
+
+impl Entered {
+    /// Runs the reconciler, or one poll of it.
+    fn run<R>(&self, work: impl FnOnce() -> R) -> R {
+        self.span.in_scope(|| with_scope(&(Arc::clone(&self.scope) as Arc<dyn RequestScope>), work))
+    }
+
+    fn retry_after(self) -> Option<Duration> {
+        *self.scope.retry_after.lock()
     }
 }

@@ -1,29 +1,30 @@
 //! [`ControllerCore`]: hands keys to workers and records the results.
 
+use super::caches::SourceCaches;
 use super::failures::Failures;
-use super::holds::{Holds, Report};
-use super::namespaces::NamespaceHolds;
-use super::scope::{Cancellation, Effects};
+use super::own_writes::ExpectedWrite;
+use super::scope::ControllerScope;
 use super::startup::{Ended, Gate, Look};
+use super::watchdog::SLOW_RECONCILE;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
 use crate::factory::registry::InformerRegistry;
 use crate::guard::{self, Quiet, drop_quietly};
 use crate::handler::Registration;
+use crate::informer::AnyCache;
+use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::{Observed, Observer, tell};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Lives, Mutex, Signal, Weak, deadline};
+use crate::sync::{Arc, Lives, Mutex, Signal, Weak};
 use crate::workqueue::RateLimiter;
+use informer_core::__private::{Admission, Conditions, HoldReason, KeyEvent};
 use informer_core::Key;
-use informer_core::controller::{Controller, Counts, Finished, Overdue, Run, Verdict};
+use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
 use informer_core::queue::{Limiter, Priority};
 use informer_core::selector::Shard;
+use informer_core::store::BadItem;
 use informer_core::time::{Duration, Time};
 use std::time::Instant;
-
-/// Whoever tells of overdue runs does not look more often than this if none is under way: nothing that a person reads is
-/// worth more.
-const LEAST_LOOK: Duration = Duration::from_millis(100);
 
 /// The trigger of a retry or requeue.
 pub(super) const TIMER: u16 = 0;
@@ -44,8 +45,9 @@ pub struct ControllerCore {
     pub(super) name: Arc<str>,
     pub(super) source_names: Vec<String>,
     pub(super) limiter: Quiet<RateLimiter<Key>>,
-    pub(super) cancellation: Arc<Cancellation>,
-    pub(super) own_writes_timeout: Option<Duration>,
+    pub(super) scope: Arc<ControllerScope>,
+    /// The factory's caches have caught up since the Lease was acquired.
+    pub(super) fresh: Arc<AtomicBool>,
     pub(super) gate: Mutex<Gate>,
     /// It was asked to stop, or a source has ended.
     pub(super) ending: AtomicBool,
@@ -60,27 +62,75 @@ pub struct ControllerCore {
 
 pub(super) struct State {
     pub(super) machine: Controller,
-    pub(super) holds: Holds,
-    /// Unlike `holds`, it outlasts a stop, because running reconciles still need their namespaces.
-    pub(super) namespaces: NamespaceHolds,
+    pub(super) admission: Admission<ExpectedWrite>,
+    /// Read under this lock, so that no release of a held key is missed.
+    pub(super) caches: SourceCaches,
     pub(super) failing: Failures,
-    pub(super) running_since: Vec<Time>,
+    pub(super) running: Vec<Running>,
     pub(super) started: bool,
     /// A worker was sent to wait, and the signal has not been notified for it.
     parked: bool,
 }
 
+/// A reconcile in progress.
+pub(super) struct Running {
+    pub(super) key: Key,
+    pub(super) since: Time,
+    /// When to report it as slow.
+    pub(super) report_at: Time,
+    _namespaces: Vec<NamespaceGuard>,
+}
+
+/// Something to pass to the observer after the lock is released.
+enum Report {
+    Undecodable(BadItem),
+    WritesTimedOut(Key),
+    Unwatched { source: String, key: Key },
+}
+
 impl State {
-    pub(super) fn new(machine: Controller, holds: Holds, namespaces: NamespaceHolds) -> Self {
-        State {
-            machine,
-            holds,
-            namespaces,
-            failing: Failures::default(),
-            running_since: Vec::new(),
-            started: false,
-            parked: false,
+    pub(super) fn new(machine: Controller, admission: Admission<ExpectedWrite>, caches: SourceCaches) -> Self {
+        let (failing, running) = Default::default();
+        State { machine, admission, caches, failing, running, started: false, parked: false }
+    }
+
+    fn next(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> Option<Run> {
+        let State { machine, admission, caches, .. } = self;
+        let namespaces_changed = caches.report_changes(admission);
+        let run = admission.next(now, machine, conditions, caches);
+        let _namespaces = std::mem::take(&mut caches.guards);
+        if let Some(run) = &run {
+            self.running.push(Running {
+                key: run.key().clone(),
+                since: now,
+                report_at: now + SLOW_RECONCILE,
+                _namespaces,
+            });
         }
+        let unwatched = |caches: &mut SourceCaches, key: &Key| {
+            caches.newly_unwatched(key).map(|source| Report::Unwatched { source, key: key.clone() })
+        };
+        for (key, event) in admission.take_events() {
+            match event {
+                KeyEvent::Dropped(_) => self.failing.forget(&key),
+                KeyEvent::WritesTimedOut => reports.push(Report::WritesTimedOut(key)),
+                KeyEvent::Held(HoldReason::Namespace) => reports.extend(unwatched(caches, &key)),
+                KeyEvent::Held(HoldReason::Undecodable) => {
+                    reports.extend(
+                        caches.blocking_cache().and_then(|cache| cache.undecodable(&key)).map(Report::Undecodable),
+                    );
+                }
+                KeyEvent::Held(_) => {}
+            }
+        }
+        if namespaces_changed {
+            reports.extend(admission.held(HoldReason::Namespace).filter_map(|(key, _)| unwatched(caches, key)));
+        }
+        run
+    }
+
+    pub(super) fn awaits_writes(&self) -> bool {
+        self.admission.held(HoldReason::OwnWrites).len() > 0
     }
 }
 
@@ -134,7 +184,7 @@ impl ControllerCore {
                 // With a namespace, a cluster-scoped object would have two keys and could be reconciled twice at once.
                 let key =
                     if self.cluster_scoped && !key.namespace().is_empty() { Key::new("", key.name()) } else { key };
-                // `Holds` would drop the keys of other shards too, but only after they have filled the queue.
+                // Admission would drop the keys of other shards too, but only after they have filled the queue.
                 if self.shard.and_then(|shard| shard.contains(key.namespace(), key.name(), None)) != Some(false) {
                     state.machine.enqueue_from(now, key, priority, trigger);
                 }
@@ -145,21 +195,26 @@ impl ControllerCore {
 
     /// Enqueues a key if it was held because its object did not decode.
     pub(super) fn release(&self, key: &Key) {
-        self.update(|State { holds, machine, .. }| {
-            holds
-                .release(key)
-                .is_some_and(|trigger| machine.enqueue_from(self.clock.now(), key.clone(), Priority::Normal, trigger))
+        self.update(|State { admission, machine, .. }| {
+            admission.recheck_key(self.clock.now(), machine, key, HoldReason::Undecodable)
         });
     }
 
-    pub(super) fn cache_changed(&self) {
-        if self.own_writes_timeout.is_some() {
-            self.update(|state| state.holds.cache_changed());
+    /// Adds the caches of the sources, unless they are there. A source may belong to another factory.
+    pub(super) fn add_source_caches(&self, caches: &mut Vec<Arc<dyn AnyCache>>) {
+        for source in &self.state.lock().caches.all {
+            if !caches.iter().any(|known| Arc::ptr_eq(known, source)) {
+                caches.push(Arc::clone(source));
+            }
         }
     }
 
+    pub(super) fn conditions(&self, state: &State, leading: bool) -> Conditions {
+        Conditions { synced: state.started, leading, fresh: self.fresh.load(Ordering::SeqCst) }
+    }
+
     /// Changes the state, and wakes the waiting workers if `change` returns true.
-    fn update(&self, change: impl FnOnce(&mut State) -> bool) {
+    pub(super) fn update(&self, change: impl FnOnce(&mut State) -> bool) {
         let mut state = self.state.lock();
         if change(&mut state) && std::mem::take(&mut state.parked) {
             drop(state);
@@ -170,37 +225,26 @@ impl ControllerCore {
     /// The next thing for a worker to do.
     pub fn next(&self) -> Work {
         let seen = self.signal.generation();
-        self.tell_overdue();
+        self.report_overdue();
         let now = self.clock.now();
         let look_again = self.look_at_sources(now, Gate::look);
-        let may_run = !self.cancellation.is_cancelled();
+        let leading = !self.scope.is_cancelled();
         let (mut work, mut reports) = (Work::Stop, Vec::new());
-        self.update(|State { machine, holds, namespaces, failing, running_since, parked, .. }| {
-            if machine.is_stopped() {
+        self.update(|state| {
+            if state.machine.is_stopped() {
                 return false;
             }
-            let mut timers = [None; 2];
-            if may_run {
-                holds.take_ready(now, |key, trigger| _ = machine.enqueue_from(now, key, Priority::Normal, trigger));
-                namespaces.take_ready(|key, trigger| _ = machine.enqueue_from(now, key, Priority::Low, trigger));
-                let run = machine
-                    .next_if(now, |key, trigger| namespaces.admit(key, trigger, || holds.admit(now, key, trigger)));
-                for key in std::mem::take(&mut namespaces.dropped).into_iter().chain(std::mem::take(&mut holds.dropped))
-                {
-                    machine.forget(&key);
-                    failing.forget(&key);
-                }
-                reports = std::mem::take(&mut holds.reports);
-                reports.append(&mut namespaces.reports);
-                if let Some(run) = run {
-                    running_since.push(run.started());
-                    work = Work::Run(run);
-                    // This worker is busy now, so another one takes over released keys and the timeout of held ones.
-                    return !machine.queue().is_empty() || holds.next_check().is_some();
-                }
-                timers = [machine.next_deadline().map(|deadline| deadline.at), holds.next_check()];
+            let conditions = self.conditions(state, leading);
+            if let Some(run) = state.next(now, conditions, &mut reports) {
+                work = Work::Run(run);
+                // This worker is busy now, so another one takes over released keys and the timeout of held ones.
+                return !state.machine.queue().is_empty() || state.awaits_writes();
             }
-            *parked = true;
+            let timers = match conditions.hold_reason() {
+                Some(_) => [None; 2],
+                None => [state.machine.next_deadline().map(|deadline| deadline.at), state.admission.deadline()],
+            };
+            state.parked = true;
             work =
                 Work::Wait(seen, timers.into_iter().flatten().chain(look_again).min().and_then(|at| self.clock.at(at)));
             false
@@ -208,8 +252,8 @@ impl ControllerCore {
         for report in &reports {
             self.observe(&match report {
                 Report::Undecodable(object) => Observed::ReconcileSkipped { controller: &self.name, object },
-                Report::Unwatched { source, namespace } => {
-                    Observed::NamespaceNotWatched { controller: &self.name, source, namespace }
+                Report::Unwatched { source, key } => {
+                    Observed::NamespaceNotWatched { controller: &self.name, source, namespace: key.namespace() }
                 }
                 Report::WritesTimedOut(key) => Observed::OwnWritesTimedOut { controller: &self.name, key },
             });
@@ -238,10 +282,7 @@ impl ControllerCore {
         match look {
             Look::Nothing(again) => return again,
             Look::Opens => {
-                let mut state = self.state.lock();
-                state.machine.open();
-                state.started = true;
-                drop(state);
+                self.state.lock().started = true;
                 self.signal.notify();
             }
             Look::Waits(sources) => {
@@ -269,7 +310,7 @@ impl ControllerCore {
 
     /// Takes the outcome of a run and tells the observer.
     pub fn finished(&self, run: Run, verdict: Verdict) -> Finished {
-        self.end(run, verdict, Effects::default())
+        self.end(run, verdict, None)
     }
 
     /// A run is at its [deadline](Self::until), and what ran for it was dropped before this is called: its key may run
@@ -286,22 +327,16 @@ impl ControllerCore {
         Verdict::CutShort(self.deadline.expect("only a controller with a deadline cuts its runs short"))
     }
 
-    pub(super) fn end(&self, mut run: Run, verdict: Verdict, effects: Effects) -> Finished {
+    pub(super) fn end(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
         if !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
             let failures = run.attempt() - 1;
             let backoff = guard::call(|| self.limiter.backoff(run.key(), failures));
             run.delay_retry(backoff.unwrap_or_else(|_| Limiter::default().backoff(failures)));
-            run.delay_retry(effects.retry_after.unwrap_or_default().min(Limiter::CAP));
+            run.delay_retry(retry_after.unwrap_or_default().min(Limiter::CAP));
         }
         let (now, trigger) = (self.clock.now(), run.source());
         let mut state = self.state.lock();
-        if let Some(index) = state.running_since.iter().position(|since| *since == run.started()) {
-            state.running_since.swap_remove(index);
-        }
-        if let Some(timeout) = self.own_writes_timeout {
-            state.holds.wrote(now, run.key(), effects, timeout);
-        }
-        state.namespaces.finished(run.key());
+        state.running.retain(|running| running.key != *run.key());
         let mut finished = state.machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
         let stopped = state.machine.is_stopped();
@@ -324,56 +359,14 @@ impl ControllerCore {
         run.deadline().and_then(|deadline| self.clock.at(deadline))
     }
 
-    /// True if somebody is to [watch](Self::watch) over the deadline beside the workers, which may all be taken.
-    pub fn has_deadline(&self) -> bool {
-        self.deadline.is_some()
-    }
-
-    /// Tells of the runs that are overdue. To be called again past this generation of
-    /// [`watch_signal`](Self::watch_signal), or at the instant; no more if it is `None`, for the controller has ended.
-    pub fn watch(&self) -> Option<(u64, Instant)> {
-        let seen = self.watch.generation();
-        self.tell_overdue();
-        let machine = &self.state.lock().machine;
-        if machine.is_stopped() {
-            return None;
-        }
-        // What starts after this look has all of the deadline before it: no start has to wake whoever looks.
-        let within = self.deadline.unwrap_or(Duration::MAX).max(LEAST_LOOK);
-        let due = machine.overdue_deadline().and_then(|deadline| self.clock.instant(deadline));
-        let next = deadline(self.clock.instant_now(), within);
-        Some((seen, due.map_or(next, |due| due.min(next))))
-    }
-
-    /// What to wait on between two calls of [`watch`](Self::watch).
-    pub fn watch_signal(&self) -> &Signal {
-        &self.watch
-    }
-
-    fn tell_overdue(&self) {
-        if self.deadline.is_none() {
-            return;
-        }
-        // Ends: each run is told once, and none starts meanwhile that is overdue already.
-        loop {
-            let Some(overdue) = self.state.lock().machine.overdue(self.clock.now()) else { return };
-            self.observe(&Observed::Overdue(&overdue));
-        }
-    }
-
-    /// The runs that are over their deadline and go on, the oldest first.
-    pub fn stuck(&self) -> Vec<Overdue> {
-        self.state.lock().machine.stuck(self.clock.now()).collect()
-    }
-
     /// No new run starts; those that run complete.
     pub fn stop(&self) {
         self.ending.store(true, Ordering::Release);
         let mut state = self.state.lock();
         state.machine.stop();
-        let holds = std::mem::take(&mut state.holds);
+        let caches = std::mem::take(&mut state.caches.all);
         drop(state);
-        drop_quietly(holds); // may have the last handle of a cache
+        drop_quietly(caches); // may have the last handle of a cache
         // A removal drops what waits, which may be code of the user's: under no lock.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);
@@ -383,7 +376,7 @@ impl ControllerCore {
 
     /// Stops, cancels the running reconciles, and refuses their further writes.
     pub fn abort(&self) {
-        self.cancellation.abort();
+        self.scope.abort();
         self.stop();
     }
 
@@ -407,7 +400,7 @@ impl ControllerCore {
     /// if nothing runs.
     pub fn is_idle(&self) -> bool {
         let state = self.state.lock();
-        state.machine.is_idle() && state.holds.awaiting_writes().next().is_none()
+        state.machine.is_idle() && (self.is_stopping() || !state.awaits_writes())
     }
 }
 

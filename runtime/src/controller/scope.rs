@@ -1,84 +1,77 @@
-//! The surroundings of one reconcile: cancellation, the fence and record of its API calls, and its `tracing` span.
+//! The surroundings of one reconcile: cancellation, and the fence and record of its API calls.
 
-use crate::api::{RequestReport, RequestScope, Written, with_scope};
-use crate::factory::RunCondition;
-use crate::observe::tracing::Span;
+use super::own_writes::ExpectedWrite;
+use super::running::{ControllerCore, State};
+use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget};
+use crate::factory::{AnyClient, RunCondition};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, Signal};
-use informer_core::Resource;
-use std::panic::AssertUnwindSafe;
+use crate::sync::{Arc, Mutex, Signal, Weak};
+use informer_core::__private::HoldReason;
+use informer_core::Key;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 
-/// Whether a controller's reconciles have to end now.
-pub(super) struct Cancellation {
-    aborted: AtomicBool,
+/// What all reconciles of a controller share. A context can keep it after the controller has ended.
+pub(super) struct ControllerScope {
+    pub(super) controller: Weak<ControllerCore>,
+    pub(super) client: Option<AnyClient>,
+    pub(super) tracks_writes: bool,
+    pub(super) condition: RunCondition,
+    pub(super) aborted: AtomicBool,
     /// Notified on abort only.
-    pub(super) signal: Signal,
-    condition: AssertUnwindSafe<RunCondition>,
+    pub(super) on_abort: Signal,
 }
 
-impl Cancellation {
-    pub(super) fn new(condition: RunCondition) -> Self {
-        Cancellation { aborted: AtomicBool::new(false), signal: Signal::new(), condition: AssertUnwindSafe(condition) }
-    }
-
+impl ControllerScope {
     pub(super) fn abort(&self) {
         self.aborted.store(true, Ordering::Release);
-        self.signal.notify();
+        self.on_abort.notify();
     }
 
+    /// True if the controller's reconciles have to end now.
     pub(super) fn is_cancelled(&self) -> bool {
         self.aborted.load(Ordering::Acquire) || self.condition.get().is_some_and(|may_run| !may_run())
     }
 }
 
-/// What the API calls of one reconcile mean for the key's next one.
-#[derive(Default)]
-pub(super) struct Effects {
-    pub(super) written: Vec<Written>,
-    /// The resources of writes whose outcome is unknown.
-    pub(super) maybe_written: Vec<Resource>,
+pub(super) struct ReconcileScope {
+    pub(super) shared: Arc<ControllerScope>,
+    pub(super) key: Key,
     /// The `Retry-After` of the last response.
-    pub(super) retry_after: Option<Duration>,
+    pub(super) retry_after: Mutex<Option<Duration>>,
 }
 
-struct Calls {
-    cancellation: Arc<Cancellation>,
-    records_writes: bool,
-    effects: Mutex<Effects>,
-}
+// No user code runs while it is being changed.
+impl UnwindSafe for ReconcileScope {}
+impl RefUnwindSafe for ReconcileScope {}
 
-impl RequestScope for Calls {
+impl RequestScope for ReconcileScope {
     fn may_write(&self) -> bool {
-        !self.cancellation.is_cancelled()
+        !self.shared.is_cancelled()
     }
 
     fn report(&self, report: &RequestReport) {
-        let mut effects = self.effects.lock();
-        effects.retry_after = report.retry_after;
-        if self.records_writes {
-            effects.written.extend(report.written.clone());
-            effects.maybe_written.extend(report.maybe_written.clone());
-        }
+        *self.retry_after.lock() = report.retry_after;
+    }
+
+    fn track_write(&self) -> Option<WriteCallback> {
+        let (controller, key) =
+            (self.shared.controller.upgrade().filter(|_| self.shared.tracks_writes)?, self.key.clone());
+        controller.state.lock().admission.write_started(&key);
+        Some(Box::new(move |target, outcome| controller.write_ended(&key, target, outcome)))
     }
 }
 
-pub(super) struct Scope {
-    calls: Arc<Calls>,
-    span: Span,
-}
-
-impl Scope {
-    pub(super) fn new(cancellation: Arc<Cancellation>, records_writes: bool, span: Span) -> Self {
-        Scope { calls: Arc::new(Calls { cancellation, records_writes, effects: Mutex::default() }), span }
-    }
-
-    /// Runs the reconciler, or one poll of it.
-    pub(super) fn run<R>(&self, work: impl FnOnce() -> R) -> R {
-        self.span.in_scope(|| with_scope(&(Arc::clone(&self.calls) as Arc<dyn RequestScope>), work))
-    }
-
-    pub(super) fn into_effects(self) -> Effects {
-        std::mem::take(&mut self.calls.effects.lock())
+impl ControllerCore {
+    fn write_ended(&self, key: &Key, target: &WriteTarget, outcome: &WriteOutcome) {
+        // A reconciler can read any informer of the factory through a lister.
+        let mut caches = self.registry.upgrade().map(|registry| registry.caches()).unwrap_or_default();
+        self.add_source_caches(&mut caches);
+        let expected: Vec<_> = caches.iter().filter_map(|cache| ExpectedWrite::new(cache, target, outcome)).collect();
+        let now = self.clock.now();
+        self.update(|State { admission, machine, .. }| {
+            admission.write_ended(now, key, expected);
+            admission.recheck_key(now, machine, key, HoldReason::OwnWrites)
+        });
     }
 }

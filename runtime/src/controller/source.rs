@@ -106,10 +106,7 @@ fn on_quarantine(
     changed: impl Fn(&Sink, &QuarantineChange) + Send + Sync + 'static,
 ) -> Option<crate::handler::OnQuarantine> {
     let sink = sink.clone();
-    Some(Arc::new(move |change| {
-        changed(&sink, change);
-        sink.core.cache_changed();
-    }))
+    Some(Arc::new(move |change| changed(&sink, change)))
 }
 
 fn attach<T: Object>(
@@ -122,7 +119,6 @@ fn attach<T: Object>(
 ) -> Attached {
     let mapper = Quiet::new(mapper);
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
-        sink.core.cache_changed();
         if predicates.iter().all(|predicate| predicate.passes(event)) {
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);

@@ -3,6 +3,7 @@
 use super::running::{ControllerCore, PRIMARY};
 use crate::factory::FactoryCore;
 use crate::sync::Arc;
+use informer_core::__private::HoldReason;
 use informer_core::Key;
 use informer_core::controller::Counts;
 use std::any::Any;
@@ -30,6 +31,12 @@ pub struct ControllerStatus {
     pub unfinished: Duration,
     /// How long the oldest running reconcile has taken so far.
     pub longest_running: Duration,
+    /// The keys that are being reconciled and for how long, oldest first.
+    pub running: Vec<(Key, Duration)>,
+    /// Keys that wait for their writes, their namespace or a decodable object.
+    pub held: usize,
+    /// Why no key runs, if none may.
+    pub paused: Option<String>,
 }
 
 /// A key whose last reconcile failed, or that is not being reconciled.
@@ -51,9 +58,11 @@ pub struct KeyProblem {
 impl ControllerCore {
     /// The current numbers.
     pub fn status(&self) -> ControllerStatus {
+        let leading = !self.scope.is_cancelled();
         let (state, now) = (self.state.lock(), self.clock.now());
         let queue = state.machine.queue();
-        let running = || state.running_since.iter().map(|since| now.since(*since));
+        let running = || state.running.iter().map(|run| now.since(run.since));
+        let reasons = [HoldReason::Namespace, HoldReason::OwnWrites, HoldReason::Undecodable];
         ControllerStatus {
             started: state.started,
             counts: state.machine.counts(),
@@ -64,6 +73,9 @@ impl ControllerCore {
             adds: queue.adds(),
             unfinished: running().sum(),
             longest_running: running().max().unwrap_or_default(),
+            running: state.running.iter().map(|run| run.key.clone()).zip(running()).collect(),
+            held: reasons.into_iter().map(|reason| state.admission.held(reason).len()).sum(),
+            paused: self.conditions(&state, leading).hold_reason().map(|reason| reason.to_string()),
         }
     }
 
@@ -77,21 +89,18 @@ impl ControllerCore {
             message: message.to_string(),
             retry_in,
         };
-        let undecodable = state.holds.blocking_cache().map(|cache| cache.all_undecodable(limit)).unwrap_or_default();
+        let undecodable = state.caches.blocking_cache().map(|cache| cache.all_undecodable(limit)).unwrap_or_default();
         // The decode error is left out, because it may quote the object.
-        let message = "not reconciled, because the object cannot be decoded; the log names the field";
+        let message = &HoldReason::Undecodable.to_string();
         let undecodable =
             undecodable.iter().flat_map(|bad| &bad.key).map(|key| problem(key, PRIMARY, 0, message, None));
         let failing = state.failing.iter().map(|(key, failure)| {
             problem(key, failure.trigger, failure.attempts, &failure.message, failure.due.map(|due| due.since(now)))
         });
-        let waiting = state.holds.awaiting_writes().map(|(key, trigger, timeout)| {
-            problem(key, trigger, 0, "waiting for its last writes to reach the caches", Some(timeout.since(now)))
+        let held = [HoldReason::OwnWrites, HoldReason::Namespace].into_iter().flat_map(|reason| {
+            state.admission.held(reason).map(move |(key, trigger)| problem(key, *trigger, 0, &reason.to_string(), None))
         });
-        let message =
-            "not reconciled, because a namespace it needs is forbidden, not synced or not watched in a source";
-        let held = state.namespaces.held().map(|(key, trigger)| problem(key, trigger, 0, message, None));
-        undecodable.chain(failing).chain(waiting).chain(held).take(limit).collect()
+        undecodable.chain(failing).chain(held).take(limit).collect()
     }
 }
 

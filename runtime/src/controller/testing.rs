@@ -8,28 +8,29 @@ impl ControllerCore {
     /// The number of reconciles so far, if none is running, queued or about to be released.
     pub fn reconciles_if_idle(&self) -> Option<u64> {
         let (state, now) = (self.state.lock(), self.clock.now());
-        let idle = state.machine.is_idle() && state.holds.next_check().is_none_or(|at| at > now);
+        let is_due = state.caches.listener.has_changed() || state.admission.deadline().is_some_and(|at| at <= now);
+        let is_due = is_due && !self.is_stopping();
+        let idle = state.machine.is_idle() && !(state.awaits_writes() && is_due);
         idle.then(|| state.machine.counts().reconciles)
     }
 
     /// True unless the controller has nothing to do, now or later.
     pub fn has_postponed_keys(&self) -> bool {
-        let State { machine, holds, .. } = &*self.state.lock();
-        !machine.is_idle() || machine.queue().delayed() > 0 || holds.awaiting_writes().next().is_some()
+        !self.is_idle() || self.state.lock().machine.queue().delayed() > 0
     }
 
     /// Enqueues the keys that wait for a retry or requeue. Keys that wait for their writes are released too if
     /// `caches_current_after` is still the number of reconciles.
     pub fn run_postponed_keys(&self, caches_current_after: Option<u64>) {
         let (mut state, now) = (self.state.lock(), self.clock.now());
-        let State { machine, holds, .. } = &mut *state;
+        let State { machine, admission, .. } = &mut *state;
         let delayed = machine.queue().states().filter(|(_, state)| state.due.is_some());
-        let mut keys: Vec<_> = delayed.map(|(key, _)| (key.clone(), TIMER)).collect();
+        let keys: Vec<_> = delayed.map(|(key, _)| key.clone()).collect();
         if caches_current_after == Some(machine.counts().reconciles) {
-            keys.extend(holds.forget_writes());
+            admission.forget_writes();
         }
-        for (key, trigger) in keys {
-            machine.enqueue_from(now, key, Priority::Normal, trigger);
+        for key in keys {
+            machine.enqueue_from(now, key, Priority::Normal, TIMER);
         }
         drop(state);
         self.signal.notify();

@@ -60,9 +60,7 @@ impl Workers {
             let work = work(executor, Arc::clone(&core), primary.clone(), Arc::clone(&reconcile));
             factory.spawn(Some(lives.enter()), is_over(), work);
         }
-        if core.has_deadline() {
-            factory.spawn(Some(lives.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
-        }
+        factory.spawn(Some(lives.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
         Workers { core, lives, factory }
     }
 
@@ -138,7 +136,7 @@ async fn report_missing_start(executor: &'static dyn Executor, core: Arc<Control
     }
 }
 
-/// Reports reconciles that are past their deadline, even when all workers are busy.
+/// Reports slow and overdue reconciles, even when all workers are busy.
 async fn report_overdue(executor: &'static dyn Executor, core: Arc<ControllerCore>) {
     while let Some((seen, deadline)) = core.watch() {
         executor.timeout_at(deadline, core.watch_signal().past(seen)).await;

@@ -4,6 +4,7 @@ use super::driver::drive;
 use super::shared::AsyncFactory;
 use super::task::Spawner;
 use crate::error::Error;
+use crate::factory::catch_up::FactoryCatchUp;
 use crate::guard;
 use crate::informer::driver::Drive;
 use crate::informer::{ForAdapters, InformerHandle};
@@ -54,5 +55,16 @@ impl AsyncFactory {
         informer.request_stop();
         self.forget_over();
         self.executor.wait_none(informer.lives(), timeout).await
+    }
+}
+
+impl FactoryCatchUp<'_> {
+    /// Waits on a task.
+    pub async fn wait(self, factory: &AsyncFactory, timeout: Duration) -> Result<(), Error> {
+        let deadline = factory.executor.deadline(timeout);
+        while let Some(seen) = self.poll(factory.executor.now() >= deadline)? {
+            factory.executor.timeout_at(deadline, factory.core.changed().past(seen)).await;
+        }
+        Ok(())
     }
 }

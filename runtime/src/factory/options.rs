@@ -1,8 +1,11 @@
 //! [`FactoryOptions`]: the settings of a factory.
 
+use super::registry::InformerRegistry;
 use crate::clock::{AsyncRuntime, WallClock};
 use crate::informer::InformerDefaults;
 use crate::observe::{Gate, Observer, ResponseHook};
+use crate::sync::{Arc, Weak};
+use std::any::Any;
 
 /// Options of a factory.
 #[derive(Clone, Default)]
@@ -26,7 +29,15 @@ pub struct FactoryOptions {
     #[doc(hidden)]
     pub async_runtime: Option<AsyncRuntime>,
     pub(crate) on_response: Option<ResponseHook>,
+    pub(crate) client: Option<AnyClient>,
+    /// For a shard: the informers of its manager.
+    pub(crate) parent: Weak<InformerRegistry>,
+    /// First lists are consistent reads, and controllers wait until the manager has confirmed the caches.
+    pub(crate) needs_fresh_caches: bool,
 }
+
+/// The `Client` of an adapter.
+pub(crate) type AnyClient = Arc<dyn Any + Send + Sync>;
 
 impl FactoryOptions {
     /// Creates the default options with an observer.

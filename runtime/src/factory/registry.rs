@@ -19,10 +19,10 @@ use crate::guard::drop_quietly;
 use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::source::Source;
-use crate::informer::{InformerHandle, InformerSpec, Inner, Owner, Shared, Status};
+use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, Owner, Round, Shared, Status};
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex};
+use crate::sync::{Arc, Mutex, Weak};
 use informer_core::factory::{Fingerprint, Registry, Scope};
 use std::any::Any;
 
@@ -33,6 +33,9 @@ pub(crate) struct InformerRegistry {
     /// Feeders that were asked for: no two are one.
     feeders: AtomicU64,
     namespace_sets: AtomicU64,
+    /// For a shard: the informers of its manager.
+    parent: Weak<InformerRegistry>,
+    consistent_first_lists: bool,
 }
 
 #[derive(Default)]
@@ -43,6 +46,7 @@ struct Members {
 
 struct Member {
     handle: Box<dyn Any + Send>,
+    cache: Arc<dyn AnyCache>,
     status: Arc<Status>,
     /// Somebody asked for it without a lease: it stays until it is stopped by name.
     pinned: bool,
@@ -55,8 +59,10 @@ struct Unstarted {
 }
 
 impl InformerRegistry {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(parent: Weak<InformerRegistry>, consistent_first_lists: bool) -> Self {
         InformerRegistry {
+            parent,
+            consistent_first_lists,
             members: Mutex::default(),
             stopping: AtomicBool::new(false),
             feeders: AtomicU64::new(0),
@@ -147,9 +153,10 @@ impl InformerRegistry {
                 twice = inner.store.preload(saved);
             }
             let handle = Box::new(InformerHandle(Arc::clone(&inner)));
+            let cache = Arc::clone(&inner);
             let driver = InformerDriver::new(spec, Arc::clone(&inner), Arc::clone(shared));
             unstarted.push(Unstarted { status: Arc::clone(&status), drive: drive(driver, inner) });
-            Member { handle, status, pinned: false, leases: 0 }
+            Member { handle, cache, status, pinned: false, leases: 0 }
         })?;
         member.pinned |= !lease;
         member.leases += usize::from(lease);
@@ -195,12 +202,22 @@ impl InformerRegistry {
         members.unstarted.iter().for_each(|one| one.status.started.store(true, Ordering::Release));
         let unstarted = std::mem::take(&mut members.unstarted);
         drop(members);
+        if self.consistent_first_lists {
+            unstarted.iter().for_each(|one| _ = one.status.freshness.request(Round::now()));
+        }
         unstarted.into_iter().map(|one| one.drive).collect()
     }
 
     /// The informers that are there, in the order of their scopes.
     pub(crate) fn statuses(&self) -> Vec<Arc<Status>> {
         self.members.lock().informers.iter().map(|(_, member)| Arc::clone(&member.status)).collect()
+    }
+
+    /// The caches that this factory's reconcilers can be expected to read.
+    pub(crate) fn caches(&self) -> Vec<Arc<dyn AnyCache>> {
+        let mut caches = self.parent.upgrade().map(|parent| parent.caches()).unwrap_or_default();
+        caches.extend(self.members.lock().informers.iter().map(|(_, member)| Arc::clone(&member.cache)));
+        caches
     }
 
     pub(crate) fn is_stopping(&self) -> bool {

@@ -15,6 +15,8 @@ pub(crate) struct Shared {
     pub(crate) observer: Option<Observer>,
     pub(crate) on_response: Option<ResponseHook>,
     pub(crate) defaults: InformerDefaults,
+    /// The URL of the server.
+    pub(crate) server: Arc<str>,
     pub(crate) seed: u64,
     pub(crate) fixed_seed: Option<u64>,
     pub(crate) clock: Clock,

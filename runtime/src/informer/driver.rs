@@ -162,6 +162,8 @@ pub(crate) struct InformerDriver<T> {
     detector: Option<Quiet<Box<Detector<T>>>>,
     /// A change that waits for the detector, and how many of its objects that has seen.
     unseen: Option<(Commit<T>, usize)>,
+    /// The last round of catching up that was passed to the machine.
+    round: u64,
     life: Option<Life>,
     pub(crate) source: Option<Source>,
 }
@@ -188,6 +190,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             wall,
             detector,
             unseen: None,
+            round: 0,
             life: Some(life),
             source: None,
         }
@@ -225,6 +228,10 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
 
     fn commands(&mut self, now: Time) {
         self.machine.update_namespaces(now);
+        let round = self.inner.status.freshness.requested.load(Ordering::SeqCst);
+        if std::mem::replace(&mut self.round, round) != round {
+            self.machine.handle(now, Input::CatchUp(round));
+        }
         let commands = std::mem::take(&mut *self.inner.mailbox.lock());
         for command in commands {
             match command {
@@ -322,6 +329,15 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         if let (Some(detector), None) = (&mut self.detector, &self.unseen) {
             let (store, subject) = (&self.inner.store, &self.inner.status.subject);
             detector.tick(now, |key| store.get(key), subject, self.shared.observer.as_ref());
+        }
+    }
+
+    fn publish_freshness(&self) {
+        let (freshness, round) = (&self.inner.status.freshness, self.machine.caught_up());
+        if freshness.confirmed.load(Ordering::SeqCst) != round {
+            freshness.confirmed.store(round, Ordering::SeqCst);
+            freshness.notify();
+            self.shared.changed.notify();
         }
     }
 
@@ -498,6 +514,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Output::Wait(deadline) => {
                     self.inner.status.health.set(self.machine.health());
                     self.tell_held_up();
+                    self.publish_freshness();
                     self.reply_to_probe();
                     if self.machine.phase() == Phase::Stopped && !self.is_stopped() {
                         self.finish();

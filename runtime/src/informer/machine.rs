@@ -73,6 +73,10 @@ impl<T> Machine<T> {
         either!(self.has_synced())
     }
 
+    pub(super) fn caught_up(&self) -> u64 {
+        either!(self.caught_up())
+    }
+
     pub(super) fn is_held_up(&self) -> bool {
         either!(self.is_held_up())
     }

@@ -207,6 +207,7 @@ impl NamespaceSet {
         *self.status.failure.lock() = failure;
         self.generation.fetch_add(1, Ordering::Release);
         self.status.moved.notify();
+        self.status.freshness.notify();
         listeners.iter().for_each(|listener| listener.notify());
     }
 

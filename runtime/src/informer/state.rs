@@ -144,6 +144,7 @@ impl<T> Inner<T> {
         added.chain(attached).for_each(|channel| channel.close());
         self.status.full.lock().clear();
         self.status.moved.notify();
+        self.status.freshness.notify();
         self.shared.changed.notify();
     }
 

@@ -1,5 +1,6 @@
 //! An informer's phase, health and lifecycle flags.
 
+use super::freshness::Freshness;
 use super::probe::Probes;
 use crate::error::Lagging;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -33,6 +34,7 @@ pub(crate) struct Status {
     /// What must end before the informer has stopped: its driver, requests and handlers.
     pub(crate) lives: Arc<Lives>,
     pub(crate) probes: Probes,
+    pub(crate) freshness: Freshness,
 }
 
 /// Counts the cached and the quarantined objects.
@@ -85,11 +87,13 @@ impl Status {
             waiters: AtomicUsize::new(0),
             lives: Arc::default(),
             probes: Probes::default(),
+            freshness: Freshness::default(),
         }
     }
 
     /// The store has changed.
     pub(crate) fn store_moved(&self) {
+        self.freshness.notify();
         if self.waiters.load(Ordering::Relaxed) > 0 {
             self.moved.notify();
         }
@@ -114,11 +118,19 @@ impl Status {
 
     /// Why it is not up to date, if it is not. `dead` if nobody drives it any more.
     pub(crate) fn lagging(&self, dead: bool) -> Option<Lagging> {
-        if !dead && self.synced.load(Ordering::Acquire) {
-            return None;
-        }
+        (dead || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag(dead))
+    }
+
+    pub(super) fn describe_lag(&self, dead: bool) -> Lagging {
         let failure = self.failure.lock().clone();
         let started = self.started.load(Ordering::Acquire);
-        Some(Lagging { subject: self.subject.to_string(), fed: self.fed, started, dead, failure })
+        Lagging {
+            subject: self.subject.to_string(),
+            fed: self.fed,
+            started,
+            dead,
+            failure,
+            blocked_by: self.held_up_by(),
+        }
     }
 }

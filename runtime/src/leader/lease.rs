@@ -48,8 +48,10 @@ impl Lease {
     }
 
     pub(crate) fn record(&self) -> Record {
+        // Not the resource version: an annotation on a dead holder's Lease must not count as a renewal.
+        let Spec { lease_transitions, acquire_time, renew_time, .. } = &self.spec;
         Record {
-            version: Version::new(&self.metadata.resource_version),
+            version: Version::new(&format!("{:?}", (&self.metadata.uid, lease_transitions, acquire_time, renew_time))),
             holder: self.spec.holder_identity.clone().unwrap_or_default(),
             duration: Duration::from_secs(self.spec.lease_duration_seconds.unwrap_or_default()),
         }
@@ -66,7 +68,11 @@ impl Lease {
 
     fn body(self, name: &str, record: Record, unix_now: Duration) -> Value {
         let Lease { mut metadata, mut spec } = self;
-        let now = micro_time(unix_now);
+        let mut now = micro_time(unix_now);
+        // Other candidates must see a change even if the wall clock has not moved.
+        if spec.renew_time.as_ref() == Some(&now) {
+            now = micro_time(unix_now + Duration::from_micros(1));
+        }
         if spec.holder_identity.as_ref() != Some(&record.holder) {
             let is_takeover = !record.version.is_empty() && !record.holder.is_empty();
             spec.lease_transitions = Some(spec.lease_transitions.unwrap_or(0).saturating_add(is_takeover.into()));
@@ -83,6 +89,17 @@ impl Lease {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn record_changes_with_each_renewal_but_not_with_the_metadata() {
+        let parse = |json: &Value| serde_json::from_str::<Lease>(&json.to_string()).unwrap();
+        let renew = |json: &Value| parse(json).body("lock", parse(json).record(), Duration::from_secs(1));
+        let lease = renew(&json!({"metadata": {"resourceVersion": "7"}, "spec": {"holderIdentity": "a"}}));
+        let mut annotated = lease.clone();
+        annotated["metadata"] = json!({"resourceVersion": "8", "annotations": {"a": "b"}});
+        assert_eq!(parse(&annotated).record(), parse(&lease).record());
+        assert_ne!(parse(&renew(&lease)).record(), parse(&lease).record());
+    }
 
     #[test]
     fn update_keeps_other_fields_and_counts_only_takeovers() {

@@ -1,6 +1,7 @@
 //! Why a manager stopped, or could not start.
 
-use crate::error::Error;
+use crate::error::{Error, Lagging};
+use crate::leader::Elector;
 use informer_core::Key;
 use informer_core::leader::End;
 use std::net::SocketAddr;
@@ -54,6 +55,16 @@ pub enum ManagerError {
     /// Reconciles or handlers were still running after this shutdown timeout. The reconciles were cancelled, and the Lease
     /// was left to expire.
     ShutdownTimeout(Duration),
+    /// After a Lease was acquired, these caches did not catch up with the server within the sync timeout. Nothing was
+    /// reconciled under that Lease, and it was released.
+    CachesBehind(Vec<Lagging>),
+}
+
+impl ManagerError {
+    pub(super) fn if_lease_lost(elector: &Elector) -> Option<Self> {
+        let cause = elector.check().err().filter(|end| !matches!(end, End::Released | End::Abandoned))?;
+        Some(ManagerError::LeaseLost { lease: elector.key().clone(), cause, last_error: elector.last_error() })
+    }
 }
 
 impl fmt::Display for ManagerError {
@@ -67,6 +78,10 @@ impl fmt::Display for ManagerError {
             ManagerError::LeaseLost { lease, cause, last_error } => {
                 write!(f, "lost the Lease {lease}: {cause}")?;
                 last_error.iter().try_for_each(|error| write!(f, "; last error: {error}"))
+            }
+            ManagerError::CachesBehind(informers) => {
+                f.write_str("the caches did not catch up with the server in time")?;
+                informers.iter().try_for_each(|informer| write!(f, " | {informer}"))
             }
             ManagerError::ShutdownTimeout(timeout) => {
                 write!(f, "reconciles or handlers were still running after the shutdown timeout of {timeout:?}")

@@ -4,10 +4,9 @@ use super::exit::{ManagerError, StopReason};
 use super::hooks::Hooks;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
-use crate::sharding::ManagedFactory;
-use crate::sync::atomic::Ordering;
+use crate::sharding::{ManagedFactory, ShardStatus};
+use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock};
-use informer_core::leader::End;
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -19,6 +18,9 @@ pub(super) struct Shared {
     pub(super) factory: Box<dyn ManagedFactory>,
     /// The factories of the shards that run in this replica.
     pub(super) shards: Mutex<Vec<Arc<dyn ManagedFactory>>>,
+    pub(super) shard_statuses: Mutex<Vec<ShardStatus>>,
+    /// `run` returns an error.
+    pub(super) failed: AtomicBool,
     pub(super) hooks: Arc<Hooks>,
     pub(super) stop: OnceLock<StopReason>,
     pub(super) address: OnceLock<SocketAddr>,
@@ -48,9 +50,9 @@ impl ManagerHandle {
         self.0.hooks.synced.load(Ordering::Acquire) && self.stop_reason().is_none() && self.is_healthy()
     }
 
-    /// Returns the result of `/healthz`: false if an informer has panicked or the Lease was lost.
+    /// Returns the result of `/healthz`: false once the manager has failed, for example because the Lease was lost.
     pub fn is_healthy(&self) -> bool {
-        self.lease_lost().or_else(|| self.informer_died()).is_none()
+        !self.0.failed.load(Ordering::Acquire) && self.lease_lost().or_else(|| self.informer_died()).is_none()
     }
 
     /// Returns the address of the HTTP server, if there is one. Use it to find the port after listening on port 0.
@@ -82,9 +84,7 @@ impl ManagerHandle {
     }
 
     pub(super) fn lease_lost(&self) -> Option<ManagerError> {
-        let elector = self.elector()?;
-        let cause = elector.check().err().filter(|end| !matches!(end, End::Released | End::Abandoned))?;
-        Some(ManagerError::LeaseLost { lease: elector.key().clone(), cause, last_error: elector.last_error() })
+        ManagerError::if_lease_lost(self.elector()?)
     }
 
     pub(super) fn informer_died(&self) -> Option<ManagerError> {

@@ -37,10 +37,11 @@ impl Hooks {
 
     /// The user's factory options, extended to record metrics.
     pub fn factory_options(&self, options: &ManagerOptions) -> FactoryOptions {
+        let factory = FactoryOptions { needs_fresh_caches: options.waits_for_fresh_caches, ..options.factory.clone() };
         #[cfg(feature = "metrics")]
-        return self.recorder.instrument(options.factory.clone());
+        return self.recorder.instrument(factory);
         #[cfg(not(feature = "metrics"))]
-        options.factory.clone()
+        factory
     }
 
     pub(super) fn may_reconcile(&self) -> bool {

@@ -12,27 +12,29 @@ use super::handle::{ManagerHandle, Shared};
 use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
+use crate::controller::Barrier;
 use crate::error::Error;
 use crate::factory::FactoryOptions;
-use crate::informer::InformerSpec;
+use crate::informer::{InformerSpec, Round};
 use crate::leader::Elector;
-use crate::sharding::{ManagedFactory, ShardGroup, ShardHost, Sharding};
-use crate::sync::atomic::Ordering;
+use crate::sharding::{ABORT_TIMEOUT, ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
+use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
 use informer_core::leader::Input;
 use std::mem;
 use std::time::{Duration, Instant};
 
-/// How often a shutdown checks whether the work has ended. Controllers and wait groups each have their own signal.
-const SHUTDOWN_POLL: Duration = Duration::from_millis(10);
-
-/// How long cancelled reconciles get to return. It is short because the process should exit before another leader starts.
-const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often to check whether work has ended or caches have caught up. Each factory and controller has its own signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A manager without its thread or task. Dropping it aborts the controllers.
 pub struct ManagerCore {
     handle: ManagerHandle,
     phase: Phase,
+    /// When `run` was called.
+    started: Round,
+    /// Present once this replica leads.
+    barrier: Option<Barrier>,
     groups: Vec<ShardGroup>,
     factory_options: FactoryOptions,
     result: Result<StopReason, ManagerError>,
@@ -49,7 +51,7 @@ pub struct ManagerCore {
 enum Phase {
     New,
     Syncing(Instant),
-    Running { is_leader: bool },
+    Running,
     Draining(Instant),
     Releasing,
     Aborting(Instant),
@@ -83,6 +85,8 @@ impl ManagerCore {
         let handle = ManagerHandle(Arc::new(Shared {
             factory,
             shards: Mutex::default(),
+            shard_statuses: Mutex::default(),
+            failed: AtomicBool::new(false),
             hooks,
             stop: OnceLock::new(),
             address: OnceLock::new(),
@@ -92,6 +96,8 @@ impl ManagerCore {
             _server: super::http::serve(options.http, &handle)?,
             handle,
             phase: Phase::New,
+            started: Round::now(),
+            barrier: None,
             groups: Vec::new(),
             factory_options,
             result: Ok(StopReason::Requested),
@@ -127,6 +133,7 @@ impl ManagerCore {
     pub fn shard_factory_options(&self) -> FactoryOptions {
         FactoryOptions {
             decode_threads: self.factory_options.decode_threads.or(Some(1)),
+            parent: Arc::downgrade(self.handle.factory().registry()),
             ..self.factory_options.clone()
         }
     }
@@ -141,7 +148,7 @@ impl ManagerCore {
             let step = match self.phase {
                 Phase::New => self.start(now),
                 Phase::Syncing(until) => self.sync(seen, now, until),
-                Phase::Running { is_leader } => self.run(seen, now, is_leader),
+                Phase::Running => self.run(seen, now),
                 Phase::Draining(until) => self.drain(seen, now, until),
                 Phase::Releasing => {
                     let has_ended = self.handle.elector().is_none_or(|one| one.check().is_err());
@@ -150,6 +157,7 @@ impl ManagerCore {
                 Phase::Aborting(until) => self.done_if(self.is_idle() || now >= until, seen, now),
             };
             if let Some(step) = step {
+                *self.handle.0.shard_statuses.lock() = self.groups.iter().flat_map(ShardGroup::statuses).collect();
                 return step;
             }
         }
@@ -159,10 +167,8 @@ impl ManagerCore {
         let factory = self.handle.factory();
         for group in &mut self.groups {
             match self.phase {
-                Phase::Running { .. } if self.handle.stop_reason().is_none() => {
-                    group.run(factory, self.shutdown_timeout)
-                }
-                Phase::New | Phase::Syncing(_) | Phase::Running { .. } => {}
+                Phase::Running if self.handle.stop_reason().is_none() => group.run(factory, self.shutdown_timeout),
+                Phase::New | Phase::Syncing(_) | Phase::Running => {}
                 Phase::Draining(_) | Phase::Releasing | Phase::Aborting(_) => {
                     group.drain(factory.clock().now(), self.shutdown_timeout)
                 }
@@ -178,14 +184,24 @@ impl ManagerCore {
         self.handle.factory().lives().count() == 0 && self.handle.0.shards.lock().is_empty()
     }
 
-    /// A replica must not keep a shard that it cannot run.
-    fn shard_failure(&self) -> Option<ManagerError> {
-        let now = self.handle.factory().clock().now();
-        let informer = self.groups.iter().find_map(|group| group.failed_informer(now, self.sync_timeout))?;
-        Some(match informer.dead {
-            true => ManagerError::InformerDied(informer.subject),
-            false => ManagerError::NotSynced(Error::NotSynced(vec![informer])),
-        })
+    /// A replica must not keep a shard that it cannot run. Returns true if the manager has begun to stop.
+    fn supervise_shards(&mut self, now: Instant) -> bool {
+        let time = self.handle.factory().clock().now();
+        match self.groups.iter_mut().find_map(|group| group.supervise(time, self.sync_timeout)) {
+            None => return false,
+            Some(ShardFailure::Informer(one)) if one.dead => {
+                self.begin_drain(now, Err(ManagerError::InformerDied(one.subject)))
+            }
+            Some(ShardFailure::Informer(one)) => {
+                self.begin_drain(now, Err(ManagerError::NotSynced(Error::NotSynced(vec![one]))))
+            }
+            Some(ShardFailure::CachesBehind(behind)) => self.begin_drain(now, Err(ManagerError::CachesBehind(behind))),
+            Some(ShardFailure::Stuck(elector)) => {
+                let timeout = ManagerError::ShutdownTimeout(self.shutdown_timeout);
+                self.begin_abort(now, ManagerError::if_lease_lost(&elector).unwrap_or(timeout))
+            }
+        };
+        true
     }
 
     fn start(&mut self, now: Instant) -> Option<ManagerStep> {
@@ -205,7 +221,7 @@ impl ManagerCore {
         let lagging = self.handle.factory().lagging();
         if lagging.is_empty() {
             self.handle.0.hooks.synced.store(true, Ordering::Release);
-            self.phase = Phase::Running { is_leader: false };
+            self.phase = Phase::Running;
             self.handle.elector().cloned().map(ManagerStep::Campaign)
         } else if now >= until {
             self.begin_drain(now, Err(ManagerError::NotSynced(Error::NotSynced(lagging))))
@@ -214,19 +230,28 @@ impl ManagerCore {
         }
     }
 
-    fn run(&mut self, seen: u64, now: Instant, was_leader: bool) -> Option<ManagerStep> {
+    fn run(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
         if let Some(error) = self.handle.lease_lost() {
             return self.begin_abort(now, error);
         }
         if let Some(result) = self.reason_to_drain() {
             return self.begin_drain(now, result);
         }
-        if !was_leader && self.handle.is_leader() {
-            self.phase = Phase::Running { is_leader: true };
-            self.handle.factory().controllers().iter().for_each(|controller| controller.signal().notify());
+        if self.supervise_shards(now) {
+            return None;
         }
-        if self.groups.iter().any(ShardGroup::needs_polling) {
-            return Some(ManagerStep::Wait(seen, Some(now + SHUTDOWN_POLL)));
+        let factory = self.handle.factory();
+        if self.barrier.is_none() && self.handle.is_leader() {
+            let round = if self.handle.elector().is_some() { Round::now() } else { self.started };
+            self.barrier = Some(Barrier::new(factory, round));
+            factory.controllers().iter().for_each(|controller| controller.signal().notify());
+        }
+        if let Some(Err(behind)) = self.barrier.as_mut().map(|barrier| barrier.poll(factory, self.sync_timeout)) {
+            return self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
+        }
+        let is_catching_up = self.barrier.is_some() && !factory.is_fresh();
+        if is_catching_up || self.groups.iter().any(ShardGroup::needs_polling) {
+            return Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
         }
         Some(ManagerStep::Wait(seen, self.handle.elector().and_then(|elector| elector.check().ok()?)))
     }
@@ -252,26 +277,23 @@ impl ManagerCore {
         } else if now >= until {
             self.begin_abort(now, ManagerError::ShutdownTimeout(self.shutdown_timeout))
         } else {
-            Some(ManagerStep::Wait(seen, Some(now + SHUTDOWN_POLL)))
+            Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)))
         }
     }
 
     fn done_if(&mut self, is_done: bool, seen: u64, now: Instant) -> Option<ManagerStep> {
         Some(match is_done {
             true => ManagerStep::Done(mem::replace(&mut self.result, Ok(StopReason::Requested))),
-            false => ManagerStep::Wait(seen, Some(now + SHUTDOWN_POLL)),
+            false => ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)),
         })
     }
 
     fn reason_to_drain(&self) -> Option<Result<StopReason, ManagerError>> {
-        self.handle
-            .informer_died()
-            .or_else(|| self.shard_failure())
-            .map(Err)
-            .or_else(|| self.handle.stop_reason().map(Ok))
+        self.handle.informer_died().map(Err).or_else(|| self.handle.stop_reason().map(Ok))
     }
 
     fn begin_drain(&mut self, now: Instant, result: Result<StopReason, ManagerError>) -> Option<ManagerStep> {
+        self.handle.0.failed.store(result.is_err(), Ordering::Release);
         self.result = result;
         self.phase = Phase::Draining(deadline(now, self.shutdown_timeout));
         None
@@ -279,6 +301,7 @@ impl ManagerCore {
 
     fn begin_abort(&mut self, now: Instant, error: ManagerError) -> Option<ManagerStep> {
         self.abort();
+        self.handle.0.failed.store(true, Ordering::Release);
         if self.result.is_ok() {
             self.result = Err(error);
         }
@@ -300,6 +323,11 @@ impl ManagerCore {
             elector.handle(end_election);
         }
     }
+}
+
+/// Marks the start of `Manager::run`. Without an election, informers that start after this need no second read.
+pub fn before_run(manager: &mut ManagerCore) {
+    manager.started = Round::now();
 }
 
 impl Drop for ManagerCore {

@@ -3,6 +3,7 @@
 use super::handle::ManagerHandle;
 use crate::controller::ControllerStatus;
 use crate::informer::InformerHealth;
+use crate::sharding::ShardStatus;
 use informer_core::controller::Counts;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -43,6 +44,7 @@ impl Collector for Scrape {
         controllers(&mut out, &statuses)?;
         queues(&mut out, &statuses)?;
 
+        recorder.retain(&running);
         // A series that starts at zero lets `rate()` see its first increase.
         running.iter().for_each(|controller| _ = recorder.histograms(&controller.name().into()));
         let mut histogram = |name, help, family: &dyn EncodeMetric| {
@@ -53,6 +55,8 @@ impl Collector for Scrape {
         histogram("workqueue_work_duration_seconds", "Time that workers spent on a key.", &recorder.work_duration)?;
 
         informers(&mut out, &self.0.gather(|factory| factory.health().informers), factory.clock().instant_now())?;
+        let statuses = self.0.0.shard_statuses.lock().clone();
+        shards(&mut out, &statuses)?;
         let leases = self.0.elector().map(|elector| (vec![("name", elector.key().name())], elector.is_leader()));
         Table::new(&mut out, leases).sum("leader_election_master_status", "1 on the leader.", |leads| f64::from(*leads))
     }
@@ -72,6 +76,10 @@ fn controllers(out: &mut DescriptorEncoder, statuses: &[(&str, ControllerStatus)
     table.counter("controller_runtime_reconcile_timeouts", "Reconciles that exceeded their deadline.", |c| {
         c.counts.cut_short + c.counts.overdue
     })?;
+    table.sum("informer_controller_held_keys", "Keys that wait for a cache.", |c| c.held as f64)?;
+    table.max("informer_controller_paused", "1 on a standby, and until the caches have caught up.", |c| {
+        f64::from(c.paused.is_some())
+    })?;
     table.sum("controller_runtime_max_concurrent_reconciles", "Workers.", |c| c.workers as f64)?;
     table.sum("controller_runtime_active_workers", "Running reconciles.", |c| c.active as f64)
 }
@@ -88,6 +96,25 @@ fn queues(out: &mut DescriptorEncoder, statuses: &[(&str, ControllerStatus)]) ->
         .sum("workqueue_unfinished_work_seconds", "Total age of running reconciles.", |c| c.unfinished.as_secs_f64())?;
     table.max("workqueue_longest_running_processor_seconds", "Age of the oldest running reconcile.", |c| {
         c.longest_running.as_secs_f64()
+    })
+}
+
+fn shards(out: &mut DescriptorEncoder, shards: &[ShardStatus]) -> fmt::Result {
+    if shards.is_empty() {
+        return Ok(());
+    }
+    let indexes: Vec<_> = shards.iter().map(|shard| shard.index.to_string()).collect();
+    let rows = shards
+        .iter()
+        .zip(&indexes)
+        .map(|(shard, index)| (vec![("group", shard.group.name()), ("shard", index.as_str())], shard));
+    let mut table = Table::new(out, rows);
+    table.max("informer_shard_running", "1 if this replica reconciles the shard.", |s| f64::from(s.is_running))?;
+    table.max("informer_shard_has_holder", "1 if any replica holds the shard's Lease.", |s| {
+        f64::from(s.holder.is_some())
+    })?;
+    table.max("informer_shard_lease_error", "1 while Lease requests for the shard fail.", |s| {
+        f64::from(s.error.is_some())
     })
 }
 

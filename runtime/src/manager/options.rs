@@ -15,6 +15,7 @@ pub struct ManagerOptions {
     pub(super) sync_timeout: Duration,
     pub(super) shutdown_timeout: Duration,
     pub(super) handle_signals: bool,
+    pub(super) waits_for_fresh_caches: bool,
     #[cfg(feature = "http-server")]
     pub(super) http: HttpOptions,
 }
@@ -36,6 +37,7 @@ impl ManagerOptions {
             sync_timeout: Duration::from_secs(120),
             shutdown_timeout: Duration::from_secs(30),
             handle_signals: true,
+            waits_for_fresh_caches: true,
             #[cfg(feature = "http-server")]
             http: HttpOptions::default(),
         }
@@ -53,10 +55,19 @@ impl ManagerOptions {
         self
     }
 
-    /// Sets how long `run` waits for the caches to sync before it fails. The default is 2 minutes.
+    /// Sets how long `run` waits for the caches to sync, and to catch up after it has acquired a Lease, before it
+    /// fails. The default is 2 minutes.
     #[doc(alias = "CacheSyncTimeout")]
     pub fn sync_timeout(mut self, timeout: Duration) -> Self {
         self.sync_timeout = timeout;
+        self
+    }
+
+    /// Starts reconciling as soon as a Lease is acquired, even if the caches lack the last holder's writes.
+    ///
+    /// A new leader can then undo recent changes and recreate deleted resources. Use it to show that a test notices this.
+    pub fn without_freshness_wait(mut self) -> Self {
+        self.waits_for_fresh_caches = false;
         self
     }
 

@@ -1,13 +1,15 @@
 //! [`Recorder`]: the metrics that are updated as things happen. The others are read at each scrape.
 
 use crate::api::RequestHook;
+use crate::controller::ControllerCore;
 use crate::factory::FactoryOptions;
 use crate::observe::Observed;
-use crate::sync::Arc;
+use crate::sync::{Arc, Mutex};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 /// In seconds. The powers of ten are also boundaries of client-go's work queue histograms.
 const BUCKETS: [f64; 18] =
@@ -21,6 +23,8 @@ pub(super) struct Recorder {
     pub(super) work_duration: Histograms<Arc<str>, 2>,
     pub(super) request_duration: Histograms<&'static str, 1>,
     pub(super) requests: Family<[(&'static str, Cow<'static, str>); 2], Counter>,
+    /// The series of each controller in the first three families.
+    controllers: Mutex<BTreeMap<Arc<str>, [Histogram; 3]>>,
 }
 
 impl Default for Recorder {
@@ -32,6 +36,7 @@ impl Default for Recorder {
             work_duration: Family::new_with_constructor(histogram),
             request_duration: Family::new_with_constructor(histogram),
             requests: Family::default(),
+            controllers: Mutex::default(),
         }
     }
 }
@@ -66,17 +71,37 @@ impl Recorder {
 
     /// Returns a controller's reconcile, queue and work histograms, and creates them if necessary.
     pub(super) fn histograms(&self, controller: &Arc<str>) -> [Histogram; 3] {
-        let label = |name| (name, Arc::clone(controller));
-        let queue = ["controller", "name"].map(label);
-        [
-            self.reconcile_time.get_or_create_owned(&[label("controller")]),
-            self.queue_duration.get_or_create_owned(&queue),
-            self.work_duration.get_or_create_owned(&queue),
-        ]
+        let create = || {
+            let queue = queue_labels(controller);
+            [
+                self.reconcile_time.get_or_create_owned(&[queue[0].clone()]),
+                self.queue_duration.get_or_create_owned(&queue),
+                self.work_duration.get_or_create_owned(&queue),
+            ]
+        };
+        self.controllers.lock().entry(Arc::clone(controller)).or_insert_with(create).clone()
+    }
+
+    /// Removes the histograms of all other controllers, such as those of shards that have moved away.
+    pub(super) fn retain(&self, running: &[Arc<ControllerCore>]) {
+        self.controllers.lock().retain(|name, _| {
+            let stays = running.iter().any(|controller| controller.name() == &**name);
+            if !stays {
+                let queue = queue_labels(name);
+                self.reconcile_time.remove(&[queue[0].clone()]);
+                self.queue_duration.remove(&queue);
+                self.work_duration.remove(&queue);
+            }
+            stays
+        });
     }
 
     fn count_request(&self, method: &'static str, code: Option<u16>) {
         let code = code.map_or("<error>".into(), |code| code.to_string().into());
         self.requests.get_or_create(&[("code", code), ("method", method.into())]).inc();
     }
+}
+
+fn queue_labels(controller: &Arc<str>) -> [(&'static str, Arc<str>); 2] {
+    ["controller", "name"].map(|name| (name, Arc::clone(controller)))
 }

@@ -126,11 +126,11 @@ pub enum Observed<'a> {
         /// The namespace to add to the source.
         namespace: &'a str,
     },
-    /// A controller with `read_own_writes` stopped waiting for a key's writes to reach the caches.
+    /// A controller with `read_own_writes` did not see a key's writes in time, and has asked the caches to catch up.
     OwnWritesTimedOut {
         /// The controller's name.
         controller: &'a str,
-        /// The key, which is reconciled now.
+        /// The key, which is reconciled once they have.
         key: &'a Key,
     },
     /// The cache of an informer that has not been started was read. Reported once per informer.
@@ -144,6 +144,22 @@ pub enum Observed<'a> {
         informers: usize,
         /// How many controllers this stops.
         controllers: usize,
+    },
+    /// A replica acquired a Lease 10 s ago, and does not reconcile yet because caches have not caught up. Reported once.
+    #[non_exhaustive]
+    CachesBehind {
+        /// Those caches, with the reasons.
+        informers: &'a [Lagging],
+    },
+    /// A reconcile has been running for 30 s. Reported again each time its age has doubled.
+    #[non_exhaustive]
+    SlowReconcile {
+        /// The controller's name.
+        controller: &'a str,
+        /// The key.
+        key: &'a Key,
+        /// The time since it started.
+        age: std::time::Duration,
     },
 }
 
@@ -202,6 +218,8 @@ impl Observed<'_> {
             | Observed::OwnWritesTimedOut { .. }
             | Observed::ReadBeforeStart { .. }
             | Observed::FactoryDropped { .. }
+            | Observed::CachesBehind { .. }
+            | Observed::SlowReconcile { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
             Observed::Election { event, .. } => event.is_failure(),
@@ -263,7 +281,11 @@ impl Observed<'_> {
                 "controller of {controller}: namespace {namespace:?} is not reconciled until it is added to {source}"
             ),
             Observed::OwnWritesTimedOut { controller, key } => {
-                write!(f, "controller of {controller}: timed out waiting for the writes of {key} to reach the caches")
+                write!(
+                    f,
+                    "controller of {controller}: timed out waiting for the writes of {key} to reach the caches; \
+                     it is held until they have caught up"
+                )
             }
             Observed::ReadBeforeStart { subject } => write!(
                 f,
@@ -276,6 +298,13 @@ impl Observed<'_> {
                  keep it alive, or call stop() first"
             ),
             Observed::Election { lease, event } => write!(f, "Lease {lease}: {event}"),
+            Observed::CachesBehind { informers } => {
+                f.write_str("not reconciling until the caches have caught up")?;
+                informers.iter().try_for_each(|informer| write!(f, " | {informer}"))
+            }
+            Observed::SlowReconcile { controller, key, age } => {
+                write!(f, "controller of {controller}: the reconcile of {key} has been running for {} s", age.as_secs())
+            }
             Observed::Ignored(line) => f.write_str(line),
         }
     }

@@ -36,6 +36,8 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::OwnWritesTimedOut { .. }
         | Observed::ReadBeforeStart { .. }
         | Observed::FactoryDropped { .. }
+        | Observed::CachesBehind { .. }
+        | Observed::SlowReconcile { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }

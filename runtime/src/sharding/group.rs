@@ -3,9 +3,8 @@
 use super::host::{ManagedFactory, ShardHost};
 use super::options::Sharding;
 use super::poller::{GROUP_LABEL, LeasePoller};
-use super::slot::{Phase, Slot};
+use super::slot::{Phase, ShardFailure, Slot};
 use crate::clock::random_seed;
-use crate::error::Lagging;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
 use crate::sync::Arc;
@@ -19,6 +18,19 @@ use std::mem;
 
 /// Each shard costs a watch, a Lease renewal per retry period, and workers. One replica may have to run them all.
 const MAX_SHARDS: u16 = 256;
+
+/// One shard as this replica sees it, for metrics and the status page.
+#[derive(Clone)]
+#[cfg_attr(not(feature = "http-server"), allow(dead_code))]
+pub(crate) struct ShardStatus {
+    pub(crate) group: Key,
+    pub(crate) index: u16,
+    pub(crate) holder: Option<String>,
+    pub(crate) state: &'static str,
+    pub(crate) is_running: bool,
+    /// The last failed request that keeps this replica from holding the shard.
+    pub(crate) error: Option<String>,
+}
 
 pub(crate) struct ShardGroup {
     host: Box<dyn ShardHost>,
@@ -80,7 +92,7 @@ impl ShardGroup {
             if !assigned.contains(&slot.shard) {
                 slot.leave(now(), drain_timeout);
             }
-            !slot.poll_end(now())
+            !slot.poll_end(now(), drain_timeout)
         });
         for shard in assigned {
             let Some(slot) = self.slots.get_mut(&shard.index()) else {
@@ -127,7 +139,7 @@ impl ShardGroup {
         self.member.iter().for_each(|member| member.handle(Input::Release));
         self.slots.retain(|_, slot| {
             slot.leave(now, timeout);
-            !slot.poll_end(now)
+            !slot.poll_end(now, timeout)
         });
     }
 
@@ -136,7 +148,7 @@ impl ShardGroup {
         self.poller.stop();
         self.member.iter().for_each(|member| member.handle(Input::Abandon));
         for slot in self.slots.values_mut() {
-            slot.abort();
+            slot.abort(Time::ZERO);
             slot.elector.handle(Input::Abandon);
         }
     }
@@ -145,9 +157,9 @@ impl ShardGroup {
         self.slots.is_empty() && self.member.as_ref().is_none_or(|member| member.check().is_err())
     }
 
-    /// True while a shard waits for its work to end, which nothing signals.
+    /// True while a shard waits for its caches or for its work to end, which nothing signals.
     pub(crate) fn needs_polling(&self) -> bool {
-        self.slots.values().any(Slot::is_leaving)
+        self.slots.values().any(|slot| slot.is_leaving() || slot.is_catching_up())
     }
 
     /// The factories of the shards that may still have work running.
@@ -155,11 +167,28 @@ impl ShardGroup {
         self.slots.values().flat_map(|slot| &slot.factory)
     }
 
-    /// An informer that has died, or has not synced within `sync_timeout`.
-    pub(crate) fn failed_informer(&self, now: Time, sync_timeout: Duration) -> Option<Lagging> {
-        self.slots.values().find_map(|slot| {
-            let Phase::Running { since } = slot.phase else { return None };
-            slot.factory.as_ref()?.core().lagging().into_iter().find(|one| one.dead || now.since(since) >= sync_timeout)
+    /// Supervises every shard, and returns the first failure.
+    pub(crate) fn supervise(&mut self, now: Time, sync_timeout: Duration) -> Option<ShardFailure> {
+        self.slots.values_mut().find_map(|slot| slot.supervise(now, sync_timeout))
+    }
+
+    pub(crate) fn statuses(&self) -> impl Iterator<Item = ShardStatus> {
+        let group_error = self.poller.list_error.lock().clone().or_else(|| self.member.as_ref()?.last_error());
+        self.shards.iter().map(move |shard| {
+            let slot = self.slots.get(&shard.index());
+            let (state, is_running) = match slot.map(|slot| slot.phase) {
+                None | Some(Phase::Ended) => ("not assigned", false),
+                Some(Phase::Campaigning) => ("waiting for the Lease", false),
+                Some(Phase::Acquired { .. }) => ("checking for shards of other settings", false),
+                Some(Phase::Running { .. }) if slot.is_some_and(Slot::is_catching_up) => ("catching up", false),
+                Some(Phase::Running { .. }) => ("running", true),
+                Some(Phase::Draining { .. }) => ("handing over", false),
+                Some(Phase::Aborting { .. }) => ("waiting for cancelled reconciles", false),
+            };
+            let error = slot.and_then(|slot| slot.elector.last_error()).or_else(|| group_error.clone());
+            let assignment = self.poller.assignment.lock();
+            let holder = assignment.holder(&assignment.shard_lease(*shard)).map(String::from);
+            ShardStatus { group: self.key().clone(), index: shard.index(), holder, state, is_running, error }
         })
     }
 }

@@ -25,6 +25,8 @@ pub struct LeasePoller {
     pub(super) group: Key,
     pub(super) timing: Timing,
     pub(super) assignment: Mutex<Assignment>,
+    /// Why the last list failed.
+    pub(super) list_error: Mutex<Option<String>>,
     selector: LabelSelector,
     schedule: Mutex<Schedule>,
     clock: Clock,
@@ -63,6 +65,7 @@ impl LeasePoller {
             group,
             timing,
             assignment: Mutex::new(assignment),
+            list_error: Mutex::default(),
             schedule: Mutex::new(Schedule { next_list: Some(Time::ZERO), departed: Vec::new() }),
             clock: factory.clock(),
             observer: factory.observer(),
@@ -106,6 +109,7 @@ impl LeasePoller {
         };
         let leases: Result<Vec<_>, _> =
             result.map_err(|error| error.to_string()).and_then(|list| list.items.iter().map(parse).collect());
+        *self.list_error.lock() = leases.as_ref().err().cloned();
         match leases {
             Ok(leases) => {
                 let mut assignment = self.assignment.lock();

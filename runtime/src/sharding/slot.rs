@@ -5,9 +5,14 @@
 //!                               └──────────┴─► Aborting ─► Ended: the Lease is left to expire
 //!                            Lease lost, or shutdown timeout
 //! ```
+//!
+//! A thread cannot be cancelled, so `Aborting` has a deadline. After it, the whole manager fails.
 
 use super::host::{ManagedFactory, ShardHost};
 use super::poller::LeasePoller;
+use crate::controller::Barrier;
+use crate::error::Lagging;
+use crate::informer::Round;
 use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -15,12 +20,25 @@ use informer_core::leader::Input;
 use informer_core::selector::Shard;
 use informer_core::time::{Duration, Time};
 
+/// How long cancelled reconciles get to return. It is short because the process should exit before another holder starts.
+pub(crate) const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Why a replica cannot keep running a shard.
+pub(crate) enum ShardFailure {
+    /// The shard's informer has died or did not sync.
+    Informer(Lagging),
+    CachesBehind(Vec<Lagging>),
+    /// Cancelled work under this candidate's Lease has not returned.
+    Stuck(Arc<Elector>),
+}
+
 pub(super) struct Slot {
     pub(super) shard: Shard,
     pub(super) elector: Arc<Elector>,
     /// Present from the start of the shard until all of its threads or tasks have ended.
     pub(super) factory: Option<Arc<dyn ManagedFactory>>,
     pub(super) phase: Phase,
+    barrier: Option<Barrier>,
     aborted: Arc<AtomicBool>,
 }
 
@@ -30,13 +48,20 @@ pub(super) enum Phase {
     Acquired { at: Time },
     Running { since: Time },
     Draining { until: Time },
-    Aborting,
+    Aborting { until: Time },
     Ended,
 }
 
 impl Slot {
     pub(super) fn new(shard: Shard, elector: Arc<Elector>) -> Self {
-        Slot { shard, elector, factory: None, phase: Phase::Campaigning, aborted: Arc::new(AtomicBool::new(false)) }
+        Slot {
+            shard,
+            elector,
+            factory: None,
+            phase: Phase::Campaigning,
+            barrier: None,
+            aborted: Arc::new(AtomicBool::new(false)),
+        }
     }
 
     /// Moves towards `Running`.
@@ -52,9 +77,30 @@ impl Slot {
         } else if matches!(self.phase, Phase::Acquired { at } if may_start(at)) {
             let (elector, aborted) = (Arc::clone(&self.elector), Arc::clone(&self.aborted));
             let is_held = move || !aborted.load(Ordering::Acquire) && elector.is_leader();
-            self.factory = Some(host.start_shard(self.shard, Arc::new(is_held)));
+            // Taken first, so that the shard's own first list counts.
+            let round = Round::now();
+            let factory = host.start_shard(self.shard, Arc::new(is_held));
+            (self.barrier, self.factory) = (Some(Barrier::new(factory.core(), round)), Some(factory));
             self.phase = Phase::Running { since: now() };
         }
+    }
+
+    /// Releases the shard's controllers once the caches have caught up, and checks the deadlines.
+    pub(super) fn supervise(&mut self, now: Time, sync_timeout: Duration) -> Option<ShardFailure> {
+        let factory = self.factory.as_ref()?.core();
+        match self.phase {
+            Phase::Running { since } => {
+                let failed = factory.lagging().into_iter().find(|one| one.dead || now.since(since) >= sync_timeout);
+                let behind = self.barrier.as_mut()?.poll(factory, sync_timeout).err();
+                failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
+            }
+            Phase::Aborting { until } => (now >= until).then(|| ShardFailure::Stuck(Arc::clone(&self.elector))),
+            Phase::Campaigning | Phase::Acquired { .. } | Phase::Draining { .. } | Phase::Ended => None,
+        }
+    }
+
+    pub(super) fn is_catching_up(&self) -> bool {
+        self.factory.as_ref().is_some_and(|factory| !factory.core().is_fresh())
     }
 
     /// Begins to hand the shard over. Running reconciles get `timeout` to finish.
@@ -64,12 +110,12 @@ impl Slot {
         }
     }
 
-    /// Cancels the reconciles and refuses their writes.
-    pub(super) fn abort(&mut self) {
-        if matches!(self.phase, Phase::Aborting | Phase::Ended) {
+    /// Cancels the reconciles and refuses their writes. They have to return by `until`.
+    pub(super) fn abort(&mut self, until: Time) {
+        if matches!(self.phase, Phase::Aborting { .. } | Phase::Ended) {
             return;
         }
-        self.phase = Phase::Aborting;
+        self.phase = Phase::Aborting { until };
         self.aborted.store(true, Ordering::Release);
         if let Some(factory) = &self.factory {
             factory.core().abort();
@@ -78,31 +124,38 @@ impl Slot {
     }
 
     pub(super) fn is_leaving(&self) -> bool {
-        matches!(self.phase, Phase::Draining { .. } | Phase::Aborting)
+        matches!(self.phase, Phase::Draining { .. } | Phase::Aborting { .. })
     }
 
     /// Reacts to a lost Lease and continues a handover. Returns true once both the work and the election have ended.
-    pub(super) fn poll_end(&mut self, now: Time) -> bool {
+    pub(super) fn poll_end(&mut self, now: Time, timeout: Duration) -> bool {
         if self.elector.check().is_err() {
-            self.abort();
+            let until = if let Phase::Draining { until } = self.phase { until } else { now + timeout };
+            self.abort(until.max(now + ABORT_TIMEOUT));
         }
         if let Phase::Draining { until } = self.phase
-            && let Some(factory) = self.factory.as_ref().filter(|factory| !factory.core().is_stopping())
+            && let Some(factory) = &self.factory
         {
             // The cache stays current until the last reconcile has returned.
             let controllers = factory.core().controllers();
             controllers.iter().for_each(|controller| controller.stop());
-            if controllers.iter().all(|controller| controller.is_stopped()) {
+            if !factory.core().is_stopping() && controllers.iter().all(|controller| controller.is_stopped()) {
                 factory.request_stop();
-            } else if now >= until {
-                self.abort();
+                // The informer needs a moment to end, even if the timeout is nearly over.
+                self.phase = Phase::Draining { until: until.max(now + ABORT_TIMEOUT) };
+            } else if now >= until && factory.core().lives().count() > 0 {
+                self.abort(now + ABORT_TIMEOUT);
             }
         }
         let has_stopped =
             |factory: &dyn ManagedFactory| factory.core().is_stopping() && factory.core().lives().count() == 0;
         if self.is_leaving() && self.factory.as_deref().is_none_or(has_stopped) {
             // A cancelled reconcile may have a request in flight, so the next holder has to wait.
-            self.elector.handle(if self.phase == Phase::Aborting { Input::Abandon } else { Input::Release });
+            self.elector.handle(if matches!(self.phase, Phase::Aborting { .. }) {
+                Input::Abandon
+            } else {
+                Input::Release
+            });
             (self.phase, self.factory) = (Phase::Ended, None);
         }
         self.phase == Phase::Ended && self.elector.check().is_err()

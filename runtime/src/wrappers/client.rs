@@ -38,6 +38,7 @@ macro_rules! async_client {
         }
 
         $crate::client_api!(async);
+        $crate::__context_ext!();
 
         impl Client {
             /// Creates a client. Connections are opened when they are needed.
@@ -48,7 +49,8 @@ macro_rules! async_client {
             /// that this adapter lacks.
             pub fn connect(config: Config) -> Result<Self, Error> {
                 config.check()?;
-                Ok(Client { connector: Arc::new(Connector::new(config)?), settings: ClientSettings::default() })
+                let settings = $crate::__private::client_settings(&config);
+                Ok(Client { connector: Arc::new(Connector::new(config)?), settings })
             }
 
             /// The configuration of this client.

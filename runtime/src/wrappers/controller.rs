@@ -120,12 +120,12 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Delays a key's next reconcile until this controller's caches contain what its last one wrote, for at most
-                /// `timeout`. This prevents conflicts, and duplicates of children that use `generateName`.
+                /// Delays a key's next reconcile until the caches contain what its earlier ones wrote. This prevents conflicts, and
+                /// duplicates of children that use `generateName`.
                 ///
-                /// It covers writes to single objects through any [`Client`](crate::Client), on the reconciler's own thread or
-                /// task. A write with an unknown outcome delays the key for the whole timeout. So can a write that a cache's
-                /// selector filters out.
+                /// It covers writes through [`cx.client()`](crate::ContextExt::client), and through any other client of the same
+                /// server URL on the reconciler's own thread or task. A cache that lacks a write after `timeout` is brought up to
+                /// date with a consistent read, and the key waits for that. Zero turns the feature off.
                 #[doc(alias = "expectations")]
                 #[must_use]
                 pub fn read_own_writes(mut self, timeout: Duration) -> Self {

@@ -302,6 +302,7 @@ macro_rules! async_factory {
             #[doc(alias = "NewSharedInformerFactoryWithOptions")]
             pub fn with_options(client: Client, mut options: FactoryOptions) -> Self {
                 options.async_runtime = Some(crate::time::RUNTIME);
+                let options = $crate::__private::with_factory_client(options, client.clone());
                 let core = FactoryCore::new(client.config().clone(), options);
                 let inner = Arc::new(AsyncFactory::new(core, crate::time::EXECUTOR, client.connector().clone()));
                 Factory { _owner: Arc::new(Owner(Arc::clone(&inner))), inner, client }
@@ -323,6 +324,19 @@ macro_rules! async_factory {
             #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
             pub async fn synced(&self, within: Duration) -> Result<(), Error> {
                 self.inner.synced(within).await
+            }
+
+            /// Waits until every cache contains all writes that the server had completed before this call.
+            ///
+            /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
+            /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
+            /// [`Error::Stopped`] if the factory has stopped.
+            pub async fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
+                $crate::__private::FactoryCatchUp::new(&self.inner.core)?.wait(&self.inner, timeout).await
             }
 
             /// Stops everything, and waits until all tasks, handler calls and reconciles have ended. Caches stay readable.

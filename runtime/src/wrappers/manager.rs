@@ -114,9 +114,11 @@ macro_rules! manager {
             /// Syncs the caches, acquires the Lease and runs the controllers until SIGTERM, SIGINT or
             /// [`ManagerHandle::stop`]. Then waits for running reconciles, stops the informers and releases the Lease.
             ///
+            /// No reconcile starts until the caches contain every write that was made before the Lease was acquired.
+            ///
             /// # Errors
             ///
-            /// If the caches do not sync, the Lease is lost, an informer panics or the shutdown times out. Exit the
+            /// If the caches do not sync or catch up, the Lease is lost, an informer panics or the shutdown times out. Exit the
             /// process then: a reconciler that ignores cancellation may still be running.
             ///
             /// # Panics
@@ -124,6 +126,7 @@ macro_rules! manager {
             /// Where [`Factory::start`] does.
             #[doc(alias = "Start")]
             pub $($async)? fn run(mut self) -> Result<StopReason, ManagerError> {
+                $crate::__private::before_run(&mut self.core);
                 self.factory.start();
                 let result = loop {
                     match self.core.step() {

@@ -1,11 +1,14 @@
 //! Controller guarantees on every runtime. The including module defines `adapter`, `on_runtime` and `key_source`, and the
-//! macros `reconcile!` (the body of a reconciler) and `wait!` (awaits a call).
+//! macros `reconcile!` (the body of a reconciler), `wait!` (awaits a call) and `background!` (runs a body on a new thread).
+
+#[path = "reconciles/freshness.rs"]
+mod freshness;
 
 use super::adapter::prelude::*;
 use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};
 use super::{key_source, on_runtime};
 use crate::support::{ConfigMap, Log, Widget};
-use informer_sim::{Options, Served, Server};
+use informer_sim::{Fault, Options, Served, Server};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -87,6 +90,14 @@ impl Cluster {
 
     fn delete<T: Object>(&self, name: &str) {
         self.served.with(|server, _| server.delete(&T::resource(), &Key::new("ns", name)).unwrap());
+    }
+
+    fn inject(&self, fault: Fault) {
+        self.served.with(|server, _| server.inject(fault));
+    }
+
+    fn hold_watches<T: Object>(&self) {
+        self.served.with(|server, _| server.hold_watches(&T::resource()).unwrap());
     }
 
     fn sites(&self) -> Controller<Site> {
@@ -305,11 +316,11 @@ fn error_policy_and_rate_limiter_choose_the_delay() {
 
 /// Creates or deletes a child while the caches are held back, and requeues at once. Returns the sizes of the child cache that the
 /// reconciles saw.
-fn reconcile_twice_with_stale_cache(cluster: &Cluster, timeout: Duration) -> Vec<String> {
+fn reconcile_twice_with_stale_cache(cluster: &Cluster) -> Vec<String> {
     let children = cluster.factory.informer::<ConfigMap>();
     let (lister, api, seen) = (children.lister(), cluster.factory.client().api::<ConfigMap>(), Log::default());
     let log = seen.clone();
-    let running = cluster.sites().watches_fn(&children, |_| None).read_own_writes(timeout).start(move |_, _| {
+    let running = cluster.sites().watches_fn(&children, |_| None).read_own_writes(HOUR).start(move |_, _| {
         log.add(lister.len().to_string());
         let (api, first, child) = (api.clone(), log.len() == 1, lister.get(&Key::new("ns", "a")));
         reconcile!({
@@ -326,31 +337,21 @@ fn reconcile_twice_with_stale_cache(cluster: &Cluster, timeout: Duration) -> Vec
     cluster.factory.hold(true);
     running.enqueue(Key::new("ns", "a"));
     until(|| running.counts().requeued == 1);
-    if timeout == HOUR {
-        // The only worker passes the held key on its way to this one.
-        running.enqueue(Key::new("ns", "other"));
-        until(|| running.counts().done >= 1);
-        assert!(!running.is_idle());
-        cluster.factory.hold(false);
-    }
+    // The only worker passes the held key on its way to this one.
+    running.enqueue(Key::new("ns", "other"));
+    until(|| running.counts().done >= 1);
+    assert!(!running.is_idle());
+    cluster.factory.hold(false);
     until(|| running.is_idle());
     seen.lines()
 }
 
 #[test]
 fn read_own_writes_waits_for_a_create_and_a_delete() {
-    with_cluster(|cluster| assert_eq!(reconcile_twice_with_stale_cache(&cluster, HOUR), ["0", "0", "1"]));
+    with_cluster(|cluster| assert_eq!(reconcile_twice_with_stale_cache(&cluster), ["0", "0", "1"]));
     with_cluster(|cluster| {
         cluster.child("a", "");
-        assert_eq!(reconcile_twice_with_stale_cache(&cluster, HOUR), ["1", "1", "0"]);
-    });
-}
-
-#[test]
-fn read_own_writes_gives_up_after_its_timeout() {
-    with_cluster(|cluster| {
-        assert_eq!(reconcile_twice_with_stale_cache(&cluster, Duration::from_millis(100)), ["0", "0"]);
-        assert_eq!(cluster.reported("timed out waiting for the writes of ns/a"), 1);
+        assert_eq!(reconcile_twice_with_stale_cache(&cluster), ["1", "1", "0"]);
     });
 }
 

@@ -47,13 +47,24 @@ pub(super) struct Member<T> {
     pub(super) removed: bool,
     failure: Option<Failure>,
     forbidden: bool,
+    /// The last round of catching up that did not wait for this namespace.
+    skipped: u64,
     reported: NamespaceStatus,
 }
 
 impl<T> Member<T> {
     pub(super) fn new(namespace: Arc<str>, machine: Informer<T>) -> Self {
         let reported = NamespaceStatus::default();
-        Member { namespace, machine, deadline: None, removed: false, failure: None, forbidden: false, reported }
+        Member {
+            namespace,
+            machine,
+            deadline: None,
+            removed: false,
+            failure: None,
+            forbidden: false,
+            skipped: 0,
+            reported,
+        }
     }
 
     pub(super) fn record_failure(&mut self, failure: &Failure) {
@@ -68,19 +79,31 @@ impl<T> Member<T> {
     /// The reflector lists again after a refused watch. Under backpressure, a streaming list becomes an open watch before its
     /// objects are committed.
     pub(super) fn clear_past_failures(&mut self) {
-        if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() {
+        if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() && !self.is_behind() {
             (self.failure, self.forbidden) = (None, false);
         }
     }
 
     /// Returns the status if it differs from the one returned last.
     pub(super) fn take_change(&mut self) -> Option<NamespaceStatus> {
-        let (synced, forbidden) = (self.machine.has_synced(), self.forbidden);
-        let status = NamespaceStatus { synced, forbidden, failure: self.failure.clone() };
+        let synced = self.reported.synced || (self.machine.has_synced() && !self.is_behind());
+        let status = NamespaceStatus { synced, forbidden: self.forbidden, failure: self.failure.clone() };
         (status != self.reported).then(|| {
             self.reported = status.clone();
             status
         })
+    }
+
+    /// Returns the round that the informer may confirm as far as this namespace is concerned.
+    pub(super) fn catch_up_or_skip(&mut self, now: Time, requested: u64) -> u64 {
+        if self.forbidden || (!self.machine.has_synced() && !self.delays_sync(now)) {
+            self.skipped = requested;
+        }
+        self.machine.caught_up().max(self.skipped)
+    }
+
+    fn is_behind(&self) -> bool {
+        self.machine.caught_up() < self.skipped
     }
 
     pub(super) fn delays_sync(&self, now: Time) -> bool {

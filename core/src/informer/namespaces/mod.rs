@@ -49,6 +49,9 @@ pub struct MultiNamespace<T> {
     started: bool,
     wall_clock: Option<(Time, Duration)>,
     phase: Phase,
+    /// The highest `Input::CatchUp`, and the highest that is complete.
+    requested: u64,
+    caught_up: u64,
     changes: VecDeque<(Arc<str>, NamespaceStatus)>,
 }
 
@@ -67,6 +70,8 @@ impl<T> MultiNamespace<T> {
             started: false,
             wall_clock: None,
             phase: Phase::Idle,
+            requested: 0,
+            caught_up: 0,
             changes: VecDeque::new(),
         }
     }
@@ -95,6 +100,7 @@ impl<T> MultiNamespace<T> {
         }
         machine.handle(now, Input::AddHandler { id: BACKPRESSURE, resync: None });
         machine.handle(now, Input::Backlog { id: BACKPRESSURE, full: self.is_held_up() });
+        machine.handle(now, Input::CatchUp(self.requested));
         if self.started {
             machine.handle(now, Input::Start);
         }
@@ -117,6 +123,10 @@ impl<T> MultiNamespace<T> {
                 self.broadcast(now, || Input::Stop);
             }
             Input::Refresh => self.broadcast(now, || Input::Refresh),
+            Input::CatchUp(round) => {
+                self.requested = self.requested.max(round);
+                self.broadcast(now, || Input::CatchUp(round));
+            }
             Input::WallClock(unix) => {
                 self.wall_clock = Some((now, unix));
                 self.broadcast(now, || Input::WallClock(unix));
@@ -188,6 +198,10 @@ impl<T> MultiNamespace<T> {
             } else {
                 break;
             }
+        }
+        if self.caught_up < self.requested && self.has_synced() {
+            let rounds = self.members.values_mut().map(|member| member.catch_up_or_skip(now, self.requested));
+            self.caught_up = self.caught_up.max(rounds.min().unwrap_or(self.requested));
         }
         let phase = self.combined_phase();
         if core::mem::replace(&mut self.phase, phase) != phase {
@@ -283,6 +297,12 @@ impl<T> MultiNamespace<T> {
     /// True once the handlers are attached. It stays true when namespaces are added.
     pub fn has_synced(&self) -> bool {
         self.handlers.has_synced()
+    }
+
+    /// The highest [`Input::CatchUp`] that is complete. A namespace that is forbidden or cannot sync is skipped, and does not
+    /// become ready before it has caught up.
+    pub fn caught_up(&self) -> u64 {
+        self.caught_up
     }
 
     /// True while a handler is full, which pauses every namespace.

@@ -90,6 +90,7 @@ impl<T> InformerSpec<T> {
         config.tuning.watch_silence = Duration::MAX;
         config.tuning.watch_grace = Duration::MAX;
         config.tuning.version_probe = Duration::MAX;
+        config.tuning.catch_up_relist_bytes = u64::MAX;
         Ok(self)
     }
 }

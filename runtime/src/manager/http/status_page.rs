@@ -1,9 +1,10 @@
 //! The status page: why an object is, or is not, being reconciled.
 
-use crate::controller::{ControllerCore, KeyProblem};
+use crate::controller::{ControllerCore, ControllerStatus, KeyProblem};
 use crate::informer::InformerHealth;
 use crate::manager::handle::ManagerHandle;
 use crate::manager::metrics::errors;
+use crate::sharding::ShardStatus;
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
@@ -11,6 +12,9 @@ use std::time::{Duration, Instant};
 const MAX_KEYS: usize = 200;
 /// Per table cell.
 const MAX_CHARS: usize = 1_000;
+
+/// A controller counts as blocked if none of its workers has become free for this long.
+const BLOCKED_AFTER: Duration = Duration::from_secs(1);
 
 const HEAD: &str = concat!(
     "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">",
@@ -22,8 +26,21 @@ const HEAD: &str = concat!(
 pub(super) fn render(manager: &ManagerHandle) -> String {
     let (factory, mut page) = (manager.factory(), Page(HEAD.into()));
     let controllers = manager.gather(|factory| factory.controllers());
+    let statuses: Vec<_> = controllers.iter().map(|controller| (&**controller, controller.status())).collect();
+    let shards = manager.0.shard_statuses.lock().clone();
     page.element("h1", "Operator status");
-    page.element("p", summary(manager));
+    page.element("p", summary(manager, &statuses, &shards));
+    page.table(
+        "Running reconciles",
+        ["Controller", "Key", "Running for"],
+        statuses.iter().flat_map(|(controller, status)| {
+            status
+                .running
+                .iter()
+                .take(MAX_KEYS)
+                .map(|(key, age)| [controller.name().into(), key.to_string(), seconds(*age)])
+        }),
+    );
 
     let problems: Vec<_> = controllers.iter().map(|one| (one.name(), one.problems(MAX_KEYS + 1))).collect();
     page.table(
@@ -37,9 +54,7 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
     page.table(
         "Controllers",
         ["Name", "State", "Queued", "Delayed", "Busy workers", "Longest running", "Reconciles", "Errors"],
-        controllers
-            .iter()
-            .map(|controller| controller_row(controller, manager.is_leader() || controller.shard.is_some())),
+        statuses.iter().map(|(controller, status)| controller_row(controller, status)),
     );
     page.table(
         "Informers",
@@ -57,19 +72,64 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
             [elector.key().to_string(), elector.identity().into(), leader, elector.last_error().unwrap_or_default()]
         }),
     );
+    if !shards.is_empty() {
+        page.table(
+            "Shards",
+            ["Group", "Shard", "Holder", "On this replica", "Last error"],
+            shards.into_iter().map(shard_row),
+        );
+    }
     page.0
 }
 
-fn summary(manager: &ManagerHandle) -> &'static str {
+fn summary(
+    manager: &ManagerHandle,
+    controllers: &[(&ControllerCore, ControllerStatus)],
+    shards: &[ShardStatus],
+) -> String {
     if manager.stop_reason().is_some() || !manager.is_healthy() {
-        "This replica is stopping and starts no more reconciles."
+        return "This replica is stopping and starts no more reconciles.".into();
     } else if !manager.is_ready() {
-        "This replica does not reconcile until all informers have synced."
-    } else if !manager.is_leader() && manager.0.shards.lock().is_empty() {
-        "This replica is a standby and does not reconcile. Failing keys are listed on the leader's page."
-    } else {
-        "This replica is reconciling."
+        return "This replica does not reconcile until all informers have synced.".into();
     }
+    let assigned: Vec<_> =
+        controllers.iter().filter(|(controller, _)| manager.is_leader() || controller.shard.is_some()).collect();
+    let stalls: Vec<_> = assigned.iter().filter_map(|(controller, status)| stall(controller, status)).collect();
+    let state = if assigned.is_empty() && !shards.is_empty() {
+        "runs no shard and does not reconcile."
+    } else if assigned.is_empty() && !manager.is_leader() {
+        "is a standby and does not reconcile. Failing keys are listed on the leader's page."
+    } else if assigned.is_empty() {
+        "has no running controller."
+    } else if stalls.len() == assigned.len() {
+        "cannot start a reconcile."
+    } else if !stalls.is_empty() {
+        "cannot start a reconcile in some controllers."
+    } else {
+        "is reconciling."
+    };
+    let error = shards.iter().find_map(|shard| shard.error.clone()).or_else(|| manager.elector()?.last_error());
+    let error = error.map(|error| format!(" A Lease request failed: {error}")).unwrap_or_default();
+    format!("This replica {state}{}{error}", stalls.concat())
+}
+
+/// A sentence on why the controller cannot start a reconcile, if it cannot.
+fn stall(controller: &ControllerCore, status: &ControllerStatus) -> Option<String> {
+    let reason = inactive_state(controller, status).or_else(|| {
+        let (_, age) =
+            status.running.last().filter(|(_, age)| status.active == status.workers && *age >= BLOCKED_AFTER)?;
+        Some(format!("every worker has been busy for at least {}", seconds(*age)))
+    })?;
+    Some(format!(" {}: {reason}.", controller.name()))
+}
+
+fn inactive_state(controller: &ControllerCore, status: &ControllerStatus) -> Option<String> {
+    if controller.is_stopping() { Some("stopped".into()) } else { status.paused.clone() }
+}
+
+fn shard_row(shard: ShardStatus) -> [String; 5] {
+    let holder = shard.holder.unwrap_or_else(|| if shard.error.is_some() { "unknown" } else { "none" }.into());
+    [shard.group.to_string(), shard.index.to_string(), holder, shard.state.into(), shard.error.unwrap_or_default()]
 }
 
 fn problem_row(controller: &str, problem: &KeyProblem) -> [String; 6] {
@@ -78,17 +138,10 @@ fn problem_row(controller: &str, problem: &KeyProblem) -> [String; 6] {
     [controller.into(), key.to_string(), trigger.clone(), attempts.to_string(), message.clone(), retry]
 }
 
-fn controller_row(controller: &ControllerCore, is_leader: bool) -> [String; 8] {
-    let status = controller.status();
-    let state = match (controller.is_stopping(), status.started, is_leader) {
-        (true, _, _) => "stopped",
-        (false, false, _) => "waiting for informers",
-        (false, true, false) => "standby",
-        (false, true, true) => "running",
-    };
+fn controller_row(controller: &ControllerCore, status: &ControllerStatus) -> [String; 8] {
     [
         controller.name().into(),
-        state.into(),
+        inactive_state(controller, status).unwrap_or_else(|| "running".into()),
         status.depth.to_string(),
         status.delayed.to_string(),
         format!("{} of {}", status.active, status.workers),

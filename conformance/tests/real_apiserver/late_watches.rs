@@ -1,0 +1,96 @@
+//! [`LateWatches`]: an HTTP proxy that can hold back watch responses, and passes all other requests at once.
+
+use informer_blocking::Config;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
+use std::thread::{sleep, spawn};
+use std::time::Duration;
+
+pub(crate) struct LateWatches {
+    pub(crate) config: Config,
+    state: Arc<State>,
+}
+
+struct State {
+    upstream: Config,
+    /// The request lines so far.
+    requests: Mutex<Vec<String>>,
+    /// Watches with a lower index in `requests` are held.
+    held_below: AtomicUsize,
+}
+
+impl LateWatches {
+    /// Adds the credentials of `upstream` to every request.
+    pub(crate) fn to(upstream: Config, namespace: &str) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        config.namespace = namespace.into();
+        let state = Arc::new(State { upstream, requests: Mutex::default(), held_below: AtomicUsize::new(0) });
+        let weak = Arc::downgrade(&state);
+        spawn(move || {
+            while let (Ok((client, _)), Some(state)) = (listener.accept(), weak.upgrade()) {
+                spawn(move || forward(&client, &state));
+            }
+        });
+        LateWatches { config, state }
+    }
+
+    /// Holds all watches except those of Leases.
+    pub(crate) fn hold(&self) {
+        self.state.held_below.store(usize::MAX, SeqCst);
+    }
+
+    /// Holds only the watches that are already open.
+    pub(crate) fn hold_open(&self) {
+        self.state.held_below.store(self.requests().len(), SeqCst);
+    }
+
+    pub(crate) fn release(&self) {
+        self.state.held_below.store(0, SeqCst);
+    }
+
+    pub(crate) fn requests(&self) -> Vec<String> {
+        self.state.requests.lock().unwrap().clone()
+    }
+}
+
+impl Drop for LateWatches {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+/// Serves one request.
+fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
+    let mut reader = BufReader::new(client);
+    let head: Vec<_> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let Some(request) = head.first() else { return Ok(()) };
+    let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.unwrap_or(0)];
+    reader.read_exact(&mut body)?;
+    let index = {
+        let mut requests = state.requests.lock().unwrap();
+        requests.push(request.clone());
+        requests.len() - 1
+    };
+
+    let (config, server) = (&state.upstream, &state.upstream.server);
+    let name = server.host().to_string().try_into().unwrap();
+    let session = rustls::ClientConnection::new(config.tls_config().unwrap().unwrap(), name).unwrap();
+    let mut upstream = rustls::StreamOwned::new(session, TcpStream::connect((server.host(), server.port()))?);
+    upstream.sock.set_nodelay(true).and(client.set_nodelay(true))?;
+    let token = config.authorization(false).unwrap().unwrap();
+    let head = format!("{}\r\nconnection: close\r\nauthorization: {}\r\n\r\n", head.join("\r\n"), token.expose());
+    upstream.write_all(&[head.as_bytes(), &body].concat())?;
+
+    let (is_watch, mut chunk) = (request.contains("watch=true") && !request.contains("/leases"), [0; 16_384]);
+    while let length @ 1.. = upstream.read(&mut chunk)? {
+        while is_watch && index < state.held_below.load(SeqCst) {
+            sleep(Duration::from_millis(5));
+        }
+        client.write_all(&chunk[..length])?;
+    }
+    Ok(())
+}

@@ -1,0 +1,260 @@
+//! [`Admission`]: decides whether a queued key runs, is held, or is dropped.
+//!
+//! ```text
+//! queue ─► paused? ─► shard ─► namespace ─► own writes ─► decodes ─► run
+//!   ▲                   └─ dropped ─┤            │           │
+//!   └──────── the reason ends ──────┴─── held ───┴───────────┘
+//! ```
+//!
+//! While the whole controller is paused, keys stay in the queue. A key that is held on its own leaves the queue, keeps its
+//! backoff and occupies no worker.
+
+#[cfg(test)]
+mod model;
+mod writes;
+
+pub use writes::Evidence;
+
+use super::dispatch::{Controller, Run};
+use crate::object::Key;
+use crate::queue::Priority;
+use crate::time::{Duration, Time};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::{fmt, mem};
+use writes::OwnWrites;
+
+/// Why an enqueued key is not reconciled yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HoldReason {
+    /// A source has not delivered its initial state.
+    Starting,
+    /// The Lease is not held, or the controller was aborted.
+    NotLeader,
+    /// The caches may lack writes from before the Lease was acquired.
+    CachesBehind,
+    /// A multi-namespace source has no usable cache of the key's namespace.
+    Namespace,
+    /// A cache may lack a write of an earlier reconcile of the key.
+    OwnWrites,
+    /// The newest version of the object does not decode.
+    Undecodable,
+}
+
+impl fmt::Display for HoldReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            HoldReason::Starting => "waiting for informers",
+            HoldReason::NotLeader => "standby",
+            HoldReason::CachesBehind => "waiting for the caches to catch up",
+            HoldReason::Namespace => {
+                "not reconciled, because a namespace it needs is forbidden, not synced or not watched in a source"
+            }
+            HoldReason::OwnWrites => "waiting for its last writes to reach the caches",
+            HoldReason::Undecodable => "not reconciled, because the object cannot be decoded; the log names the field",
+        })
+    }
+}
+
+/// Why an enqueued key is not reconciled at all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DropReason {
+    /// It belongs to another shard.
+    OtherShard,
+    /// The primary informer does not watch its namespace. Adding the namespace enqueues its objects.
+    NamespaceNotWatched,
+}
+
+/// What happened to a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyEvent {
+    /// It is held for a new reason.
+    Held(HoldReason),
+    /// It left the controller.
+    Dropped(DropReason),
+    /// Its writes did not arrive in time, so the caches were asked to catch up.
+    WritesTimedOut,
+}
+
+/// The conditions that apply to all keys.
+#[derive(Clone, Copy, Debug)]
+pub struct Conditions {
+    /// Every source has delivered its initial state.
+    pub synced: bool,
+    /// The Lease is held, if there is one, and the controller was not aborted.
+    pub leading: bool,
+    /// The caches contain every write from before the Lease was acquired.
+    pub fresh: bool,
+}
+
+impl Conditions {
+    /// Why no key may run, if none may.
+    pub fn hold_reason(self) -> Option<HoldReason> {
+        let checks = [
+            (self.synced, HoldReason::Starting),
+            (self.leading, HoldReason::NotLeader),
+            (self.fresh, HoldReason::CachesBehind),
+        ];
+        checks.into_iter().find(|(is_met, _)| !is_met).map(|(_, reason)| reason)
+    }
+}
+
+/// The caches that a controller's reconciles read. After a change, call [`Admission::recheck`].
+pub trait Caches {
+    /// One write that one cache should receive.
+    type Write;
+
+    /// True if the key may belong to another shard.
+    fn is_outside_shard(&self, key: &Key) -> bool;
+    /// True if every source has a usable cache of the key's namespace. A key that runs is the last one asked about.
+    fn is_namespace_ready(&mut self, key: &Key) -> bool;
+    /// True if the primary informer watches the key's namespace.
+    fn is_namespace_watched(&self, key: &Key) -> bool;
+    /// True if the key's object does not decode, and the reconciler does not handle that.
+    fn is_undecodable(&self, key: &Key) -> bool;
+    /// True if the cache is known to reflect the write.
+    fn contains(&self, write: &Self::Write) -> bool;
+    /// Asks the cache to catch up with the server. Once it has, it [contains](Self::contains) the write.
+    fn catch_up(&self, write: &mut Self::Write);
+}
+
+enum Decision {
+    Run,
+    Hold(HoldReason),
+    Drop(DropReason),
+}
+
+/// The held keys of one controller, and the writes that they wait for.
+pub struct Admission<W> {
+    /// With their triggers. A key has one reason at a time.
+    held: BTreeMap<HoldReason, BTreeMap<Key, u16>>,
+    to_recheck: BTreeSet<HoldReason>,
+    writes: OwnWrites<W>,
+    events: Vec<(Key, KeyEvent)>,
+}
+
+impl<W> Admission<W> {
+    /// A cache that lacks a write after `write_timeout` is asked to catch up.
+    pub fn new(write_timeout: Duration) -> Self {
+        let (held, to_recheck, events) = Default::default();
+        Admission { held, to_recheck, writes: OwnWrites::new(write_timeout), events }
+    }
+
+    /// Returns the next run of `controller`, after releasing, holding and dropping keys as necessary.
+    pub fn next(
+        &mut self,
+        now: Time,
+        controller: &mut Controller,
+        conditions: Conditions,
+        caches: &mut impl Caches<Write = W>,
+    ) -> Option<Run> {
+        if conditions.synced {
+            controller.open();
+        }
+        if conditions.hold_reason().is_some() {
+            return None;
+        }
+        if self.writes.tick(now, caches) {
+            self.recheck(HoldReason::OwnWrites);
+        }
+        let known_events = self.events.len();
+        while let Some(reason) = self.to_recheck.pop_first() {
+            let mut keys = self.held.remove(&reason).unwrap_or_default();
+            keys.retain(|key, trigger| {
+                let stays = matches!(self.decide(now, key, caches), Decision::Hold(new) if new == reason);
+                if !stays {
+                    // A whole namespace is a backlog, like an initial list.
+                    let priority = if reason == HoldReason::Namespace { Priority::Low } else { Priority::Normal };
+                    controller.enqueue_from(now, key.clone(), priority, *trigger);
+                }
+                stays
+            });
+            self.held.insert(reason, keys);
+        }
+        let run = controller.next_if(now, |key, trigger| self.admit(now, key, trigger, caches));
+        for (key, event) in &self.events[known_events..] {
+            if matches!(event, KeyEvent::Dropped(_)) {
+                controller.forget(key);
+            }
+        }
+        run
+    }
+
+    fn admit(&mut self, now: Time, key: &Key, trigger: u16, caches: &mut impl Caches<Write = W>) -> bool {
+        let before = self.held.iter_mut().find_map(|(reason, keys)| Some((*reason, keys.remove(key)?)));
+        match self.decide(now, key, caches) {
+            Decision::Run => return true,
+            Decision::Hold(reason) => {
+                self.held.entry(reason).or_default().insert(key.clone(), before.map_or(trigger, |(_, first)| first));
+                if before.is_none_or(|(old, _)| old != reason) {
+                    self.events.push((key.clone(), KeyEvent::Held(reason)));
+                }
+            }
+            Decision::Drop(reason) => self.events.push((key.clone(), KeyEvent::Dropped(reason))),
+        }
+        false
+    }
+
+    fn decide(&mut self, now: Time, key: &Key, caches: &mut impl Caches<Write = W>) -> Decision {
+        if caches.is_outside_shard(key) {
+            Decision::Drop(DropReason::OtherShard)
+        } else if !caches.is_namespace_ready(key) {
+            match caches.is_namespace_watched(key) {
+                true => Decision::Hold(HoldReason::Namespace),
+                false => Decision::Drop(DropReason::NamespaceNotWatched),
+            }
+        } else if self.writes.holds(now, key, caches, &mut self.events) {
+            Decision::Hold(HoldReason::OwnWrites)
+        } else if caches.is_undecodable(key) {
+            Decision::Hold(HoldReason::Undecodable)
+        } else {
+            Decision::Run
+        }
+    }
+
+    /// Has [`next`](Self::next) check the keys that are held for `reason` again. Returns false if there are none.
+    pub fn recheck(&mut self, reason: HoldReason) -> bool {
+        let any = self.held(reason).len() > 0;
+        if any {
+            self.to_recheck.insert(reason);
+        }
+        any
+    }
+
+    /// Like [`recheck`](Self::recheck), for one key.
+    pub fn recheck_key(&mut self, now: Time, controller: &mut Controller, key: &Key, reason: HoldReason) -> bool {
+        let trigger = self.held.get_mut(&reason).and_then(|keys| keys.remove(key));
+        trigger.is_some_and(|trigger| controller.enqueue_from(now, key.clone(), Priority::Normal, trigger))
+    }
+
+    /// A write on behalf of `key` is about to be sent. It may outlast the reconcile.
+    pub fn write_started(&mut self, key: &Key) {
+        self.writes.started(key);
+    }
+
+    /// A started write has ended, and these caches should receive it. Follow it with [`recheck_key`](Self::recheck_key).
+    pub fn write_ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, Evidence)>) {
+        self.writes.ended(now, key, expected);
+    }
+
+    /// The caches are known to contain every write that has ended.
+    pub fn forget_writes(&mut self) {
+        self.writes.forget();
+        self.recheck(HoldReason::OwnWrites);
+    }
+
+    /// When to call [`next`](Self::next) again, if the controller is not paused.
+    pub fn deadline(&self) -> Option<Time> {
+        if self.to_recheck.is_empty() { self.writes.deadline() } else { Some(Time::ZERO) }
+    }
+
+    /// The keys that are held on their own for `reason`, with their triggers.
+    pub fn held(&self, reason: HoldReason) -> impl ExactSizeIterator<Item = (&Key, &u16)> {
+        self.held.get(&reason).map(BTreeMap::iter).unwrap_or_default()
+    }
+
+    /// Takes the events since the last call.
+    pub fn take_events(&mut self) -> Vec<(Key, KeyEvent)> {
+        mem::take(&mut self.events)
+    }
+}

@@ -1,0 +1,214 @@
+//! A seeded model of all admission rules together.
+
+use super::*;
+use crate::controller::{ControllerConfig, Verdict};
+use crate::rng::Rng;
+use core::cell::RefCell;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+const OPEN: Conditions = Conditions { synced: true, leading: true, fresh: true };
+const PER_KEY: [HoldReason; 3] = [HoldReason::Namespace, HoldReason::OwnWrites, HoldReason::Undecodable];
+const EVIDENCE: [Evidence; 4] = [Evidence::Event, Evidence::MaybeFiltered, Evidence::Applied, Evidence::Unknown];
+
+#[derive(Default)]
+struct World {
+    other_shard: BTreeSet<Key>,
+    unready: BTreeSet<Key>,
+    unwatched: BTreeSet<Key>,
+    undecodable: BTreeSet<Key>,
+    missing: BTreeMap<u64, Key>,
+    in_flight: Vec<Key>,
+    asked: RefCell<BTreeSet<u64>>,
+}
+
+impl Caches for World {
+    type Write = u64;
+
+    fn is_outside_shard(&self, key: &Key) -> bool {
+        self.other_shard.contains(key)
+    }
+    fn is_namespace_ready(&mut self, key: &Key) -> bool {
+        !self.applies(HoldReason::Namespace, key)
+    }
+    fn is_namespace_watched(&self, key: &Key) -> bool {
+        !self.unwatched.contains(key)
+    }
+    fn is_undecodable(&self, key: &Key) -> bool {
+        self.undecodable.contains(key)
+    }
+    fn contains(&self, write: &u64) -> bool {
+        !self.missing.contains_key(write)
+    }
+    fn catch_up(&self, write: &mut u64) {
+        assert!(self.asked.borrow_mut().insert(*write), "asked twice");
+    }
+}
+
+impl World {
+    fn applies(&self, reason: HoldReason, key: &Key) -> bool {
+        match reason {
+            HoldReason::Namespace => self.unready.contains(key) || self.unwatched.contains(key),
+            HoldReason::OwnWrites => self.missing.values().chain(&self.in_flight).any(|other| other == key),
+            HoldReason::Undecodable => self.undecodable.contains(key),
+            HoldReason::Starting | HoldReason::NotLeader | HoldReason::CachesBehind => false,
+        }
+    }
+}
+
+struct Model {
+    now: Time,
+    world: World,
+    conditions: Conditions,
+    controller: Controller,
+    admission: Admission<u64>,
+    /// Enqueued, and neither run nor dropped since.
+    owed: BTreeSet<Key>,
+    running: Vec<Run>,
+    events: Vec<KeyEvent>,
+}
+
+impl Model {
+    fn new(seed: u64) -> Self {
+        Model {
+            now: Time::ZERO,
+            world: World::default(),
+            conditions: OPEN,
+            controller: Controller::new(ControllerConfig::new(seed).workers(2)),
+            admission: Admission::new(TIMEOUT),
+            owed: BTreeSet::new(),
+            running: Vec::new(),
+            events: Vec::new(),
+        }
+    }
+
+    fn enqueue(&mut self, key: Key) {
+        self.owed.insert(key.clone());
+        self.controller.enqueue(self.now, key);
+    }
+
+    fn start_write(&mut self, key: Key) {
+        self.admission.write_started(&key);
+        self.world.in_flight.push(key);
+    }
+
+    fn end_write(&mut self, id: u64, evidence: Evidence) {
+        let Some(key) = self.world.in_flight.pop() else { return };
+        self.admission.write_ended(self.now, &key, [(id, evidence)]);
+        self.admission.recheck_key(self.now, &mut self.controller, &key, HoldReason::OwnWrites);
+        self.world.missing.insert(id, key);
+    }
+
+    fn catch_up(&mut self) {
+        self.world.missing.retain(|write, _| !self.world.asked.borrow().contains(write));
+        self.admission.recheck(HoldReason::OwnWrites);
+    }
+
+    fn finish(&mut self, verdict: Verdict) {
+        if let Some(run) = self.running.pop() {
+            self.controller.finished(self.now, run, verdict);
+        }
+    }
+
+    fn dispatch_and_check(&mut self) {
+        let Conditions { synced, leading, fresh } = self.conditions;
+        let is_open = synced && leading && fresh;
+        while let Some(run) = self.admission.next(self.now, &mut self.controller, self.conditions, &mut self.world) {
+            assert!(is_open && !self.world.other_shard.contains(run.key()));
+            assert!(!PER_KEY.iter().any(|reason| self.world.applies(*reason, run.key())));
+            self.owed.remove(run.key());
+            self.running.push(run);
+        }
+        for (key, event) in self.admission.take_events() {
+            self.events.push(event);
+            assert!(match event {
+                KeyEvent::Dropped(DropReason::OtherShard) => self.world.other_shard.contains(&key),
+                KeyEvent::Dropped(DropReason::NamespaceNotWatched) => self.world.unwatched.contains(&key),
+                KeyEvent::Held(reason) => self.world.applies(reason, &key),
+                KeyEvent::WritesTimedOut => self.world.applies(HoldReason::OwnWrites, &key),
+            });
+            if matches!(event, KeyEvent::Dropped(_)) {
+                assert_eq!(self.controller.queue().retries(&key), 0);
+                self.owed.remove(&key);
+            }
+        }
+        for key in &self.owed {
+            let mut reasons =
+                PER_KEY.iter().filter(|reason| self.admission.held(**reason).any(|(held, _)| held == key));
+            match reasons.next() {
+                Some(reason) => assert!(!is_open || self.world.applies(*reason, key), "{key} is held without cause"),
+                None => assert!(self.controller.unfinished().any(|queued| queued == key), "{key} was lost"),
+            }
+            assert_eq!(reasons.next(), None);
+        }
+        assert!(!is_open || self.running.len() == 2 || self.controller.queue().is_empty());
+    }
+}
+
+#[test]
+fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..200 {
+        let (mut rng, mut model) = (Rng::new(seed), Model::new(seed));
+        model.conditions.synced = false;
+        for step in 0..300 {
+            let key = Key::new("ns", ["a", "b", "c", "d", "e"][rng.below(5) as usize]);
+            let fails = rng.below(4) == 0;
+            let set = |keys: &mut BTreeSet<Key>| _ = if fails { keys.insert(key.clone()) } else { keys.remove(&key) };
+            match rng.below(18) {
+                0 => model.conditions = Conditions { synced: true, leading: !fails, fresh: rng.below(4) > 0 },
+                1 => set(&mut model.world.other_shard),
+                which @ (2 | 3) => {
+                    set(if which == 2 { &mut model.world.unready } else { &mut model.world.unwatched });
+                    model.admission.recheck(HoldReason::Namespace);
+                }
+                4 => {
+                    set(&mut model.world.undecodable);
+                    model.admission.recheck_key(model.now, &mut model.controller, &key, HoldReason::Undecodable);
+                }
+                5 => model.start_write(key),
+                6 | 7 => model.end_write(step, EVIDENCE[rng.below(4) as usize]),
+                8 => model.catch_up(),
+                9 => model.now = model.now + rng.span(2 * TIMEOUT),
+                10..=12 => model.finish(if fails { Verdict::Retry("failed".into()) } else { Verdict::Done }),
+                _ => model.enqueue(key),
+            }
+            model.dispatch_and_check();
+        }
+
+        // The faults end, but a write still arrives only if its cache is asked to catch up.
+        (300..600).for_each(|id| model.end_write(id, Evidence::Event));
+        let World { missing, asked, .. } = mem::take(&mut model.world);
+        (model.world, model.conditions) = (World { missing, asked, ..World::default() }, OPEN);
+        PER_KEY.iter().for_each(|reason| _ = model.admission.recheck(*reason));
+        for _ in 0..20 {
+            model.now = model.now + Duration::from_secs(30);
+            model.finish(Verdict::Done);
+            model.catch_up();
+            model.dispatch_and_check();
+        }
+        assert!(model.owed.is_empty() && model.admission.writes.is_empty(), "seed {seed}: {:?}", model.owed);
+        seen.extend(model.events.iter().map(|event| alloc::format!("{event:?}")));
+    }
+    assert_eq!(seen.len(), 6, "{seen:?}");
+}
+
+#[test]
+fn own_write_evidence_sets_when_the_cache_is_asked_to_catch_up() {
+    for (evidence, millis) in EVIDENCE.into_iter().zip([5_000, 250, 0, 5_000]) {
+        let (mut model, key) = (Model::new(1), Key::new("ns", "a"));
+        model.start_write(key.clone());
+        model.end_write(1, evidence);
+        model.enqueue(key);
+        model.dispatch_and_check();
+        if model.world.asked.borrow().is_empty() {
+            model.now = model.admission.deadline().unwrap();
+            model.dispatch_and_check();
+        }
+        assert_eq!((model.now, model.world.asked.borrow().len()), (Time::from_millis(millis), 1));
+        assert_eq!(model.events.contains(&KeyEvent::WritesTimedOut), millis == 5_000);
+        assert_eq!((model.running.len(), model.admission.deadline()), (0, None));
+        model.catch_up();
+        model.dispatch_and_check();
+        assert_eq!(model.running.len(), 1);
+    }
+}

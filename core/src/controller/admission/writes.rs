@@ -1,0 +1,140 @@
+//! The writes of each key that the caches may still lack. Time alone never removes one.
+
+use super::{Caches, KeyEvent};
+use crate::object::Key;
+use crate::time::{Duration, Time};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+/// Long enough for the event of a healthy watch.
+const FILTERED_DELAY: Duration = Duration::from_millis(250);
+
+/// How often the writes of keys that were not enqueued again are freed.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What a write's response says about the event that a cache will receive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// The event will arrive and can be recognised.
+    Event,
+    /// The event can be recognised, but a selector may filter it out.
+    MaybeFiltered,
+    /// The write was applied, but its events cannot be recognised.
+    Applied,
+    /// The write may have been applied, or may still be.
+    Unknown,
+}
+
+struct Expected<W> {
+    write: W,
+    /// When to ask the cache to catch up; `None` once it was asked.
+    due: Option<Time>,
+    evidence: Evidence,
+}
+
+struct OfKey<W> {
+    in_flight: usize,
+    /// In order. They are removed together, because an object's absence only counts after its creation has arrived.
+    expected: Vec<Expected<W>>,
+}
+
+pub(super) struct OwnWrites<W> {
+    timeout: Duration,
+    keys: BTreeMap<Key, OfKey<W>>,
+    deadline: Option<Time>,
+    next_sweep: Time,
+}
+
+impl<W> OwnWrites<W> {
+    pub(super) fn new(timeout: Duration) -> Self {
+        OwnWrites { timeout, keys: BTreeMap::new(), deadline: None, next_sweep: Time::ZERO }
+    }
+
+    pub(super) fn started(&mut self, key: &Key) {
+        self.keys.entry(key.clone()).or_insert(OfKey { in_flight: 0, expected: Vec::new() }).in_flight += 1;
+    }
+
+    pub(super) fn ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, Evidence)>) {
+        let Some(writes) = self.keys.get_mut(key) else { return };
+        writes.in_flight -= 1;
+        writes.expected.extend(expected.into_iter().map(|(write, evidence)| {
+            let delay = match evidence {
+                Evidence::Event | Evidence::Unknown => self.timeout,
+                Evidence::MaybeFiltered => self.timeout.min(FILTERED_DELAY),
+                Evidence::Applied => Duration::ZERO,
+            };
+            Expected { write, due: Some(now + delay), evidence }
+        }));
+    }
+
+    /// Returns true if a cache may lack a write of the key.
+    pub(super) fn holds(
+        &mut self,
+        now: Time,
+        key: &Key,
+        caches: &impl Caches<Write = W>,
+        events: &mut Vec<(Key, KeyEvent)>,
+    ) -> bool {
+        let Some(writes) = self.keys.get_mut(key) else { return false };
+        let check = writes.check(now, caches);
+        if check.timed_out {
+            events.push((key.clone(), KeyEvent::WritesTimedOut));
+        }
+        self.deadline = self.deadline.into_iter().chain(check.due).min();
+        if !check.is_missing {
+            self.keys.remove(key);
+        }
+        check.is_missing
+    }
+
+    /// Returns true if the held keys have to be checked again.
+    pub(super) fn tick(&mut self, now: Time, caches: &impl Caches<Write = W>) -> bool {
+        if self.deadline.take_if(|deadline| *deadline <= now).is_some() {
+            return true;
+        }
+        let sweeps = now >= self.next_sweep;
+        if sweeps {
+            self.next_sweep = now + SWEEP_INTERVAL;
+            self.keys.retain(|_, writes| writes.check(now, caches).is_missing);
+        }
+        sweeps
+    }
+
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.deadline
+    }
+
+    pub(super) fn forget(&mut self) {
+        self.keys.values_mut().for_each(|writes| writes.expected.clear());
+    }
+
+    #[cfg(test)]
+    pub(super) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+}
+
+struct Check {
+    is_missing: bool,
+    timed_out: bool,
+    due: Option<Time>,
+}
+
+impl<W> OfKey<W> {
+    /// Also asks the caches whose time is up to catch up.
+    fn check(&mut self, now: Time, caches: &impl Caches<Write = W>) -> Check {
+        let mut check = Check { is_missing: self.in_flight > 0, timed_out: false, due: None };
+        for expected in self.expected.iter_mut().filter(|expected| !caches.contains(&expected.write)) {
+            if expected.due.take_if(|due| *due <= now).is_some() {
+                check.timed_out |= matches!(expected.evidence, Evidence::Event | Evidence::Unknown);
+                caches.catch_up(&mut expected.write);
+                if caches.contains(&expected.write) {
+                    continue;
+                }
+            }
+            check.is_missing = true;
+            check.due = check.due.into_iter().chain(expected.due).min();
+        }
+        check
+    }
+}

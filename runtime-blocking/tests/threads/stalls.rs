@@ -1,0 +1,94 @@
+//! A replica that cannot reconcile says so, and does not keep a shard for ever.
+
+use crate::endpoints::{get, options};
+use crate::support::*;
+use informer_blocking::prelude::*;
+use informer_blocking::{ManagerError, ManagerHandle, StopReason};
+use informer_sim::{Fault, Served};
+use std::sync::{Arc, RwLock};
+use std::thread::{self, JoinHandle};
+
+struct Replica {
+    handle: ManagerHandle,
+    run: JoinHandle<Result<StopReason, ManagerError>>,
+}
+
+impl Replica {
+    /// Has two shards of one worker each. Reconciles block while `gate` is locked.
+    fn start(served: &Served, identity: &str, gate: &Arc<RwLock<()>>) -> Self {
+        let options = options().status_page(true).shutdown_timeout(Duration::from_millis(200));
+        let (mut manager, gate) = (Manager::new(client(&served.url()), options).unwrap(), Arc::clone(gate));
+        let [lease, renew, retry] = [4_000, 3_000, 50].map(Duration::from_millis);
+        let setup = move |maps, _| {
+            let gate = Arc::clone(&gate);
+            Controller::new(maps).workers(1).start(move |_, _| Ok(gate.read().map(|_| Outcome::done()).unwrap()));
+        };
+        manager
+            .sharded(Sharding::new("maps", 2).identity(identity).timing(lease, renew, retry), impatient, setup)
+            .unwrap();
+        Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) }
+    }
+
+    fn shows(&self, path: &str, text: &str, times: usize) {
+        eventually(text, || get(&self.handle, path).1.matches(text).count() == times);
+    }
+
+    fn stop(self) {
+        self.handle.stop();
+        self.run.join().unwrap().unwrap();
+    }
+}
+
+fn filled() -> Served {
+    let served = serve(server());
+    (0..20).for_each(|number| put_in(&served, "web", &format!("map-{number}"), "1"));
+    served
+}
+
+fn refuse_leases(served: &Served) {
+    served.with(|server, _| server.inject(Fault::fail(403).resource("leases").always()));
+}
+
+#[test]
+fn blocked_reconciles_are_shown_and_fail_the_manager_at_a_handover() {
+    let (served, gate) = (filled(), Arc::new(RwLock::new(())));
+    let _blocked = gate.write().unwrap();
+    let first = Replica::start(&served, "first", &gate);
+    first.shows("/status", "every worker has been busy", 2);
+    first.shows("/status", "This replica cannot start a reconcile.", 1);
+    first.shows("/status", "<td>web/map-", 2);
+    let second = Replica::start(&served, "second", &Arc::default());
+    assert!(matches!(first.run.join().unwrap(), Err(ManagerError::ShutdownTimeout(_))));
+    assert!(!first.handle.is_healthy());
+    second.shows("/status", "<td>second</td><td>running</td>", 2);
+    second.stop();
+}
+
+#[test]
+fn blocked_reconcile_fails_the_manager_after_a_shard_lease_is_lost() {
+    let (served, gate) = (filled(), Arc::new(RwLock::new(())));
+    let _blocked = gate.write().unwrap();
+    let replica = Replica::start(&served, "first", &gate);
+    replica.shows("/status", "<td>web/map-", 2);
+    refuse_leases(&served);
+    assert!(matches!(replica.run.join().unwrap(), Err(ManagerError::LeaseLost { .. })));
+}
+
+#[test]
+fn shard_errors_and_holders_are_shown_and_departed_histograms_are_removed() {
+    let served = filled();
+    refuse_leases(&served);
+    let first = Replica::start(&served, "first", &Arc::default());
+    first.shows("/status", "This replica runs no shard and does not reconcile. A Lease request failed", 1);
+    assert!(get(&first.handle, "/status").1.contains("403"));
+    first.shows("/metrics", "informer_shard_lease_error{group=\"maps\",shard=\"1\"} 1", 1);
+
+    served.with(|server, _| server.clear_faults());
+    first.shows("/metrics", "informer_shard_running{group=\"maps\",shard=\"1\"} 1", 1);
+    first.shows("/metrics", "_seconds_count{controller=", 6);
+    first.shows("/status", "<p>This replica is reconciling.</p>", 1);
+    let second = Replica::start(&served, "second", &Arc::default());
+    first.shows("/status", "<td>second</td><td>not assigned</td>", 1);
+    first.shows("/metrics", "_seconds_count{controller=", 3);
+    [first, second].into_iter().for_each(Replica::stop);
+}

@@ -1,0 +1,22 @@
+//! Plumbing between this project's crates. It is not public API, and can change in any release.
+
+pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
+pub use crate::controller::context::{context_client, with_context_client};
+pub use crate::factory::catch_up::FactoryCatchUp;
+pub use crate::manager::lifecycle::before_run;
+
+use crate::api::adapter::ClientSettings;
+use crate::config::Config;
+use crate::factory::FactoryOptions;
+use std::any::Any;
+use std::sync::Arc;
+
+/// The default settings of a client for this server.
+pub fn client_settings(config: &Config) -> ClientSettings {
+    ClientSettings { server: config.server.to_string().into(), ..ClientSettings::default() }
+}
+
+/// Makes the adapter's client available to the factory's reconcilers.
+pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sync) -> FactoryOptions {
+    FactoryOptions { client: Some(Arc::new(client)), ..options }
+}

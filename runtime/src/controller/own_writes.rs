@@ -1,0 +1,109 @@
+//! [`ExpectedWrite`]: how to recognise a reconciler's write in one cache.
+
+use crate::api::{WriteOutcome, WriteTarget, Written};
+use crate::informer::{AnyCache, ChangeListener, Round};
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Weak};
+use informer_core::__private::Evidence;
+use informer_core::selector::{FieldSelector, LabelSelector};
+use informer_core::{Key, Uid, Version};
+
+pub(super) struct ExpectedWrite {
+    cache: Weak<dyn AnyCache>,
+    /// Has an empty name if the write was not to one known object.
+    key: Key,
+    /// Each of the following proves the arrival on its own.
+    version: Option<Version>,
+    absence: Option<Option<Uid>>,
+    round: Option<Round>,
+}
+
+impl ExpectedWrite {
+    /// Returns `None` if the write cannot affect this cache.
+    pub(super) fn new(
+        cache: &Arc<dyn AnyCache>,
+        target: &WriteTarget,
+        outcome: &WriteOutcome,
+    ) -> Option<(Self, Evidence)> {
+        let (resource, status) = (&cache.scope().resource, cache.status());
+        let is_affected = (&*resource.group, &*resource.plural) == (&*target.group, &*target.plural)
+            && cache.shared().server == target.server
+            && cache.covers(&target.namespace)
+            && status.started.load(Ordering::Acquire);
+        if !is_affected {
+            return None;
+        }
+        // A manually populated cache has caught up with every round, so it gets none before the timeout.
+        let round = (!status.fed).then(Round::now);
+        let key = Key::new(&target.namespace, "");
+        let expected = ExpectedWrite { cache: Arc::downgrade(cache), key, version: None, absence: None, round };
+        let written = match outcome {
+            WriteOutcome::NotApplied => return None,
+            WriteOutcome::Unknown => return Some((ExpectedWrite { round: None, ..expected }, Evidence::Unknown)),
+            WriteOutcome::Applied(None) => return Some((expected, Evidence::Applied)),
+            WriteOutcome::Applied(Some(written)) => written,
+        };
+        let (key, uid) = (written.key.clone(), written.uid.as_ref().map(ToString::to_string));
+        if cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), uid.as_deref())) == Some(false) {
+            return None;
+        }
+        // The response to a delete may carry the version from before it.
+        let version = written.version.clone().filter(|version| !written.is_gone && version.is_decimal());
+        let selected = selects(&**cache, written);
+        let absence = (written.is_gone || selected == Some(false)).then(|| written.uid.clone());
+        let evidence = match (&absence, &version, selected) {
+            (Some(_), ..) | (None, Some(_), Some(_)) => Evidence::Event,
+            (None, Some(_), None) => Evidence::MaybeFiltered,
+            (None, None, _) => Evidence::Applied,
+        };
+        Some((ExpectedWrite { key, version, absence, ..expected }, evidence))
+    }
+
+    /// If it returns false, `listener` is notified when that may have changed.
+    pub(super) fn has_arrived(&self, listener: &Arc<ChangeListener>) -> bool {
+        let Some(cache) = self.cache.upgrade() else { return true };
+        self.is_in(&cache) || {
+            cache.status().freshness.listen(listener);
+            self.is_in(&cache)
+        }
+    }
+
+    fn is_in(&self, cache: &Arc<dyn AnyCache>) -> bool {
+        let namespace = self.key.namespace();
+        // Catching up skips a forbidden namespace.
+        let is_ready = || cache.namespaces().is_none_or(|set| set.is_ready(namespace));
+        self.version.as_ref().is_some_and(|version| cache.has_version(&self.key, version))
+            || self.absence.as_ref().is_some_and(|uid| !cache.has_object(&self.key, uid.as_ref()))
+            || self.round.is_some_and(|round| cache.has_caught_up(round) && is_ready())
+            || !cache.covers(namespace)
+            || cache.status().leaving.load(Ordering::Acquire)
+    }
+
+    pub(super) fn catch_up(&mut self) {
+        if let Some(cache) = self.cache.upgrade() {
+            cache.request_catch_up(*self.round.get_or_insert_with(Round::now));
+        }
+    }
+}
+
+/// Whether the cache's selectors match the written object; `None` if the response does not show that.
+fn selects(cache: &dyn AnyCache, written: &Written) -> Option<bool> {
+    let by_labels = cache.scope().label_selector.as_ref().map(|selector| {
+        let labels = written.labels.as_ref()?;
+        Some(selector.parse::<LabelSelector>().ok()?.matches_labels(|name| labels.get(name)))
+    });
+    let by_fields = cache.scope().field_selector.as_ref().map(|selector| {
+        let field = |name: &str| match name {
+            "metadata.name" => Some(written.key.name()),
+            "metadata.namespace" => Some(written.key.namespace()),
+            _ => None,
+        };
+        let selector = selector.parse::<FieldSelector>().ok()?;
+        let is_known = selector.requirements().all(|requirement| field(requirement.field()).is_some());
+        is_known.then(|| selector.matches(field))
+    });
+    match (by_labels.unwrap_or(Some(true)), by_fields.unwrap_or(Some(true))) {
+        (Some(false), _) | (_, Some(false)) => Some(false),
+        (labels, fields) => labels.and(fields),
+    }
+}

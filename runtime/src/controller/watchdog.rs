@@ -1,0 +1,68 @@
+//! Reports reconciles that take long. It runs beside the workers, which may all be blocked.
+
+use super::running::ControllerCore;
+use crate::observe::Observed;
+use crate::sync::{Signal, deadline};
+use informer_core::controller::Overdue;
+use std::time::{Duration, Instant};
+
+/// A running reconcile is logged after this long, and again each time its age has doubled.
+pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
+
+/// The shortest interval between checks while nothing is running.
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
+
+impl ControllerCore {
+    /// True if reconciles have a deadline.
+    pub fn has_deadline(&self) -> bool {
+        self.deadline.is_some()
+    }
+
+    /// Reports slow and overdue runs. Call it again past this generation of [`watch_signal`](Self::watch_signal), or at the
+    /// instant. Returns `None` once the controller has ended.
+    pub fn watch(&self) -> Option<(u64, Instant)> {
+        let seen = self.watch.generation();
+        self.report_overdue();
+        self.report_slow();
+        let state = self.state.lock();
+        if state.machine.is_stopped() {
+            return None;
+        }
+        // A run that starts later is not due within this interval, so starting one need not wake the watchdog.
+        let interval = self.deadline.unwrap_or(Duration::MAX).clamp(MIN_INTERVAL, SLOW_RECONCILE);
+        let due =
+            state.running.iter().map(|run| run.report_at).chain(state.machine.overdue_deadline().map(|due| due.at));
+        Some((
+            seen,
+            due.filter_map(|at| self.clock.at(at)).fold(deadline(self.clock.instant_now(), interval), Instant::min),
+        ))
+    }
+
+    /// What to wait on between two calls of [`watch`](Self::watch).
+    pub fn watch_signal(&self) -> &Signal {
+        &self.watch
+    }
+
+    /// The runs that are past their deadline, oldest first.
+    pub fn stuck(&self) -> Vec<Overdue> {
+        self.state.lock().machine.stuck(self.clock.now()).collect()
+    }
+
+    pub(super) fn report_overdue(&self) {
+        while self.has_deadline() {
+            let Some(overdue) = self.state.lock().machine.overdue(self.clock.now()) else { return };
+            self.observe(&Observed::Overdue(&overdue));
+        }
+    }
+
+    fn report_slow(&self) {
+        let (now, mut slow) = (self.clock.now(), Vec::new());
+        for run in self.state.lock().running.iter_mut().filter(|run| run.report_at <= now) {
+            run.report_at = now + now.since(run.since);
+            slow.push((run.key.clone(), now.since(run.since)));
+        }
+        for (key, age) in slow {
+            self.observe(&Observed::SlowReconcile { controller: &self.name, key: &key, age });
+        }
+    }
+}

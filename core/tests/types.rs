@@ -170,3 +170,18 @@ mod k8s_openapi_types {
         assert!(error.to_string().starts_with("spec.containers: invalid type"), "{error}");
     }
 }
+
+#[test]
+#[cfg(feature = "schemars")]
+fn condition_schema_describes_every_serialized_field() {
+    use informer_core::object::Condition;
+
+    let mut conditions = Vec::<Condition>::new();
+    Condition::new("Ready", true, "Done", "").observed_generation(1).set_in(&mut conditions, "2026-01-01T00:00:00Z");
+    let schema = schemars::schema_for!(Condition).to_value();
+    for (name, value) in serde_json::json!(conditions[0]).as_object().unwrap() {
+        assert_eq!(schema["properties"][name]["type"], if value.is_string() { "string" } else { "integer" }, "{name}");
+    }
+    // The key of a map list must be required.
+    assert_eq!(schema["required"][0], "type");
+}

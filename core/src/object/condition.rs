@@ -5,6 +5,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 /// One entry of `status.conditions`, in the standard form (`metav1.Condition`).
+///
+/// With the feature `schemars` or `kube` it implements `JsonSchema`, for a derived CustomResourceDefinition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
@@ -69,6 +71,34 @@ impl Condition {
             conditions[index] = C::from_condition(self);
         }
         changed
+    }
+}
+
+/// Written out, because a derived schema would give every field a default and require none.
+#[cfg(feature = "schemars")]
+impl schemars::JsonSchema for Condition {
+    fn schema_name() -> alloc::borrow::Cow<'static, str> {
+        "Condition".into()
+    }
+
+    fn schema_id() -> alloc::borrow::Cow<'static, str> {
+        "informer_core::object::Condition".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({
+            "description": "One aspect of the current state of this object.",
+            "type": "object",
+            "required": ["type", "status"],
+            "properties": {
+                "type": {"type": "string", "description": "What the condition describes, such as Ready."},
+                "status": {"type": "string", "enum": ["True", "False", "Unknown"]},
+                "reason": {"type": "string", "description": "The cause, as one CamelCase word."},
+                "message": {"type": "string", "description": "The cause, for people."},
+                "observedGeneration": {"type": "integer", "format": "int64", "minimum": 0},
+                "lastTransitionTime": {"type": "string", "format": "date-time"},
+            },
+        })
     }
 }
 

@@ -93,10 +93,15 @@ pub fn set_owner_reference(owner: &impl AsObject, dependent: &mut impl OwnersMut
 fn reference(owner: &impl Object) -> Result<OwnerReference, OwnerError> {
     let identity = owner.metadata().identity().unwrap_or_default();
     let (api_version, kind) = owner.api_version_and_kind();
-    for (field, value) in [("name", identity.name), ("uid", identity.uid), ("kind", &kind)] {
+    for (field, value) in [("name", identity.name), ("uid", identity.uid)] {
         if value.is_empty() {
             return Err(OwnerError(format!("the owner has no {field}; use an object that was read from the server")));
         }
+    }
+    if kind.is_empty() {
+        return Err(OwnerError(
+            "the owner has no kind; read it with a Resource that has one, such as from discovery".into(),
+        ));
     }
     Ok(OwnerReference { api_version, kind, name: identity.name.into(), uid: identity.uid.into(), ..Default::default() })
 }

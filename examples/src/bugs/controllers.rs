@@ -67,7 +67,13 @@ impl Operator {
             }
             Ok(())
         };
-        self.databases.finalizer(db, FINALIZER, cleanup)?.map_or(Ok(()), |db| self.volumes.ensure(&data, Some(&db)))
+        // Written out, because `reconcile_finalizer` would notice that the cached Database is gone.
+        if !db.metadata.is_terminating() {
+            let db = found(self.databases.add_finalizer(db, FINALIZER))?;
+            return db.map_or(Ok(()), |db| self.volumes.ensure(&data, Some(&db)));
+        }
+        cleanup()?;
+        Ok(self.databases.remove_finalizer(db, FINALIZER)?)
     }
 
     pub(super) fn phase_in_memory(&self, db: &Obj<Database>) -> Result {

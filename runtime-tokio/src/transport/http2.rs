@@ -83,7 +83,7 @@ pub(crate) struct Body {
 
 /// Shakes hands and waits for the server's SETTINGS.
 pub(super) async fn open(stream: Box<dyn Stream>, config: Pings) -> Result<Connection, Fault> {
-    let broken = |error: h2::Error| Fault::broken(format_args!("HTTP/2: {}", tls::explain(&error)));
+    let broken = |error: h2::Error| with_source(&tls::explain(&error), &error);
     let heard = Arc::new(Mutex::new(Instant::now()));
     let mut builder = client::Builder::new();
     builder
@@ -97,7 +97,9 @@ pub(super) async fn open(stream: Box<dyn Stream>, config: Pings) -> Result<Conne
     let listened = Listened { stream, heard: Arc::clone(&heard) };
     let (sender, mut line) = builder.handshake::<_, Bytes>(listened).await.map_err(broken)?;
     poll_fn(|cx| match Pin::new(&mut line).poll(cx) {
-        Poll::Ready(Ok(())) => Poll::Ready(Err(Fault::broken(format_args!("HTTP/2: {CLOSED}")))),
+        Poll::Ready(Ok(())) => Poll::Ready(Err(
+            Fault::broken(format_args!("HTTP/2: {CLOSED}")).because(io::Error::from(io::ErrorKind::UnexpectedEof))
+        )),
         Poll::Ready(Err(error)) => Poll::Ready(Err(broken(error))),
         Poll::Pending if line.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
         Poll::Pending => Poll::Pending,
@@ -252,7 +254,16 @@ impl Body {
 /// Why a stream broke: the connection may know better than h2, which sees a closed socket.
 fn fault(held: &streams::Stream, error: &h2::Error) -> Fault {
     let why = held.of().ended().filter(|_| error.is_io());
-    Fault::broken(format_args!("HTTP/2: {}", why.unwrap_or_else(|| tls::explain(error))))
+    with_source(&why.unwrap_or_else(|| tls::explain(error)), error)
+}
+
+/// The source is the equivalent IO error, as with HTTP/1.1. The server's RST_STREAM and GOAWAY count as resets.
+fn with_source(text: &str, error: &h2::Error) -> Fault {
+    // A refused stream has already been tried on other connections.
+    let is_reset = error.is_remote() && error.reason() != Some(Reason::REFUSED_STREAM);
+    let kind = if is_reset { io::ErrorKind::ConnectionReset } else { io::ErrorKind::InvalidData };
+    let source = io::Error::new(error.get_io().map_or(kind, io::Error::kind), text);
+    Fault::broken(format_args!("HTTP/2: {text}")).because(source)
 }
 
 /// A stream that notes when something came.

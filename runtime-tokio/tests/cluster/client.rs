@@ -2,7 +2,8 @@
 
 use crate::support::*;
 use informer_tokio::{
-    Api, DeleteOptions, DynamicObject, Error, Key, Obj, Object, Preconditions, PropagationPolicy, Resource, Uid,
+    Api, DeleteOptions, DynamicObject, Error, Key, Obj, Object, Preconditions, PropagationPolicy, ReconcileError,
+    Resource, Uid,
 };
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -49,7 +50,7 @@ async fn a_resource_that_is_not_installed_is_no_object_that_is_gone() {
         assert!(text.starts_with(&format!("{path}: the API server refused: 404 NotFound: ")), "{text}");
         assert!(text.contains("; check that the resource is installed") && text.contains("(here: things)"), "{text}");
         assert!(!error.is_not_found() && !error.is_conflict(), "{text}");
-        assert!(!api.get(&key).await.unwrap_err().is_not_found());
+        assert!(!api.get(&key).await.unwrap_err().is_not_found() && api.get_opt(&key).await.is_err());
     }
 }
 
@@ -171,4 +172,20 @@ async fn a_call_to_nobody_names_the_address() {
     let error = client_of(&url).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err();
     assert!(error.is_not_sent() && !error.is_outcome_unknown(), "{error}");
     assert!(error.to_string().contains(&format!("cannot connect to {}", &url["http://".len()..])), "{error}");
+}
+
+#[tokio::test]
+async fn inline_finalizer_cleanup_needs_no_annotation_and_no_get_permission() -> Result<(), ReconcileError> {
+    let served = serve();
+    let (maps, key) = (client(&served).api_of(ConfigMap::resource()), Key::new("web", "a"));
+    maps.add_finalizer(&made(&maps, "a", json!({})).await, "a.io/f").await?;
+    let map = maps.delete(&key, DeleteOptions::default()).await?.into_object().and_then(Obj::of).unwrap();
+    served.with(|server, _| server.inject(informer_sim::Fault::fail(403).method("GET")));
+    maps.reconcile_finalizer(&map, "a.io/f", || async {
+        maps.merge_patch(&key, &serde_json::from_str::<Value>(r#"{"data": {"v": "1"}}"#)?).await?;
+        Ok(())
+    })
+    .await?;
+    assert!(maps.get_opt(&key).await?.is_none());
+    Ok(())
 }

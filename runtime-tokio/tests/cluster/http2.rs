@@ -195,6 +195,17 @@ async fn what_every_connection_refuses_is_given_up_after_a_few() {
     assert_eq!(seen.connections_of("GET"), [0, 1, 2]);
 }
 
+#[tokio::test]
+async fn read_is_retried_after_its_stream_or_connection_is_reset() {
+    let served = serve();
+    put(&served, "web/a", "1");
+    let fates = std::sync::Mutex::new([Fate::Abort, Fate::Tear, Fate::Reset(Reason::INTERNAL_ERROR)].into_iter());
+    let setup = Setup::judged(move |_, _| fates.lock().unwrap().next().unwrap_or(Fate::Forward));
+    let (addr, seen) = front(&served, setup).await;
+    assert_eq!(h2(addr).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
+    assert_eq!(seen.connections_of("GET").len(), 4);
+}
+
 /// B003
 #[tokio::test]
 async fn a_proxy_that_resets_the_connections_of_watches_does_no_harm_to_lists() {

@@ -44,6 +44,14 @@ pub mod imports {
     pub use std::{fmt, marker::PhantomData, sync::Arc, time::Duration};
 }
 
+/// More names that the macros use. They can change in any release.
+pub mod __private {
+    pub use crate::api::event_queue::EventQueues;
+    pub use crate::api::finalizer::{FinalizerEdit, Stored};
+    pub use crate::api::pager::Pager;
+    pub use informer_core::controller::ReconcileError;
+}
+
 /// Defines `Api`, `EventRecorder` and the shared methods of `Client`.
 #[doc(hidden)]
 #[macro_export]
@@ -53,6 +61,7 @@ macro_rules! client_api {
     (@define $($mode:tt)*) => {
         mod shared_api {
             use super::Client;
+            use $crate::api::adapter::__private::*;
             use $crate::api::adapter::imports::*;
 
             $crate::__client_methods!($($mode)*);

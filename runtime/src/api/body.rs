@@ -34,6 +34,14 @@ impl Fields {
         Ok(())
     }
 
+    pub(super) fn remove(&mut self, names: &[&str]) {
+        self.0.retain(|name, _| !names.contains(&name.as_str()));
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn set_if_missing(&mut self, name: &str, value: &str) -> serde_json::Result<()> {
         if self.get(name).is_none() { self.set(name, &value) } else { Ok(()) }
     }

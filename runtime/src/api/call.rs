@@ -5,9 +5,10 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::transport::error::Fault;
 use crate::transport::request::Outgoing;
+use std::fmt;
 use std::sync::Arc;
 
-/// The size limit of a response body, in bytes. One object is at most a few MiB.
+/// The size limit of a response body, in bytes after decompression. One object is at most a few MiB.
 pub const MAX_ANSWER: usize = 64 * 1024 * 1024;
 
 /// A request in progress. It is sent once, and once more with refreshed credentials after a 401.
@@ -53,7 +54,7 @@ impl Call {
     ///
     /// If the body exceeds [`MAX_ANSWER`] bytes.
     pub fn part(&mut self, bytes: &[u8]) -> Result<(), Fault> {
-        append(&mut self.body, bytes)
+        append(&mut self.body, bytes, false)
     }
 
     /// Completes the response. Returns its code and body, or `None` if the request must be sent again.
@@ -74,10 +75,39 @@ impl Call {
     }
 }
 
-pub(super) fn append(body: &mut Vec<u8>, chunk: &[u8]) -> Result<(), Fault> {
+pub(super) fn append(body: &mut Vec<u8>, chunk: &[u8], is_2xx: bool) -> Result<(), Fault> {
     if body.len() + chunk.len() > MAX_ANSWER {
-        return Err(Fault::broken(format_args!("the response is larger than {MAX_ANSWER} bytes")));
+        return Err(TooLarge { is_success: is_2xx && body.starts_with(b"{") }.into_fault());
     }
     body.extend_from_slice(chunk);
     Ok(())
 }
+
+/// The source of the error for a response that exceeds [`MAX_ANSWER`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TooLarge {
+    /// The status was 2xx, and the body began as a JSON object.
+    pub(super) is_success: bool,
+}
+
+impl TooLarge {
+    pub(super) fn into_fault(self) -> Fault {
+        Fault::broken(self).because(self)
+    }
+
+    pub(super) fn of(fault: &Fault) -> Option<&Self> {
+        fault.source.as_ref()?.downcast_ref()
+    }
+
+    pub(super) fn caused(error: &Error) -> bool {
+        matches!(error, Error::Transport { source: Some(source), .. } if source.is::<Self>())
+    }
+}
+
+impl fmt::Display for TooLarge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the response is larger than {MAX_ANSWER} bytes")
+    }
+}
+
+impl std::error::Error for TooLarge {}

@@ -24,16 +24,16 @@ const MAX_NAME_PREFIX: usize = 200;
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Event {
     #[serde(rename = "type")]
-    type_: &'static str,
+    pub(super) type_: &'static str,
     pub(super) reason: String,
     action: String,
     note: String,
-    regarding: Regarding,
+    pub(super) regarding: Regarding,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Regarding {
+pub(super) struct Regarding {
     api_version: String,
     kind: String,
     namespace: String,

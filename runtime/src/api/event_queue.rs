@@ -3,13 +3,14 @@
 //! A background job runs only while there are unwritten events, and sends one request at a time.
 
 use super::event::{Event, Occurrences, Reporter};
+use super::event_limit::EventLimit;
 use super::operation::Operation;
 use crate::clock::{random_seed, system_wall_clock};
 use crate::error::Error;
 use crate::sync::Mutex;
 use informer_core::DynamicObject;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// How many distinct events may wait to be written.
@@ -36,6 +37,7 @@ struct State {
     series: HashMap<Arc<Event>, Series>,
     /// The series with unwritten occurrences, by due time and id. One stays here while its request is in flight.
     pending: BTreeMap<Slot, Arc<Event>>,
+    limit: EventLimit,
     next_id: u64,
     has_job: bool,
     flushing: bool,
@@ -76,12 +78,14 @@ impl EventQueue {
         Arc::new(EventQueue { reporter: Reporter::new(controller, field_manager), state: Mutex::new(state) })
     }
 
-    /// Counts an occurrence, or drops it if the queue is full.
+    /// Counts an occurrence, or drops it if the queue is full or its object has too many Events.
     pub fn record(&self, event: Event, now: Instant) {
         let event = Arc::new(event);
-        let accepted = self.state.lock().record(&event, now);
-        if !accepted {
-            self.report_dropped(&event, "too many events are waiting to be written");
+        let mut state = self.state.lock();
+        if let Err(cause) = state.record(&event, now) {
+            state.dropped += 1;
+            drop(state);
+            self.report_dropped(&event, cause);
         }
     }
 
@@ -104,6 +108,18 @@ impl EventQueue {
         self.state.lock().dropped
     }
 
+    /// Drops, counts and logs the events that are not written yet.
+    fn abandon(&self) {
+        let mut state = self.state.lock();
+        let count = std::mem::take(&mut state.pending).len();
+        state.series.retain(|_, series| !series.is_pending);
+        state.dropped += count as u64;
+        drop(state);
+        if count > 0 {
+            tracing::warn!(count, "dropped Kubernetes events that were not written before shutdown");
+        }
+    }
+
     /// Logs ever more rarely, because a missing permission makes every event fail.
     fn report_dropped(&self, event: &Event, cause: &str) {
         let dropped = self.dropped();
@@ -113,18 +129,53 @@ impl EventQueue {
     }
 }
 
+impl Drop for EventQueue {
+    /// A job keeps its queue alive, so events are left only if the job never ran or its runtime has ended.
+    fn drop(&mut self) {
+        self.abandon();
+    }
+}
+
+/// The queues of all recorders of a client and its clones, for a manager to flush when it stops.
+#[derive(Clone, Default)]
+pub struct EventQueues(Arc<Mutex<Vec<Weak<EventQueue>>>>);
+
+impl EventQueues {
+    /// Adds a queue, without keeping it alive.
+    pub fn register(&self, queue: &Arc<EventQueue>) {
+        let mut queues = self.0.lock();
+        queues.retain(|queue| queue.strong_count() > 0);
+        queues.push(Arc::downgrade(queue));
+    }
+
+    /// Calls [`EventQueue::flush`] on each queue, and returns those with unwritten events.
+    pub fn flush(&self) -> Vec<Arc<EventQueue>> {
+        let queues = self.0.lock().clone();
+        queues.iter().filter_map(Weak::upgrade).filter(|queue| !queue.flush()).collect()
+    }
+
+    /// Drops, counts and logs all unwritten events.
+    pub fn abandon(&self) {
+        self.flush().iter().for_each(|queue| queue.abandon());
+    }
+}
+
 impl State {
-    fn record(&mut self, event: &Arc<Event>, now: Instant) -> bool {
+    /// The error says why the event is dropped.
+    fn record(&mut self, event: &Arc<Event>, now: Instant) -> Result<(), &'static str> {
         let known = self.series.get(event);
         if !known.is_some_and(|series| series.is_pending) {
             if self.pending.len() >= MAX_PENDING {
-                self.dropped += 1;
-                return false;
+                return Err("too many events are waiting to be written");
             }
-            if known.is_some_and(|series| now.saturating_duration_since(series.last_seen) > SERIES_TIMEOUT) {
+            if known.is_none_or(|series| now.saturating_duration_since(series.last_seen) > SERIES_TIMEOUT) {
+                if !self.limit.admit(event, now) {
+                    return Err("its object has too many distinct events; keep changing values out of the note");
+                }
                 self.series.remove(event);
-            } else if known.is_none() && self.series.len() >= MAX_SERIES {
-                self.series.retain(|_, series| series.is_pending);
+                if self.series.len() >= MAX_SERIES {
+                    self.series.retain(|_, series| series.is_pending);
+                }
             }
         }
         let unix = system_wall_clock();
@@ -138,7 +189,7 @@ impl State {
         if !std::mem::replace(&mut series.is_pending, true) {
             self.pending.insert((series.next_write.max(now), series.seen.id), Arc::clone(event));
         }
-        true
+        Ok(())
     }
 
     /// Takes the result of writing `count` occurrences. Returns the event if it is dropped.

@@ -3,10 +3,10 @@
 //! ```text
 //! rate limit ─► write fence ─► send ─► result
 //!     ▲                          │
-//!     └── first 401; 429 or 5xx with Retry-After, after that delay
+//!     └── first 401; 429 or 5xx with Retry-After, after that delay; a read whose connection broke
 //! ```
 
-use super::call::{Call, append};
+use super::call::{Call, TooLarge, append};
 use super::operation::{Decoder, Operation};
 use super::report::{RequestReport, Written};
 use super::settings::ClientSettings;
@@ -17,13 +17,18 @@ use crate::sync::deadline;
 use crate::transport::error::Fault;
 use crate::transport::request::Outgoing;
 use crate::transport::send_gate::SendGate;
+use http::header::{ACCEPT_ENCODING, HeaderValue};
 use informer_core::rng::Rng;
-use informer_core::wire::{Head, Status};
+use informer_core::wire::{Body, Head, Status};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How often a call is retried because of `Retry-After`, as in client-go.
+/// How often a call is retried because of `Retry-After` or a broken connection, as in client-go.
 const MAX_RETRIES: u32 = 10;
+
+/// The delay before an interrupted read is sent again. It doubles up to client-go's fixed delay.
+const FIRST_READ_DELAY: Duration = Duration::from_millis(50);
+const MAX_READ_DELAY: Duration = Duration::from_secs(1);
 
 /// One operation in progress.
 pub struct Execution<R> {
@@ -61,6 +66,9 @@ impl Attempt {
     pub fn outgoing(&self, config: &Config) -> Result<Outgoing, Error> {
         let mut outgoing = self.call.outgoing(config)?;
         outgoing.gate = Some(Arc::clone(&self.gate));
+        if !config.disable_compression {
+            outgoing.head.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+        }
         Ok(outgoing)
     }
 }
@@ -68,18 +76,33 @@ impl Attempt {
 /// The response to an [`Attempt`].
 pub struct Response {
     head: Head,
+    /// Created with the first chunk, because an empty body has no encoding.
+    encoding: Option<Body>,
     body: Vec<u8>,
 }
 
 impl Response {
     /// A response whose body has not been read yet.
     pub fn new(head: Head) -> Self {
-        Response { head, body: Vec::new() }
+        Response { head, encoding: None, body: Vec::new() }
     }
 
-    /// Appends a chunk of the body. Fails if the body becomes too large.
-    pub fn push(&mut self, chunk: &[u8]) -> Result<(), Fault> {
-        append(&mut self.body, chunk)
+    /// Decompresses and appends a chunk of the body. Fails if the body is corrupt or becomes too large.
+    pub fn push(&mut self, mut chunk: &[u8]) -> Result<(), Fault> {
+        let encoding = match &mut self.encoding {
+            Some(encoding) => encoding,
+            None if chunk.is_empty() => return Ok(()),
+            None => self.encoding.insert(Body::new(self.head.content_encoding.as_deref()).map_err(Fault::broken)?),
+        };
+        while let Some(content) = encoding.pull(&mut chunk).map_err(Fault::broken)? {
+            append(&mut self.body, content, (200..300).contains(&self.head.status))?;
+        }
+        Ok(())
+    }
+
+    fn complete(self) -> Result<Self, Fault> {
+        self.encoding.as_ref().map_or(Ok(()), Body::finish).map_err(Fault::closed)?;
+        Ok(self)
     }
 
     fn retry_after(&self) -> Option<Duration> {
@@ -139,9 +162,11 @@ impl<R> Execution<R> {
     /// Takes the result of an attempt. Returns `None` if the call continues with another [`step`](Self::step).
     pub fn finish(&mut self, result: Result<Response, Fault>, now: Instant) -> Result<Option<R>, Error> {
         let (started, gate) = self.attempt.take().expect("finish follows Step::Send");
+        let result = result.and_then(Response::complete).or_else(|fault| self.ignore_unneeded_body(fault));
         self.report(result.as_ref().ok(), gate.was_passed(), now.saturating_duration_since(started));
         let response = match result {
             Ok(response) => response,
+            Err(fault) if self.retries_read(&fault, now) => return Ok(None),
             Err(fault) if gate.was_passed() => return Err(self.call.failed(fault)),
             Err(fault) => return Err(self.not_sent(fault)),
         };
@@ -165,6 +190,24 @@ impl<R> Execution<R> {
         self.retries += 1;
         self.maybe_applied |= code >= 500;
         Ok(None)
+    }
+
+    /// A collection delete is complete when its response begins, and the list in it is not used.
+    fn ignore_unneeded_body(&self, fault: Fault) -> Result<Response, Fault> {
+        if self.call.request.is_collection_delete() && TooLarge::of(&fault).is_some_and(|body| body.is_success) {
+            return Ok(Response { body: b"{}".into(), ..Response::new(Head::new(200)) });
+        }
+        Err(fault)
+    }
+
+    /// Schedules another attempt if a read was interrupted.
+    fn retries_read(&mut self, fault: &Fault, now: Instant) -> bool {
+        let delay = MAX_READ_DELAY.min(FIRST_READ_DELAY * (1 << self.retries));
+        let may_retry = self.retries < MAX_RETRIES && delay < self.deadline.saturating_duration_since(now);
+        if may_retry && self.call.request.is_repeatable() && fault.is_interruption() {
+            (self.retry_delay, self.retries) = (Some(delay), self.retries + 1);
+        }
+        self.retry_delay.is_some()
     }
 
     fn not_sent(&self, mut fault: Fault) -> Error {

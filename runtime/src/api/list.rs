@@ -9,7 +9,7 @@ use informer_core::{Object, Version};
 use std::fmt;
 
 /// The page size of client-go's pager and of kubectl.
-const DEFAULT_PAGE_SIZE: u32 = 500;
+pub(super) const DEFAULT_PAGE_SIZE: u32 = 500;
 
 /// Selects the objects for a list or a collection delete. The default selects all objects.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +42,10 @@ impl ListOptions {
         self.page_size = Some(objects);
         self
     }
+
+    pub(super) fn limit(&self) -> u32 {
+        self.page_size.unwrap_or(DEFAULT_PAGE_SIZE)
+    }
 }
 
 /// The objects of a list, or of one page of it.
@@ -69,7 +73,7 @@ impl ApiRequest {
     }
 
     pub(super) fn with_page(self, options: &ListOptions, token: Option<&str>) -> Self {
-        let limit = options.page_size.unwrap_or(DEFAULT_PAGE_SIZE).to_string();
+        let limit = options.limit().to_string();
         self.with_query("limit", &limit).with_query("continue", token.unwrap_or_default())
     }
 
@@ -86,7 +90,7 @@ impl ApiRequest {
             return Err(DecodeError::new("the server repeated the continue token, so the list would never end"));
         }
         let mut resource = self.resource.clone();
-        if resource.kind.is_empty() {
+        if resource.kind.is_empty() && end.kind != "PartialObjectMetadataList" {
             resource.kind = end.kind.strip_suffix("List").unwrap_or_default().to_owned().into();
         }
         let decode = |item: RawItem<'_>| {

@@ -63,7 +63,7 @@ impl<R> Operation<R> {
 
     /// Decodes the response body as JSON.
     pub fn json<J: DeserializeOwned>(self) -> Operation<J> {
-        Operation { request: self.request, decode: ApiRequest::read_json }
+        Operation { request: self.request.accepting_whole_objects(), decode: ApiRequest::read_json }
     }
 
     /// The request.

@@ -10,6 +10,8 @@ use informer_core::{Key, KeyRef, Resource};
 use serde::Serialize;
 use std::fmt;
 
+pub(super) const JSON: &str = "application/json";
+
 /// The method, target and body of one API call.
 #[derive(Clone)]
 pub struct ApiRequest {
@@ -111,18 +113,22 @@ impl ApiRequest {
         self.verb.method() != "GET"
     }
 
+    pub(super) fn is_collection_delete(&self) -> bool {
+        self.verb == Verb::Delete && self.name.is_empty() && !self.resource.plural.is_empty()
+    }
+
     pub(super) fn raw(verb: Verb, target: String) -> Self {
         ApiRequest {
             verb,
             target,
-            content_type: "application/json",
+            content_type: JSON,
             body: Vec::new(),
             resource: Resource::cluster("", "", "", ""),
             namespace: String::new(),
             name: String::new(),
             subresource: String::new(),
             dry_run: false,
-            accept: "application/json",
+            accept: JSON,
         }
     }
 
@@ -174,8 +180,8 @@ impl ApiRequest {
     }
 
     /// Sets the body to an object, and adds the identifying fields that a user's type may lack.
-    pub(super) fn with_object(self, object: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
-        let request = self.with_json(object)?;
+    pub(super) fn with_object<B: Serialize + ?Sized>(self, object: &B) -> Result<Self, Error> {
+        let request = self.with_json(object)?.check_partial_body::<B>()?;
         // Other subresources have kinds of their own, such as Scale.
         if !matches!(&*request.subresource, "" | "status") {
             return Ok(request);
@@ -204,9 +210,13 @@ impl ApiRequest {
         Ok(())
     }
 
-    pub(super) fn with_patch(mut self, kind: PatchType, patch: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
+    pub(super) fn with_patch<B: Serialize + ?Sized>(mut self, kind: PatchType, patch: &B) -> Result<Self, Error> {
         self.content_type = kind.content_type();
-        if kind == PatchType::Apply { self.with_object(patch) } else { self.with_json(patch) }
+        if kind == PatchType::Apply {
+            self.with_object(patch)
+        } else {
+            self.with_json(patch)?.check_partial_body::<B>()
+        }
     }
 
     pub(super) fn with_delete_options(mut self, options: &DeleteOptions, dry_run: bool) -> Result<Self, Error> {

@@ -172,3 +172,48 @@ fn requests_that_could_address_something_else_are_not_sent() {
     let create = verbs.create::<DynamicObject>("web", &json!({})).unwrap();
     assert_eq!(create.request().target, "/api/v1/namespaces/web/configmaps?fieldManager=a%26force%3Dtrue");
 }
+
+#[test]
+fn metadata_only_update_is_refused_whatever_kind_the_body_states() {
+    use informer_core::{DynamicObject, Obj, Object, ObjectMeta};
+
+    #[derive(Default, serde::Serialize, serde::Deserialize)]
+    struct Labels {
+        metadata: ObjectMeta,
+        data: Option<()>,
+    }
+
+    impl Object for Labels {
+        type Meta = ObjectMeta;
+
+        fn resource() -> Resource {
+            CONFIG_MAPS
+        }
+
+        fn metadata(&self) -> &ObjectMeta {
+            &self.metadata
+        }
+
+        fn is_metadata_only() -> bool {
+            true
+        }
+    }
+
+    /// Named like kube's type.
+    #[derive(serde::Serialize)]
+    struct PartialObjectMeta<K>(K);
+
+    let (verbs, key) = (verbs::Verbs::new(CONFIG_MAPS, ""), Key::new("web", "a"));
+    let bare = json!({"kind": "ConfigMap", "metadata": {"name": "a", "resourceVersion": "1"}});
+    let cached = Obj::of(serde_json::from_value::<Labels>(bare.clone()).unwrap()).unwrap();
+    for subresource in [None, Some("status"), Some("finalize")] {
+        for error in [
+            verbs.update::<Labels>(key.borrowed(), subresource, &cached).unwrap_err(),
+            verbs.update::<Labels>(key.borrowed(), subresource, &bare).unwrap_err(),
+            verbs.update::<DynamicObject>(key.borrowed(), subresource, &PartialObjectMeta(&bare)).unwrap_err(),
+        ] {
+            assert!(error.is_not_sent() && error.to_string().ends_with("use merge_patch"), "{error}");
+        }
+    }
+    assert!(verbs.update::<DynamicObject>(key.borrowed(), None, &bare).is_ok());
+}

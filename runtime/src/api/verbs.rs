@@ -36,13 +36,13 @@ impl Verbs {
     }
 
     pub fn get<T: Object>(&self, key: KeyRef<'_>, subresource: Option<&str>) -> Built<T> {
-        let request = ApiRequest::object(Verb::Get, &self.resource, key, subresource)?;
+        let request = ApiRequest::object(Verb::Get, &self.resource, key, subresource)?.accepting::<T>();
         Ok(Operation { request, decode: ApiRequest::read_object })
     }
 
     pub fn list<T: Object>(&self, namespace: &str, options: &ListOptions, token: Option<&str>) -> Built<ObjectList<T>> {
         let request = ApiRequest::collection(Verb::List, &self.resource, namespace)?.with_selectors(options)?;
-        Ok(Operation { request: request.with_page(options, token), decode: ApiRequest::read_list })
+        Ok(Operation { request: request.with_page(options, token).accepting::<T>(), decode: ApiRequest::read_list })
     }
 
     pub fn create<T: Object>(&self, namespace: &str, object: &(impl Serialize + ?Sized)) -> Built<T> {
@@ -64,7 +64,8 @@ impl Verbs {
         subresource: Option<&str>,
         object: &(impl Serialize + ?Sized),
     ) -> Built<T> {
-        Ok(self.write(ApiRequest::object(Verb::Update, &self.resource, key, subresource)?.with_object(object)?))
+        let request = ApiRequest::object(Verb::Update, &self.resource, key, subresource)?.with_object(object)?;
+        Ok(self.write(request.check_update::<T>(object)?))
     }
 
     pub fn patch<T: Object>(
@@ -88,7 +89,7 @@ impl Verbs {
     }
 
     pub fn delete<T: Object>(&self, key: KeyRef<'_>, options: &DeleteOptions) -> Built<Deletion<T>> {
-        let request = ApiRequest::object(Verb::Delete, &self.resource, key, None)?;
+        let request = ApiRequest::object(Verb::Delete, &self.resource, key, None)?.accepting::<T>();
         Ok(Operation {
             request: request.with_delete_options(options, self.dry_run)?,
             decode: ApiRequest::read_deletion,
@@ -97,7 +98,9 @@ impl Verbs {
 
     pub fn delete_collection(&self, namespace: &str, select: &ListOptions, options: &DeleteOptions) -> Built<()> {
         let request = ApiRequest::collection(Verb::Delete, &self.resource, namespace)?.with_selectors(select)?;
-        Ok(Operation { request: request.with_delete_options(options, self.dry_run)?, decode: ApiRequest::read_nothing })
+        // The response lists every deleted object.
+        let request = request.with_delete_options(options, self.dry_run)?.accepting_metadata();
+        Ok(Operation { request, decode: ApiRequest::read_nothing })
     }
 
     pub fn get_scale(&self, key: KeyRef<'_>) -> Built<Scale> {
@@ -123,6 +126,9 @@ impl Verbs {
     }
 
     /// Adds or removes a finalizer. The result is the object after the change.
+    #[deprecated(
+        note = "erases finalizers that `object` does not show; use Api::add_finalizer or Api::remove_finalizer"
+    )]
     pub fn set_finalizer<T: Object>(&self, object: &Obj<T>, name: &str, present: bool) -> Built<T> {
         let others = object.metadata().finalizers().filter(|finalizer| *finalizer != name);
         let finalizers: Vec<_> = others.chain(present.then_some(name)).collect();
@@ -136,7 +142,7 @@ impl Verbs {
     }
 
     fn write<T: Object>(&self, request: ApiRequest) -> Operation<T> {
-        Operation { request: self.with_options(request), decode: ApiRequest::read_object }
+        Operation { request: self.with_options(request).accepting::<T>(), decode: ApiRequest::read_object }
     }
 
     fn with_options(&self, mut request: ApiRequest) -> ApiRequest {

@@ -75,6 +75,8 @@ pub struct Config {
     pub(crate) exec_timeout: Option<Duration>,
     /// Building a request does not wait for the plugin, because the client's `Route` adds its credential later.
     pub(crate) authorized_by_route: bool,
+    /// The kubeconfig's `disable-compression`.
+    pub(crate) disable_compression: bool,
     pub(crate) proxy: ProxySetting,
     /// There is no server.
     pub(crate) offline: bool,
@@ -109,6 +111,7 @@ impl Config {
             plugin: None,
             exec_timeout: None,
             authorized_by_route: false,
+            disable_compression: false,
             proxy: ProxySetting::FromEnvironment,
             offline: false,
             user_agent: None,

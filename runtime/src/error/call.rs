@@ -40,6 +40,10 @@ impl Error {
         if let Error::Api(refused) = self { refused.status.retry_after } else { None }
     }
 
+    pub(crate) fn has_status(&self, code: u16) -> bool {
+        matches!(self, Error::Api(refused) if refused.status.code == code)
+    }
+
     pub(crate) fn not_sent(
         request: String,
         cause: impl fmt::Display,

@@ -43,7 +43,7 @@ impl<S: Socket> Http1Connection<S> {
     /// Sends a request and waits for the response head.
     pub async fn send(&mut self, outgoing: &Outgoing) -> Result<Head, Lost> {
         if !self.is_usable() {
-            let fault = Fault::broken("the server closed the connection before the request was sent");
+            let fault = Fault::closed("the server closed the connection before the request was sent");
             return Err(Lost { fault, unread: true, dead: true, answered: false });
         }
         self.exchange.begin(outgoing).map_err(|fault| Lost { fault, unread: false, dead: false, answered: false })?;

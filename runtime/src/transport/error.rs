@@ -40,6 +40,18 @@ impl Fault {
         Fault { refused: false, text: text.to_string(), source: None, reason: None }
     }
 
+    /// The peer closed the connection before the response was complete.
+    pub(crate) fn closed(text: impl fmt::Display) -> Self {
+        Fault::broken(text).because(io::Error::from(io::ErrorKind::UnexpectedEof))
+    }
+
+    /// True if the source is an IO error for a connection that was reset or closed.
+    pub(crate) fn is_interruption(&self) -> bool {
+        use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+        let kind = self.source.as_ref().and_then(|source| source.downcast_ref()).map(io::Error::kind);
+        matches!(kind, Some(BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof))
+    }
+
     /// Whoever carried the exchange out panicked with this text.
     pub fn panicked(text: &str) -> Self {
         Fault::broken(format_args!("the request panicked: {text}"))

@@ -331,8 +331,8 @@ impl Exchange {
         if self.closed {
             return Err(match self.unreadable.as_mut().or(self.unsendable.as_mut()) {
                 Some(why) => told(why),
-                None if self.answered => Fault::broken("the server closed the connection within the response headers"),
-                None => Fault::broken("the server closed the connection without a response"),
+                None if self.answered => Fault::closed("the server closed the connection within the response headers"),
+                None => Fault::closed("the server closed the connection without a response"),
             });
         }
         if self.end - self.start >= BUFFER {
@@ -390,7 +390,7 @@ impl Exchange {
             () if done => Ok(Part::Done),
             () if self.closed => Err(match &mut self.unreadable {
                 Some(why) => told(why),
-                None => Fault::broken("the connection was closed inside the body"),
+                None => Fault::closed("the connection was closed inside the body"),
             }),
             () => Ok(Part::Wait),
         }

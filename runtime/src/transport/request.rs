@@ -71,7 +71,8 @@ impl Outgoing {
     /// As [`Config::authorization`]; if there [is no server](Config::offline).
     pub fn request(config: &Config, request: &Request) -> Result<Self, Error> {
         let (verb, target, refresh) = (request.verb, request.target(), request.refresh_credentials);
-        let mut outgoing = Self::new(config, verb, &target, [request.accept, request.accept_encoding], refresh)?;
+        let encoding = if config.disable_compression { "identity" } else { request.accept_encoding };
+        let mut outgoing = Self::new(config, verb, &target, [request.accept, encoding], refresh)?;
         outgoing.fresh |= request.fresh_connection;
         outgoing.repeatable = true;
         Ok(outgoing)

@@ -10,6 +10,18 @@ mod blocking {
 
     const RUNTIME: &str = "blocking";
 
+    macro_rules! inline {
+        ($body:block) => {
+            $body
+        };
+    }
+
+    macro_rules! complete {
+        ($call:expr) => {
+            $call
+        };
+    }
+
     fn in_runtime(work: impl FnOnce()) {
         work();
     }
@@ -25,6 +37,18 @@ mod on_tokio {
     use tokio::runtime::Runtime;
 
     const RUNTIME: &str = "tokio";
+
+    macro_rules! inline {
+        ($body:block) => {
+            async { $body }
+        };
+    }
+
+    macro_rules! complete {
+        ($call:expr) => {
+            $call.await
+        };
+    }
 
     /// The bound checks that every call can be made from a spawned task.
     fn wait<R>(call: impl Future<Output = R> + Send) -> R {

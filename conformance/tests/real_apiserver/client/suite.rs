@@ -1,16 +1,17 @@
 //! The client tests for one runtime. `wait` completes a call, and `ready` wraps the result of a callback.
+//! `inline!` is the body of a callback, and `complete!` completes a call inside it.
 
 use super::adapter::*;
 use super::{RUNTIME, in_runtime, ready, wait};
 use crate::client::fixtures::*;
 use crate::harness::{Cluster, PATIENCE, cluster, eventually, is_slow_wanted};
 use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, ServiceAccount};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::{events::v1::Event, policy::v1::PodDisruptionBudget, rbac::v1::ClusterRole};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
@@ -195,6 +196,7 @@ fn lists_collection_deletes_and_dry_runs() {
 }
 
 #[test]
+#[allow(deprecated)]
 fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
     const OURS: &str = "example.com/ours";
     let Some(cluster) = cluster() else { return };
@@ -229,6 +231,141 @@ fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
     assert!(wait(maps.get(&key)).unwrap_err().is_not_found());
     wait(maps.remove_finalizer(&terminating, OURS)).unwrap();
     assert!(wait(maps.finalizer(&stale, OURS, failing)).unwrap().is_none());
+}
+
+#[test]
+fn finalizer_cleanup_that_writes_to_its_object_runs_once() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "cleanup");
+    let pods = client.api::<Pod>();
+    let mut body = pod("one");
+    body["metadata"] = json!({"name": "a", "finalizers": ["a.io/theirs", "a.io/ours", "a.io/ours"]});
+    wait(pods.create(&namespace, &body)).unwrap();
+    let stale = Obj::of(wait(pods.delete(&key, DeleteOptions::default())).unwrap().into_object().unwrap()).unwrap();
+    let cleanups = AtomicUsize::new(0);
+    let reconcile = || {
+        let cleanup = || {
+            inline!({
+                cleanups.fetch_add(1, Ordering::SeqCst);
+                for phase in ["Running", "Failed"] {
+                    complete!(pods.merge_patch_status(&key, &json!({"status": {"phase": phase}})))?;
+                }
+                // Moves our entries to other indexes.
+                complete!(pods.remove_finalizer(&stale, "a.io/theirs"))?;
+                Ok(())
+            })
+        };
+        assert!(wait(pods.reconcile_finalizer(&stale, "a.io/ours", cleanup)).unwrap().is_none());
+    };
+    reconcile();
+    assert_eq!(wait(pods.get_opt(&key)).unwrap(), None);
+    reconcile();
+    let successor = wait(pods.create(&namespace, &body)).unwrap();
+    reconcile();
+    wait(pods.remove_finalizer(&stale, "a.io/ours")).unwrap();
+    assert_eq!((wait(pods.get_opt(&key)).unwrap(), cleanups.into_inner()), (Some(successor), 1));
+}
+
+#[test]
+fn finalizers_that_a_transform_dropped_are_kept_and_finalized() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "hidden");
+    define_gauges(&cluster);
+    for resource in [ConfigMap::resource(), Gauge::resource()] {
+        let (sender, codes) = mpsc::channel();
+        let client = client.with_request_hook(Arc::new(move |report| sender.send(report.code.unwrap()).unwrap()));
+        let api = client.api_of::<DynamicObject>(resource);
+        let cached = || Obj::of(wait(api.get(&key)).unwrap().without(&["metadata", "finalizers"])).unwrap();
+        wait(api.create(&namespace, &named("a"))).unwrap();
+        wait(api.add_finalizer(&cached(), "a.io/theirs")).unwrap();
+        assert_eq!(codes.try_iter().collect::<Vec<_>>(), [201, 200, 200], "the usual case takes one patch");
+        for _ in 0..2 {
+            let added = wait(api.add_finalizer(&cached(), "a.io/ours")).unwrap();
+            assert_eq!(added.metadata().finalizers, ["a.io/theirs", "a.io/ours"]);
+        }
+        assert_eq!(status_code(wait(api.add_finalizer(&cached(), "not a name")).unwrap_err()), 422);
+        assert!(!wait(api.delete(&key, DeleteOptions::default())).unwrap().is_gone());
+        wait(api.reconcile_finalizer(&cached(), "a.io/ours", || ready(Ok(())))).unwrap();
+        assert_eq!(wait(api.get(&key)).unwrap().metadata().finalizers, ["a.io/theirs"]);
+        wait(api.remove_finalizer(&cached(), "a.io/theirs")).unwrap();
+        assert!(wait(api.get_opt(&key)).unwrap().is_none());
+    }
+}
+
+#[test]
+fn metadata_only_objects_keep_their_kind_and_never_replace_the_data() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, key) = setup(&cluster, "metadata");
+    let (secrets, partials) = (client.api::<Secret>(), client.api::<MetadataOnly<Secret>>());
+    let whole = wait(secrets.apply(&key, &json!({"data": {"k": "dg=="}}))).unwrap();
+    wait(partials.update(&key, &whole)).unwrap();
+
+    let factory = Factory::new(client.clone());
+    let spec = InformerSpec::<MetadataOnly<DynamicObject>>::of(Secret::resource()).namespace(&namespace);
+    let cache = factory.informer_with(spec).lister();
+    in_runtime(|| factory.start());
+    wait(factory.synced(PATIENCE)).unwrap();
+    let cached = cache.get(&key).unwrap();
+    wait(factory.stop(PATIENCE)).unwrap();
+    assert_eq!(json!(cached)["metadataOf"], "v1/Secret");
+    let mut restored: MetadataOnly<DynamicObject> = serde_json::from_value(json!(cached)).unwrap();
+    let read = wait(client.api_of(Secret::resource()).get(&key)).unwrap();
+    for owner in [&*cached, &restored, &read] {
+        assert_eq!(controller_reference(owner), controller_reference(&whole));
+    }
+
+    restored.metadata.finalizers.push("a.io/added".into());
+    assert!(wait(client.update(&key, &wait(partials.get(&key)).unwrap())).unwrap_err().is_not_sent());
+    assert!(wait(secrets.update(&key, &json!(restored))).unwrap_err().is_not_sent());
+    let patched = wait(secrets.field_validation(FieldValidation::Strict).merge_patch(&key, &restored)).unwrap();
+    assert_eq!(patched.data, whole.data);
+    assert_eq!(wait(partials.delete(&key, DeleteOptions::default())).unwrap().finalizers(), ["a.io/added"]);
+
+    let pods = client.api::<MetadataOnly<Pod>>();
+    wait(pods.apply(&key, &pod("one"))).unwrap();
+    assert_eq!(wait(pods.get_subresource::<Value>(&key, "status")).unwrap()["status"]["phase"], "Pending");
+}
+
+#[test]
+fn collection_larger_than_one_response_is_listed_and_deleted() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, _) = setup(&cluster, "large");
+    let (sender, requests) = mpsc::channel();
+    let client = client.timeout(10 * PATIENCE).with_request_hook(Arc::new(move |_| sender.send(()).unwrap()));
+    let (secrets, partials) =
+        (client.api_of::<DynamicObject>(Secret::resource()), client.api::<MetadataOnly<Secret>>());
+    let body = json!({"metadata": {"generateName": "s-"}, "data": {"k": "AAAA".repeat(300_000)}}).to_string();
+    for _ in 0..60 {
+        cluster.admin().must("POST", &Secret::resource().path(Some(&namespace)), &body);
+    }
+    let all = ListOptions::default();
+    assert_eq!((wait(partials.list(&namespace, &all)).unwrap().items.len(), requests.try_iter().count()), (60, 1));
+    assert_eq!((wait(secrets.list(&namespace, &all)).unwrap().items.len(), requests.try_iter().count()), (60, 3));
+    wait(secrets.delete_collection(&namespace, &all, DeleteOptions::default())).unwrap();
+    assert!(wait(secrets.list(&namespace, &all)).unwrap().items.is_empty());
+}
+
+#[test]
+fn recorder_of_a_standby_limits_a_flood_and_is_flushed_at_shutdown() {
+    let Some(cluster) = cluster() else { return };
+    let (client, namespace, _) = setup(&cluster, "flood");
+    let [noisy, quiet] =
+        ["a", "b"].map(|name| wait(client.api::<ConfigMap>().create(&namespace, &named(name))).unwrap());
+    let options = ManagerOptions::new().leader_election(LeaderElection::new("never-acquired")).handle_signals(false);
+    let manager = Manager::new(client.clone(), options).unwrap();
+    let recorder = manager.factory().client().event_recorder("example.com/suite");
+    recorder.warning(&quiet, "Failed", "Sync", "first");
+    assert!(wait(recorder.flush(PATIENCE)));
+    (0..300).for_each(|id| recorder.warning(&noisy, "Failed", "Sync", format_args!("request id {id}")));
+    assert!(wait(recorder.flush(PATIENCE)));
+    let written = || wait(client.api::<Event>().list(&namespace, &ListOptions::default())).unwrap().items.len();
+    assert_eq!((written(), recorder.dropped()), (26, 275));
+
+    recorder.warning(&quiet, "Failed", "Sync", "last");
+    manager.handle().stop();
+    wait(manager.run()).unwrap();
+    assert!(wait(recorder.flush(Duration::ZERO)), "nothing is left");
+    assert!(written() == 27 || recorder.dropped() == 276);
 }
 
 #[test]
@@ -335,4 +472,27 @@ fn retry_after_is_awaited_and_a_lost_response_is_not_retried() {
     assert!(error.is_outcome_unknown() && !error.is_not_sent(), "{error}");
     let [first, second] = server.join().unwrap();
     assert!(second - first >= Duration::from_secs(1));
+}
+
+/// Needs no cluster.
+#[test]
+fn read_is_retried_after_a_reset_or_eof_at_any_point() {
+    const RESPONSE: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
+    for linger in [None, Some(Duration::ZERO)] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        let server = std::thread::spawn(move || {
+            [0, 10, RESPONSE.len() - 1, RESPONSE.len()].map(|length| {
+                let mut socket = listener.accept().unwrap().0;
+                let lines = BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+                let accepts_gzip = lines.filter(|line| line == "accept-encoding: gzip").count() == 1;
+                socket.write_all(&RESPONSE.as_bytes()[..length]).unwrap();
+                socket2::SockRef::from(&socket).set_linger(linger.filter(|_| length < RESPONSE.len())).unwrap();
+                accepts_gzip
+            })
+        });
+        let body = wait(Client::connect(config).unwrap().execute(Operation::raw(Verb::Get, "/x").unwrap()));
+        assert_eq!(body.unwrap(), b"ok");
+        assert_eq!(server.join().unwrap(), [true; 4]);
+    }
 }

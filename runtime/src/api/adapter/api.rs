@@ -10,7 +10,7 @@ macro_rules! __api_type {
         /// if the body lacks them. Writes return the object as the server stored it.
         ///
         /// A 401 is retried once with refreshed credentials. A 429 or 5xx with `Retry-After` is retried after that delay,
-        /// up to 10 times and within the [timeout](Client::timeout).
+        /// up to 10 times and within the [timeout](Client::timeout). So is a read whose connection is reset or closed.
         ///
         /// # Errors
         ///
@@ -65,24 +65,34 @@ macro_rules! __api_type {
                 self.client.execute(self.verbs.get(key.borrowed(), None)?)$(.$await)?
             }
 
+            /// Reads an object, or returns `None` if it does not exist.
+            ///
+            /// # Errors
+            ///
+            /// Any other 404, such as for a resource that is not installed, is still an error.
+            #[doc(alias = "IgnoreNotFound")]
+            pub $($async)? fn get_opt(&self, key: &Key<impl AsRef<str>>) -> Result<Option<T>, Error> {
+                match self.get(key)$(.$await)? {
+                    Err(error) if error.is_not_found() => Ok(None),
+                    result => result.map(Some),
+                }
+            }
+
             /// Lists the objects in `namespace`, or in the whole cluster if it is empty, reading all pages.
             ///
-            /// The pages form one consistent snapshot. The timeout applies to each page.
+            /// The pages form one consistent snapshot. If it expires before the last page, the list starts again, up to
+            /// 3 times. The timeout applies to each page.
             ///
             /// # Errors
             ///
             /// As [`list_page`](Self::list_page).
             pub $($async)? fn list(&self, namespace: &str, options: &ListOptions) -> Result<ObjectList<T>, Error> {
-                let mut list = self.list_page(namespace, options, None)$(.$await)??;
-                while let Some(token) = list.continue_token.take() {
-                    let page = self.list_page(namespace, options, Some(&token))$(.$await)??;
-                    list.items.extend(page.items);
-                    list.continue_token = page.continue_token;
-                }
-                Ok(list)
+                self.read_pages(namespace, Pager::all(options))$(.$await)?
             }
 
             /// Reads one page of a list. `token` is `None` for the first page, and then [`ObjectList::continue_token`].
+            ///
+            /// A page that exceeds 64 MiB is requested again with fewer objects.
             ///
             /// # Errors
             ///
@@ -93,7 +103,7 @@ macro_rules! __api_type {
                 options: &ListOptions,
                 token: Option<&str>,
             ) -> Result<ObjectList<T>, Error> {
-                self.client.execute(self.verbs.list(namespace, options, token)?)$(.$await)?
+                self.read_pages(namespace, Pager::one_page(options, token))$(.$await)?
             }
 
             /// Creates an object in `namespace`, which is empty for a cluster-scoped resource.
@@ -113,7 +123,8 @@ macro_rules! __api_type {
             ///
             /// # Errors
             ///
-            /// [`Error::is_conflict`] if the object has changed since that version.
+            /// [`Error::is_conflict`] if the object has changed since that version. [`Error::is_not_sent`] if `object` is
+            /// [metadata-only](Object::is_metadata_only).
             #[doc(alias = "replace")]
             pub $($async)? fn update(
                 &self,
@@ -356,13 +367,30 @@ macro_rules! __api_type {
             ///
             /// - If the object is not being deleted, adds the finalizer unless it is present, and returns the object
             ///   with the finalizer. Continue the reconcile with that object.
-            /// - If it is being deleted and has the finalizer, calls `cleanup`, removes the finalizer if that succeeds, and
-            ///   returns `None`. `cleanup` can run more than once for one object.
+            /// - If it is being deleted and still has the finalizer on the server, calls `cleanup`, removes the finalizer
+            ///   if that succeeds, and returns `None`. `cleanup` may write to the object. It runs again after a failure
+            ///   or a crash, so it must be idempotent.
             /// - If it is being deleted without the finalizer, or turns out to be gone, returns `None`.
             ///
             /// # Errors
             ///
+            /// The error of `cleanup`, or of a request. Adding fails if `object` is out of date.
+            pub $($async)? fn reconcile_finalizer<$($Fut: Future<Output = Result<(), ReconcileError>>)?>(
+                &self,
+                object: &Obj<T>,
+                name: &str,
+                cleanup: impl FnOnce() -> $crate::client_api!(@returns Result<(), ReconcileError> $(, $Fut)?),
+            ) -> Result<Option<Obj<T>>, ReconcileError> {
+                #[allow(deprecated)]
+                self.finalizer(object, name, cleanup)$(.$await)?
+            }
+
+            /// Like [`reconcile_finalizer`](Self::reconcile_finalizer), with an error type that the caller must name.
+            ///
+            /// # Errors
+            ///
             /// The error of `cleanup`, or as [`add_finalizer`](Self::add_finalizer).
+            #[deprecated(note = "use reconcile_finalizer, whose cleanup can use `?` without type annotations")]
             pub $($async)? fn finalizer<E: From<Error> $(, $Fut: Future<Output = Result<(), E>>)?>(
                 &self,
                 object: &Obj<T>,
@@ -375,41 +403,52 @@ macro_rules! __api_type {
                         result => Ok(Some(result?)),
                     };
                 }
-                if has_finalizer(object, name) {
+                // The cleanup's own writes trigger another reconcile, whose cache may still show the finalizer.
+                let mut edit = FinalizerEdit::check(&self.verbs, object, name);
+                self.edit_finalizer(&mut edit)$(.$await)??;
+                if edit.is_present() {
                     cleanup()$(.$await)??;
-                    self.remove_finalizer(object, name)$(.$await)??;
+                    self.edit_finalizer(&mut edit.then_remove())$(.$await)??;
                 }
                 Ok(None)
             }
 
             /// Adds a finalizer with a patch, unless `object` has it. Returns the object with the finalizer.
             ///
+            /// Other finalizers stay, even if a transform has dropped them from `object`.
+            ///
             /// # Errors
             ///
-            /// [`Error::is_conflict`] if `object` is out of date, so that other finalizers are never overwritten.
+            /// [`Error::is_conflict`] if `object` is out of date.
             #[doc(alias = "AddFinalizer")]
             pub $($async)? fn add_finalizer(&self, object: &Obj<T>, name: &str) -> Result<Obj<T>, Error> {
-                if has_finalizer(object, name) {
-                    return Ok(object.clone());
-                }
-                let stored = self.client.execute(self.verbs.set_finalizer(object, name, true)?)$(.$await)??;
-                let version = Version::new(stored.metadata().identity().unwrap_or_default().resource_version);
-                Ok(Obj::new(object.key(), object.uid(), version, stored))
+                let mut edit = FinalizerEdit::add(&self.verbs, object, name);
+                self.edit_finalizer(&mut edit)$(.$await)??;
+                Ok(edit.into_object())
             }
 
-            /// Removes a finalizer with a patch, if `object` has it. Succeeds if the object is already gone.
+            /// Removes a finalizer with a patch, if `object` has it. `object` may be out of date.
             ///
-            /// # Errors
-            ///
-            /// As [`add_finalizer`](Self::add_finalizer).
+            /// Succeeds if the object is already gone, and leaves a newer object of the same name unchanged. If `object`
+            /// is being deleted and shows no finalizers, as after a transform, they are read from the server.
             #[doc(alias = "RemoveFinalizer")]
             pub $($async)? fn remove_finalizer(&self, object: &Obj<T>, name: &str) -> Result<(), Error> {
-                if !has_finalizer(object, name) {
-                    return Ok(());
+                self.edit_finalizer(&mut FinalizerEdit::remove(&self.verbs, object, name))$(.$await)?
+            }
+
+            $($async)? fn edit_finalizer(&self, edit: &mut FinalizerEdit<'_, T>) -> Result<(), Error> {
+                while let Some(operation) = edit.operation()? {
+                    edit.record(self.client.execute(operation)$(.$await)?)?;
                 }
-                match self.client.execute(self.verbs.set_finalizer(object, name, false)?)$(.$await)? {
-                    Err(error) if error.is_not_found() => Ok(()),
-                    result => result.map(drop),
+                Ok(())
+            }
+
+            $($async)? fn read_pages(&self, namespace: &str, mut pager: Pager<T>) -> Result<ObjectList<T>, Error> {
+                loop {
+                    let operation = pager.operation(&self.verbs, namespace)?;
+                    if let Some(list) = pager.record(self.client.execute(operation)$(.$await)?)? {
+                        return Ok(list);
+                    }
                 }
             }
         }
@@ -424,10 +463,6 @@ macro_rules! __api_type {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 write!(f, "API of {}", self.verbs.resource)
             }
-        }
-
-        fn has_finalizer<T: Object>(object: &Obj<T>, name: &str) -> bool {
-            object.metadata().finalizers().any(|finalizer| finalizer == name)
         }
     };
 }

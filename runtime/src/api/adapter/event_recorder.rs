@@ -11,6 +11,9 @@ macro_rules! __event_recorder_type {
         ///
         /// Identical events less than 6 minutes apart become one Event with a series, whose count is updated at most
         /// every 10 s. An event is dropped if 4,096 others are waiting, if the server rejects it, or after 12 failed tries.
+        /// One object gets 25 distinct Events of each type, and then one every 5 minutes; more are dropped.
+        ///
+        /// Events are written whether or not this replica is the leader.
         #[derive(Clone)]
         #[doc(alias = "Recorder")]
         pub struct EventRecorder {
@@ -33,7 +36,9 @@ macro_rules! __event_recorder_type {
                 self.record(Event::new(object.as_object(), "Warning", reason, action, &note.to_string()));
             }
 
-            /// Waits until all events are written or dropped. Returns false on timeout. Call it before the program exits.
+            /// Waits until all events are written or dropped. Returns false on timeout.
+            ///
+            /// Call it before the program exits. `Manager::run` does so for the recorders of its client.
             pub $($async)? fn flush(&self, timeout: Duration) -> bool {
                 let deadline = deadline(Client::now(), timeout);
                 while !self.queue.flush() {
@@ -49,6 +54,13 @@ macro_rules! __event_recorder_type {
             /// The number of events dropped so far. The cause is logged through `tracing`.
             pub fn dropped(&self) -> u64 {
                 self.queue.dropped()
+            }
+
+            fn new(client: &Client, queue: Arc<EventQueue>) -> Self {
+                let mut client = client.clone();
+                // An Event reports what has already happened, so it is still right after the Lease is gone.
+                client.settings.fences.clear();
+                EventRecorder { client, queue }
             }
 
             fn record(&self, event: Event) {

@@ -1,9 +1,13 @@
 use super::*;
 use serde_json::{Value, json};
 
-fn event(note: &str) -> Event {
-    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "web", "name": "a", "uid": "u"}});
-    Event::new(&serde_json::from_value::<DynamicObject>(pod).unwrap(), "Normal", "Synced", "Sync", note)
+fn event(name: &str) -> Event {
+    event_with(name, "Normal", "")
+}
+
+fn event_with(name: &str, type_: &'static str, note: &str) -> Event {
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "web", "name": name, "uid": "u"}});
+    Event::new(&serde_json::from_value::<DynamicObject>(pod).unwrap(), type_, "Synced", "Sync", note)
 }
 
 /// Runs a job in virtual time. The first requests fail with `codes`. Returns "second method series.count" for each request.
@@ -62,4 +66,35 @@ fn event_queue_is_bounded_and_survives_a_cancelled_job() {
         assert_eq!((drain(&queue, &mut now, &[]).len(), queue.dropped()), (MAX_PENDING, round));
         assert!(queue.state.lock().series.len() <= MAX_SERIES);
     }
+}
+
+#[test]
+fn distinct_events_are_limited_per_object_and_type() {
+    let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+    let flood = |ids: std::ops::Range<u32>, now| {
+        ids.for_each(|id| queue.record(event_with("a", "Warning", &format!("request id {id}")), now));
+    };
+    flood(0..5000, now);
+    assert_eq!((drain(&queue, &mut now, &[]).len(), queue.dropped()), (25, 4975));
+    flood(0..1, now);
+    queue.record(event_with("a", "Normal", ""), now);
+    queue.record(event_with("b", "Warning", ""), now);
+    assert_eq!(drain(&queue, &mut now, &[]), ["0 PATCH 2", "0 POST null", "0 POST null"]);
+    now += Duration::from_secs(10 * 60);
+    flood(100..200, now);
+    assert_eq!(drain(&queue, &mut now, &[]).len(), 2);
+}
+
+#[test]
+fn abandoned_events_are_counted_and_the_queue_stays_usable() {
+    let (queues, queue, mut now) = (EventQueues::default(), EventQueue::new("test", ""), Instant::now());
+    queues.register(&queue);
+    ["a", "b"].into_iter().for_each(|name| queue.record(event(name), now));
+    let mut job = queue.job().unwrap();
+    assert!(matches!(job.step(now), Some(EventStep::Write(_))));
+    queues.abandon();
+    job.finish(None, now);
+    assert_eq!((queue.dropped(), job.step(now).is_none()), (2, true));
+    queue.record(event("a"), now);
+    assert_eq!(drain(&queue, &mut now, &[]), ["0 POST null"]);
 }

@@ -99,3 +99,62 @@ fn request_scope_fences_and_observes_only_the_calls_inside_it() {
     let requests = || run(&ClientSettings::default(), Verb::Update, &[(429, "1"), (200, "")]).0.len();
     assert_eq!((with_scope(&scope, requests), requests()), (1, 2));
 }
+
+/// Runs an operation in virtual time. Returns the number of requests and the result.
+fn run_with<R>(operation: Operation<R>, respond: impl Fn(u32) -> Result<Response, Fault>) -> (u32, Result<R, Error>) {
+    let (mut now, mut sent) = (Instant::now(), 0);
+    let mut execution = Execution::new(operation, &ClientSettings::default(), now);
+    loop {
+        match execution.step(now).unwrap() {
+            Step::Sleep(delay) => now += delay,
+            Step::Send(attempt) => {
+                attempt.gate.pass().unwrap();
+                sent += 1;
+                if let Some(result) = execution.finish(respond(sent), now).transpose() {
+                    return (sent, result);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn only_interrupted_reads_are_retried_and_at_most_ten_times() {
+    use std::io::ErrorKind::{ConnectionRefused, ConnectionReset, InvalidData, TimedOut, UnexpectedEof};
+    for (kind, reads) in
+        [(ConnectionReset, 11), (UnexpectedEof, 11), (ConnectionRefused, 1), (TimedOut, 1), (InvalidData, 1)]
+    {
+        let sent = |verb| run_with(Operation::raw(verb, "/x").unwrap(), |_| Err(std::io::Error::from(kind).into())).0;
+        assert_eq!([Verb::Get, Verb::Create, Verb::Delete].map(sent), [reads, 1, 1], "{kind}");
+    }
+}
+
+#[test]
+fn gzip_is_checked_for_truncation_and_capped_after_decompression() {
+    /// 1,000 times `a`.
+    const GZIP: &[u8] =
+        &[31, 139, 8, 0, 0, 0, 0, 0, 2, 3, 75, 76, 28, 5, 163, 96, 20, 12, 119, 0, 0, 3, 218, 56, 154, 232, 3, 0, 0];
+    let response = || Response::new(Head { content_encoding: Some("gzip".into()), ..Head::new(200) });
+    let (sent, body) = run_with(Operation::raw(Verb::Get, "/x").unwrap(), |attempt| {
+        let mut response = response();
+        GZIP[..GZIP.len() - usize::from(attempt == 1)].chunks(3).try_for_each(|chunk| response.push(chunk))?;
+        Ok(response)
+    });
+    assert_eq!((sent, body.unwrap()), (2, vec![b'a'; 1000]));
+    let mut nearly_full = Response { body: vec![0; crate::api::MAX_ANSWER - 999], ..response() };
+    assert!(TooLarge::of(&nearly_full.push(GZIP).unwrap_err()).is_some());
+}
+
+#[test]
+fn collection_delete_succeeds_whatever_the_size_of_its_list() {
+    let verbs = crate::api::verbs::Verbs::new("secrets".parse().unwrap(), "");
+    for (code, start, succeeds) in [(200, b"{", true), (200, b"<", false), (500, b"{", false)] {
+        let operation = verbs.delete_collection("web", &Default::default(), &Default::default()).unwrap();
+        let (sent, result) = run_with(operation, |_| {
+            let mut response = Response::new(Head::new(code));
+            response.push(start)?;
+            response.push(&vec![0; crate::api::MAX_ANSWER]).map(|()| response)
+        });
+        assert_eq!((sent, result.is_ok()), (1, succeeds));
+    }
+}

@@ -40,7 +40,8 @@ impl Cluster {
             ..TlsFiles::default()
         };
         let tls = TlsSettings { ca, server_name, insecure, files, ..TlsSettings::default() };
-        let config = Config { tls, ..Config::new(server, origin) };
+        let disable_compression = self.disable_compression.unwrap_or(false);
+        let config = Config { tls, disable_compression, ..Config::new(server, origin) };
         match self.proxy_url.as_ref().filter(|url| !url.is_empty()) {
             Some(url) => config.with_proxy(url.expose()).map_err(|error| error.at("field proxy-url")),
             None => Ok(config),

@@ -1,5 +1,6 @@
 //! [`ClientSettings`]: everything in a client except its connections.
 
+use super::event_queue::EventQueues;
 use super::report::RequestHook;
 use crate::sync::{Mutex, deadline};
 use crate::transport::send_gate::WriteFence;
@@ -24,6 +25,7 @@ pub struct ClientSettings {
     pub rate_limit: Option<Arc<RateLimit>>,
     pub fences: Vec<WriteFence>,
     pub hooks: Vec<RequestHook>,
+    pub event_queues: EventQueues,
 }
 
 // The callbacks are only called, so a panic cannot leave the settings half changed.
@@ -32,8 +34,15 @@ impl RefUnwindSafe for ClientSettings {}
 
 impl Default for ClientSettings {
     fn default() -> Self {
-        let (fences, hooks) = Default::default();
-        ClientSettings { timeout: DEFAULT_TIMEOUT, field_manager: "".into(), rate_limit: None, fences, hooks }
+        let (fences, hooks, event_queues) = Default::default();
+        ClientSettings {
+            timeout: DEFAULT_TIMEOUT,
+            field_manager: "".into(),
+            rate_limit: None,
+            fences,
+            hooks,
+            event_queues,
+        }
     }
 }
 

@@ -134,6 +134,8 @@ macro_rules! manager {
                 };
                 // At most a request for the Lease is left, whose result no longer matters.
                 _ = self.election.stop(Duration::from_millis(500))$(.$await)?;
+                // After a failure a reconcile may still be running, so the process should exit soon.
+                self.unfenced.finish_events(Duration::from_millis(if result.is_ok() { 5000 } else { 500 }))$(.$await)?;
                 result
             }
         }

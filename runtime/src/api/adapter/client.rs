@@ -100,7 +100,21 @@ macro_rules! __client_methods {
             /// Create it once and clone it: repeated events are only combined within one recorder.
             #[doc(alias = "GetEventRecorderFor")]
             pub fn event_recorder(&self, controller: &str) -> EventRecorder {
-                EventRecorder { client: self.clone(), queue: EventQueue::new(controller, &self.settings.field_manager) }
+                let queue = EventQueue::new(controller, &self.settings.field_manager);
+                self.settings.event_queues.register(&queue);
+                EventRecorder::new(self, queue)
+            }
+
+            /// Flushes the recorders of this client and its clones. What is left after `timeout` counts as dropped.
+            #[allow(dead_code)] // in an adapter without a manager
+            pub(crate) $($async)? fn finish_events(&self, timeout: Duration) {
+                let deadline = deadline(Client::now(), timeout);
+                for queue in self.settings.event_queues.flush() {
+                    let left = deadline.saturating_duration_since(Client::now());
+                    if !EventRecorder::new(self, queue).flush(left)$(.$await)? {
+                        return self.settings.event_queues.abandon();
+                    }
+                }
             }
 
             /// Sends an operation, such as a [raw request](Operation::raw), and decodes its response.

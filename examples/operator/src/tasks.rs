@@ -92,8 +92,10 @@ impl Operator {
     async fn reconcile(self: Arc<Self>, key: Key, cx: Context<App>) -> Result<Outcome> {
         let Some(app) = cx.get(&key) else { return Ok(Outcome::done()) };
         let apps = self.client.api::<App>();
-        let cleanup = || async { self.delete::<Service>(&app).await.and(self.delete::<Deployment>(&app).await) };
-        let Some(app) = apps.finalizer(&app, "example.com/cleanup", cleanup).await? else { return Ok(Outcome::done()) };
+        let cleanup = || async { Ok(self.delete::<Service>(&app).await.and(self.delete::<Deployment>(&app).await)?) };
+        let Some(app) = apps.reconcile_finalizer(&app, "example.com/cleanup", cleanup).await? else {
+            return Ok(Outcome::done());
+        };
 
         let condition = if let Some(secret) = self.secrets.get(&secret_key(&app)) {
             let (deployment, service) = children(&app, &secret)?;

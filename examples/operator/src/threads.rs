@@ -59,8 +59,10 @@ impl Operator {
     fn reconcile(&self, key: Key, cx: Context<App>) -> Result<Outcome> {
         let Some(app) = cx.get(&key) else { return Ok(Outcome::done()) };
         let apps = self.client.api::<App>();
-        let cleanup = || self.delete::<Service>(&app).and(self.delete::<Deployment>(&app));
-        let Some(app) = apps.finalizer(&app, "example.com/cleanup", cleanup)? else { return Ok(Outcome::done()) };
+        let cleanup = || Ok(self.delete::<Service>(&app).and(self.delete::<Deployment>(&app))?);
+        let Some(app) = apps.reconcile_finalizer(&app, "example.com/cleanup", cleanup)? else {
+            return Ok(Outcome::done());
+        };
 
         let condition = if let Some(secret) = self.secrets.get(&secret_key(&app)) {
             let (deployment, service) = children(&app, &secret)?;

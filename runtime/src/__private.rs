@@ -20,3 +20,8 @@ pub fn client_settings(config: &Config) -> ClientSettings {
 pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sync) -> FactoryOptions {
     FactoryOptions { client: Some(Arc::new(client)), ..options }
 }
+
+/// Lets a client write regardless of the Lease and of the reconcile that it came from.
+pub fn remove_fences(settings: &mut ClientSettings) {
+    (settings.fences, settings.scope) = Default::default();
+}

@@ -109,7 +109,8 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
             .map(|(group, plural)| format!("/{group}/v1/namespaces/{namespace}/{plural}"));
     let set_app = |name: &str, image: &str| {
         let spec = json!({"image": image, "replicas": 1, "secret": "credentials"});
-        let app = json!({"apiVersion": "example.com/v1", "kind": "App", "spec": spec}).to_string();
+        let app = json!({"apiVersion": "example.com/v1", "kind": "App", "metadata": {"name": name}, "spec": spec})
+            .to_string();
         until("the App is stored", || {
             admin.ask("APPLY", &format!("{apps}/{name}?fieldManager=user"), &app).status < 300
         });

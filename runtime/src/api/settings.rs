@@ -1,5 +1,6 @@
 //! [`ClientSettings`]: everything in a client except its connections.
 
+use super::event_queue::EventQueues;
 use super::report::RequestHook;
 use super::scope::RequestScope;
 use crate::sync::{Mutex, deadline};
@@ -29,6 +30,7 @@ pub struct ClientSettings {
     pub(crate) server: Arc<str>,
     /// The reconcile that the client is bound to.
     pub(crate) scope: Option<Arc<dyn RequestScope>>,
+    pub event_queues: EventQueues,
 }
 
 // The callbacks are only called, so a panic cannot leave the settings half changed.
@@ -37,7 +39,7 @@ impl RefUnwindSafe for ClientSettings {}
 
 impl Default for ClientSettings {
     fn default() -> Self {
-        let (fences, hooks, server, scope) = Default::default();
+        let (fences, hooks, server, scope, event_queues) = Default::default();
         ClientSettings {
             timeout: DEFAULT_TIMEOUT,
             field_manager: "".into(),
@@ -46,6 +48,7 @@ impl Default for ClientSettings {
             hooks,
             server,
             scope,
+            event_queues,
         }
     }
 }

@@ -12,6 +12,8 @@
 
 #[path = "real_apiserver/certificate.rs"]
 mod certificate;
+#[path = "real_apiserver/children.rs"]
+mod children;
 #[path = "real_apiserver/client/mod.rs"]
 mod client;
 #[path = "real_apiserver/compare.rs"]

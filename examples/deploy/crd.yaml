@@ -33,9 +33,13 @@ spec:
                 image: {type: string, minLength: 1}
                 replicas: {type: integer, format: int32, minimum: 0}
                 secret: {type: string, minLength: 1, description: The Secret that holds the container's environment.}
+                args: {type: array, items: {type: string}}
+                env: {type: object, additionalProperties: {type: string}}
+                service: {type: boolean, description: Set it to false for an App without a Service.}
             status:
               type: object
               properties:
+                observedGeneration: {type: integer, format: int64}
                 conditions:
                   type: array
                   x-kubernetes-list-type: map

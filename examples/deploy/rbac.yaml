@@ -8,8 +8,8 @@ kind: Role
 metadata:
   name: app-operator
 rules:
-  # `patch` adds and removes the finalizer.
-  - {apiGroups: [example.com], resources: [apps], verbs: [list, watch, patch]}
+  # `patch` adds and removes the finalizer. `get` precedes pruning and status changes.
+  - {apiGroups: [example.com], resources: [apps], verbs: [get, list, watch, patch]}
   - {apiGroups: [example.com], resources: [apps/status], verbs: [patch]}
   # For blockOwnerDeletion, on clusters with the OwnerReferencesPermissionEnforcement admission plugin.
   - {apiGroups: [example.com], resources: [apps/finalizers], verbs: [update]}

@@ -2,6 +2,9 @@
 
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::context::{context_client, with_context_client};
+pub use crate::controller::declarative::{
+    Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,
+};
 pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::manager::lifecycle::before_run;
 

@@ -8,6 +8,7 @@ mod barrier;
 mod builder;
 mod caches;
 pub(crate) mod context;
+pub(crate) mod declarative;
 mod failures;
 mod inferred_owner;
 mod own_writes;
@@ -27,6 +28,7 @@ pub(crate) use barrier::Barrier;
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;
+pub use declarative::AppliedChild;
 #[doc(hidden)]
 pub use running::{ControllerCore, Work};
 pub use startup::GATE_PATIENCE;

@@ -74,6 +74,8 @@ pub enum Error {
     ScopedSource(String),
     /// An informer's settings or namespaces are invalid. The message says why.
     InvalidSpec(String),
+    /// A reconciler's context refused a child, a status or a tracked read, for this reason.
+    Context(String),
 }
 
 /// One informer that is not synced, and why.
@@ -152,6 +154,7 @@ impl fmt::Display for Error {
                 write!(f, "the stop took too long: {count} threads, tasks or calls of user code still run")
             }
             Error::Conflict(conflict) => conflict.fmt(f),
+            Error::Context(message) => write!(f, "{}", informer_core::Escaped(message)),
             Error::InvalidSpec(message) => f.write_str(message),
             Error::Index(error) => error.fmt(f),
             Error::Unreadable(error) => error.fmt(f),
@@ -189,6 +192,7 @@ impl std::error::Error for Error {
             | Error::StillRunning(_)
             | Error::Offline(_)
             | Error::InvalidSpec(_)
+            | Error::Context(_)
             | Error::ScopedSource(_)
             | Error::NotFed { .. } => None,
         }
@@ -336,6 +340,7 @@ mod tests {
             Error::Offline("pods".into()),
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
+            Error::Context("cannot apply Secret web/a: its parent is being deleted".into()),
             Error::NotFed { informer: "pods".into(), why: Refusal::NoList },
             ApiError::from_response(&get, 404, b"404 page not found").into(),
             get.read_object::<DynamicObject>(200, b"7").unwrap_err(),
@@ -357,6 +362,7 @@ mod tests {
             Error::Transport { .. } => 12,
             Error::ScopedSource(_) => 13,
             Error::InvalidSpec(_) => 14,
+            Error::Context(_) => 15,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
         assert_eq!(seen, (0..=14).collect());

@@ -11,7 +11,7 @@ pub use crate::cache::own_writes::OwnWrites;
 pub use crate::cache::pages::{Page, PageToken, Pages};
 pub use crate::clock::WallClock;
 pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Impersonation, Pings, Secret, TokenSource};
-pub use crate::controller::{Context, GATE_PATIENCE};
+pub use crate::controller::{AppliedChild, Context, GATE_PATIENCE};
 pub use crate::error::Refusal;
 pub use crate::events::acked::{Item, ItemOptions};
 pub use crate::factory::{FactoryOptions, Leased};
@@ -29,7 +29,7 @@ pub use crate::workqueue::{Priority, RateLimiter, WorkItem, WorkQueue};
 pub use crate::{Behind, Config, Error, Lagging};
 pub use informer_core::Escaped;
 pub use informer_core::controller::{
-    Counts, Finished, Itself, Keys, Mapped, Mapper, Outcome, Overdue, OwnerOf, OwnerScopeError, Predicate,
+    Child, Counts, Finished, Itself, Keys, Mapped, Mapper, Outcome, Overdue, OwnerOf, OwnerScopeError, Predicate,
     ReconcileError, Verdict, Vote, When, annotations_changed, any, controller_of, finalizers_changed,
     generation_changed, itself, labels_changed, labels_match, mapped, owners_of, resource_version_changed, when,
 };

@@ -54,6 +54,7 @@ pub struct FactoryCore {
     /// False while a manager holds the controllers until the caches have caught up.
     pub(crate) fresh: Arc<AtomicBool>,
     pub(crate) client: Option<AnyClient>,
+    pub(crate) records_runs: bool,
     held: AtomicBool,
     lives: Arc<Lives>,
 }
@@ -86,6 +87,7 @@ impl FactoryCore {
             registry: Arc::new(InformerRegistry::new(options.parent, options.needs_fresh_caches)),
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
             client: options.client,
+            records_runs: options.records_runs,
             controllers: Mutex::default(),
             run_condition: RunCondition::default(),
             held: AtomicBool::new(false),

@@ -1,7 +1,7 @@
 //! The part of each adapter's prelude that does not depend on the runtime.
 
 pub use crate::exports::{
-    Condition, ListOptions, Metadata, controller_reference, set_condition, set_controller_reference,
+    Child, Condition, ListOptions, Metadata, controller_reference, set_condition, set_controller_reference,
 };
 pub use crate::exports::{
     Config, Context, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector, Lister,

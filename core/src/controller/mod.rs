@@ -83,12 +83,17 @@
 
 pub mod acked;
 pub(crate) mod admission;
+pub(crate) mod children;
+pub(crate) mod dependencies;
 mod dispatch;
+mod json;
 mod outcome;
 mod overdue;
 mod predicate;
 mod source;
+pub(crate) mod status;
 
+pub use children::Child;
 pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;

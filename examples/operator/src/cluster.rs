@@ -1,4 +1,4 @@
-//! [`Cluster`]: changes Apps as a user would, and checks the operator's work without using its code.
+//! [`Cluster`]: changes Apps as a user would, and checks the operator's work.
 
 use super::App;
 use informer_blocking::{Api, Client, Config, DeleteOptions, DynamicObject, Error, Key, ListOptions, Object, Resource};
@@ -26,7 +26,7 @@ pub struct Cluster {
     created_definition: bool,
     /// The replicas of each App, by name.
     apps: BTreeMap<String, u32>,
-    secret_version: Option<String>,
+    checksum: Option<String>,
 }
 
 impl Cluster {
@@ -38,7 +38,7 @@ impl Cluster {
             created_namespace: false,
             created_definition: false,
             apps: BTreeMap::new(),
-            secret_version: None,
+            checksum: None,
         })
     }
 
@@ -77,9 +77,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Creates or scales an App.
+    /// Creates or scales an App. With one replica it has args and env, and with two it has no Service.
     pub fn set_app(&mut self, number: usize, replicas: u32) -> Result<()> {
-        let app = json!({"spec": {"image": IMAGE, "replicas": replicas, "secret": SECRET}});
+        let mut app =
+            json!({"spec": {"image": IMAGE, "replicas": replicas, "secret": SECRET, "service": replicas != 2}});
+        if replicas == 1 {
+            (app["spec"]["args"], app["spec"]["env"]) = (json!(["--single"]), json!({"MODE": "single"}));
+        }
         self.api::<App>().apply(&self.key(&app_name(number)), &app)?;
         self.apps.insert(app_name(number), replicas);
         Ok(())
@@ -107,19 +111,20 @@ impl Cluster {
     /// Creates or changes the Secret that all Apps refer to.
     pub fn set_secret(&mut self, password: &str) -> Result<()> {
         let secret = json!({"data": {"PASSWORD": k8s_openapi::ByteString(password.into())}});
-        self.secret_version = self.client.api::<Secret>().apply(&self.key(SECRET), &secret)?.metadata.resource_version;
+        self.checksum = Some(super::tasks::checksum(&self.client.api::<Secret>().apply(&self.key(SECRET), &secret)?));
         Ok(())
     }
 
     /// Returns an error for the first difference between the server's state and the expected one.
     pub fn check(&self) -> Result<()> {
         let apps = self.list_exactly::<App>(self.apps.len())?;
-        let (children, status, reason) = match self.secret_version {
+        let (children, status, reason) = match self.checksum {
             Some(_) => (apps.len(), "True", "Applied"),
             None => (0, "False", "SecretNotFound"),
         };
+        let services = self.apps.values().filter(|replicas| **replicas != 2).count().min(children);
         let (deployments, services) =
-            (self.list_exactly::<Deployment>(children)?, self.list_exactly::<Service>(children)?);
+            (self.list_exactly::<Deployment>(children)?, self.list_exactly::<Service>(services)?);
         for (name, replicas) in &self.apps {
             let expect = |objects: &BTreeMap<String, Value>, path: &str, expected: Value| {
                 let found = objects.get(name).and_then(|object| object.pointer(path)).unwrap_or(&Value::Null);
@@ -130,11 +135,24 @@ impl Cluster {
             expect(&apps, "/status/conditions/0/status", json!(status))?;
             expect(&apps, "/status/conditions/0/reason", json!(reason))?;
             expect(&apps, "/status/conditions/0/observedGeneration", json!(metadata["generation"]))?;
-            let Some(version) = &self.secret_version else { continue };
+            let Some(checksum) = &self.checksum else { continue };
             expect(&deployments, "/metadata/ownerReferences/0/uid", json!(metadata["uid"]))?;
             expect(&deployments, "/spec/replicas", json!(replicas))?;
             expect(&deployments, "/spec/template/spec/containers/0/image", json!(IMAGE))?;
-            expect(&deployments, "/spec/template/metadata/annotations/example.com~1secret-version", json!(version))?;
+            expect(&deployments, "/spec/template/metadata/annotations/example.com~1secret-checksum", json!(checksum))?;
+            expect(
+                &deployments,
+                "/spec/template/spec/containers/0/args",
+                json!((*replicas == 1).then_some(["--single"])),
+            )?;
+            expect(
+                &deployments,
+                "/spec/template/spec/containers/0/env/0/value",
+                json!((*replicas == 1).then_some("single")),
+            )?;
+            if *replicas == 2 {
+                continue;
+            }
             expect(&services, "/metadata/ownerReferences/0/uid", json!(metadata["uid"]))?;
             expect(&services, "/spec/selector", json!({"example.com/app": name}))?;
         }

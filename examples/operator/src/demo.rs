@@ -108,6 +108,7 @@ fn scenario(cluster: &mut Cluster, apps: usize, start: impl Fn(&'static str) -> 
     })?;
     wait_until(|| cluster.check())?;
     println!("scaled and deleted some Apps, and damaged the children of others: all are correct again");
+    println!("the scaled Apps dropped their args, env and Service: those are gone");
 
     (0..apps).try_for_each(|app| cluster.delete_app(app))?;
     wait_until(|| cluster.check())?;

@@ -1,4 +1,4 @@
-//! An operator on tokio: each `App` owns a Deployment and a Service, and its Pods restart when its Secret changes.
+//! An operator on tokio: each `App` owns a Deployment and optionally a Service, and its Pods restart when its Secret changes.
 
 use informer_tokio::RunningController;
 use informer_tokio::prelude::*;
@@ -6,30 +6,33 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-type Result<T, E = ReconcileError> = std::result::Result<T, E>;
-
 /// The custom resource, defined in `deploy/crd.yaml`.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, Serialize)]
 pub struct App {
     pub(crate) metadata: Metadata,
     pub(crate) spec: AppSpec,
-    #[serde(default)]
-    pub(crate) status: AppStatus,
+    status: Option<AppStatus>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct AppSpec {
-    pub(crate) image: String,
-    pub(crate) replicas: i32,
+    image: String,
+    replicas: i32,
     pub(crate) secret: String,
+    args: Option<Vec<String>>,
+    /// Sorted, so that every reconcile produces the same list.
+    env: Option<BTreeMap<String, String>>,
+    service: Option<bool>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-pub(crate) struct AppStatus {
-    #[serde(default)]
-    pub(crate) conditions: Vec<Condition>,
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+struct AppStatus {
+    observed_generation: Option<i64>,
+    conditions: Vec<Condition>,
 }
 
 impl Object for App {
@@ -59,116 +62,122 @@ pub async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
 
 /// Adds the informers and the controller to `factory`.
 pub fn setup(factory: &Factory, namespace: &str) -> RunningController {
-    let apps = factory.informer_with(InformerSpec::<App>::new().namespace(namespace));
-    let deployments = factory.informer_with(InformerSpec::new().namespace(namespace));
-    let services = factory.informer_with(InformerSpec::new().namespace(namespace));
-    let secrets = factory.informer_with(InformerSpec::new().namespace(namespace));
-    let by_secret = apps.index("secret", secret_key);
-    let operator = Arc::new(Operator {
-        client: factory.client().with_field_manager("app-operator"),
-        events: factory.client().event_recorder("example.com/app-operator"),
-        deployments: deployments.lister(),
-        services: services.lister(),
-        secrets: secrets.lister(),
-    });
-    Controller::new(apps)
-        .named("app")
-        .owns(&deployments)
-        .owns(&services)
-        .watches_fn(&secrets, move |secret| by_secret.keys(&secret.key().to_key()))
-        .read_own_writes(Duration::from_secs(10))
-        .start(move |key, cx| Arc::clone(&operator).reconcile(key, cx))
+    Operator::new(factory, namespace).start(factory.informer_with(InformerSpec::new().namespace(namespace)))
 }
 
-struct Operator {
-    client: Client,
+/// What all reconciles share.
+pub struct Operator {
+    // Children are cached as JSON, which is smaller than typed objects.
+    deployments: Informer<DynamicObject>,
+    services: Informer<DynamicObject>,
+    secrets: Informer<Secret>,
     events: EventRecorder,
-    deployments: Lister<Deployment>,
-    services: Lister<Service>,
-    secrets: Lister<Secret>,
 }
 
 impl Operator {
-    async fn reconcile(self: Arc<Self>, key: Key, cx: Context<App>) -> Result<Outcome> {
+    /// Adds the informers of related objects to `factory`.
+    pub fn new(factory: &Factory, namespace: &str) -> Arc<Self> {
+        Arc::new(Operator {
+            deployments: factory.informer_with(InformerSpec::of(Deployment::resource()).namespace(namespace)),
+            services: factory.informer_with(InformerSpec::of(Service::resource()).namespace(namespace)),
+            secrets: factory.informer_with(InformerSpec::new().namespace(namespace).without_managed_fields()),
+            events: factory.client().event_recorder("example.com/app-operator"),
+        })
+    }
+
+    /// Starts the controller, for all Apps or for those of one shard.
+    pub fn start(self: Arc<Self>, apps: Informer<App>) -> RunningController {
+        Controller::new(apps)
+            .named("app")
+            .field_manager("app-operator")
+            .manages(&self.deployments)
+            .manages(&self.services)
+            .reads(&self.secrets)
+            .start(move |key, cx| Arc::clone(&self).reconcile(key, cx))
+    }
+
+    async fn reconcile(self: Arc<Self>, key: Key, cx: Context<App>) -> Result<Outcome, ReconcileError> {
         let Some(app) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let apps = self.client.api::<App>();
-        let cleanup = || async { Ok(self.delete::<Service>(&app).await.and(self.delete::<Deployment>(&app).await)?) };
-        let Some(app) = apps.reconcile_finalizer(&app, "example.com/cleanup", cleanup).await? else {
+        let cleanup = || async {
+            cx.delete_children(&app).await?;
+            // Release anything outside the cluster here. Without that, owner references are enough and no finalizer is needed.
+            Ok(())
+        };
+        let Some(app) = cx.client().api().reconcile_finalizer(&app, "example.com/cleanup", cleanup).await? else {
             return Ok(Outcome::done());
         };
 
-        let condition = if let Some(secret) = self.secrets.get(&secret_key(&app)) {
-            let (deployment, service) = children(&app, &secret)?;
-            self.apply(&app, &self.deployments, deployment).await?;
-            self.apply(&app, &self.services, service).await?;
-            Condition::new("Deployed", true, "Applied", "the Deployment and the Service are up to date")
-        } else {
-            Condition::new("Deployed", false, "SecretNotFound", format!("Secret {} does not exist", app.spec.secret))
+        let Some(secret) = cx.read(&self.secrets.lister(), &Key::new(key.namespace(), &app.spec.secret))? else {
+            self.report(&cx, &app, false, "SecretNotFound", &format!("Secret {} does not exist", app.spec.secret))
+                .await?;
+            return Ok(Outcome::done());
         };
-
-        let mut conditions = app.status.conditions.clone();
-        if set_condition(&mut conditions, condition.clone().observed_generation(app.metadata.generation)) {
-            apps.force().apply_status(&key, &json!({"status": {"conditions": conditions}})).await?;
-            let record = if condition.is_true() { EventRecorder::normal } else { EventRecorder::warning };
-            record(&self.events, &app, &condition.reason, "Deploy", &condition.message);
+        for child in children(&app, &secret) {
+            if let Err(error) = cx.apply_child(&app, child).await {
+                if !error.is_outcome_unknown() {
+                    self.report(&cx, &app, false, "ApplyFailed", &error.to_string()).await?;
+                }
+                return Err(error.into());
+            }
         }
+        cx.prune_children(&app).await?;
+        self.report(&cx, &app, true, "Applied", "the children are up to date").await?;
         Ok(Outcome::done())
     }
 
-    async fn apply<T: Object + Serialize>(&self, app: &Obj<App>, cache: &Lister<T>, child: Value) -> Result<()> {
-        if needs_apply(app, cache.get(&app.key()), &child)? {
-            self.client.api::<T>().force().apply(&app.key(), &child).await?;
+    async fn report(
+        &self,
+        cx: &Context<App>,
+        app: &Obj<App>,
+        is_deployed: bool,
+        reason: &str,
+        message: &str,
+    ) -> Result<(), Error> {
+        if cx.set_status(app, json!({}), [Condition::new("Deployed", is_deployed, reason, message)]).await? {
+            let record = if is_deployed { EventRecorder::normal } else { EventRecorder::warning };
+            record(&self.events, app, reason, "Deploy", message);
         }
         Ok(())
     }
+}
 
-    /// Reads from the server, because the cache may not have a new child yet.
-    async fn delete<T: Object>(&self, app: &Obj<App>) -> Result<(), Error> {
-        match self.client.get::<T>(&app.key()).await.map(Obj::of) {
-            Ok(Some(child)) if owns(app, &child) => {
-                self.client.delete::<T>(&app.key(), DeleteOptions::default().with_uid(child.uid())).await.map(drop)
-            }
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
-        }
+/// Returns everything that should exist for an App. Fields and children that are left out get removed.
+pub(crate) fn children(app: &App, secret: &Secret) -> Vec<Value> {
+    let (spec, labels) = (&app.spec, json!({"example.com/app": app.metadata.name}));
+    let metadata = json!({"name": app.metadata.name, "labels": labels});
+    let env = spec
+        .env
+        .as_ref()
+        .map(|env| Vec::from_iter(env.iter().map(|(name, value)| json!({"name": name, "value": value}))));
+    let mut children = vec![json!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata,
+        "spec": {
+            "replicas": spec.replicas,
+            "selector": {"matchLabels": labels},
+            "template": {
+                "metadata": {"labels": labels, "annotations": {"example.com/secret-checksum": checksum(secret)}},
+                "spec": {"containers": [{
+                    "name": "app", "image": spec.image, "args": spec.args,
+                    "env": env, "envFrom": [{"secretRef": {"name": spec.secret}}],
+                }]},
+            },
+        },
+    })];
+    if spec.service.unwrap_or(true) {
+        children.push(json!({
+            "apiVersion": "v1", "kind": "Service", "metadata": metadata,
+            "spec": {"clusterIP": "None", "selector": labels, "ports": [{"port": 80}]},
+        }));
     }
+    children
 }
 
-/// Returns the fields of the Deployment and the Service that this operator manages.
-pub(crate) fn children(app: &Obj<App>, secret: &Obj<Secret>) -> Result<(Value, Value)> {
-    let AppSpec { image, replicas, secret: name } = &app.spec;
-    let labels = json!({"example.com/app": app.metadata.name});
-    let metadata = json!({"labels": labels, "ownerReferences": [controller_reference(app)?]});
-    let pod = json!({
-        "metadata": {"labels": labels, "annotations": {"example.com/secret-version": secret.version().as_str()}},
-        "spec": {"containers": [{"name": "app", "image": image, "envFrom": [{"secretRef": {"name": name}}]}]},
-    });
-    let deployment = json!({"replicas": replicas, "selector": {"matchLabels": labels}, "template": pod});
-    let service = json!({"clusterIP": "None", "selector": labels, "ports": [{"port": 80, "protocol": "TCP"}]});
-    Ok((json!({"metadata": metadata, "spec": deployment}), json!({"metadata": metadata, "spec": service})))
-}
-
-pub(crate) fn secret_key(app: &Obj<App>) -> Key {
-    Key::new(&app.metadata.namespace, &app.spec.secret)
-}
-
-pub(crate) fn owns<T: Object>(app: &App, child: &Obj<T>) -> bool {
-    child.metadata().owners().any(|owner| owner.controller && owner.uid == app.metadata.uid)
-}
-
-pub(crate) fn needs_apply<T: Object + Serialize>(app: &App, cached: Option<Obj<T>>, child: &Value) -> Result<bool> {
-    match cached {
-        None => Ok(true),
-        Some(cached) if owns(app, &cached) => Ok(!contains(&serde_json::to_value(&*cached)?, child)),
-        Some(_) => Err(ReconcileError::retry(format!("a {} of this name has another owner", T::resource().kind))),
-    }
-}
-
-/// Ignores what the server and other clients have added. It does not notice a field that is no longer desired.
-fn contains(actual: &Value, desired: &Value) -> bool {
-    match (actual, desired) {
-        (_, Value::Object(fields)) => fields.iter().all(|(name, value)| contains(&actual[name], value)),
-        (Value::Array(all), Value::Array(items)) => items.iter().all(|item| all.iter().any(|one| contains(one, item))),
-        _ => actual == desired,
-    }
+/// Changes with the Secret's data, but not with its labels. The uid keeps a reader of the Deployment from testing guesses.
+pub(crate) fn checksum(secret: &Secret) -> String {
+    let content = json!([secret.metadata.uid, secret.data]).to_string();
+    ring::digest::digest(&ring::digest::SHA256, content.as_bytes())
+        .as_ref()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }

@@ -1,14 +1,12 @@
 //! The operator of [`tasks`](super::tasks) on plain threads. It shares the types and the functions that do no IO.
 
-use super::tasks::{App, children, needs_apply, owns, secret_key};
+use super::tasks::{App, children};
 use informer_blocking::RunningController;
 use informer_blocking::prelude::*;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
-use serde::Serialize;
-use serde_json::{Value, json};
-
-type Result<T, E = ReconcileError> = std::result::Result<T, E>;
+use serde_json::json;
+use std::sync::Arc;
 
 /// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context.
 pub fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
@@ -26,77 +24,80 @@ pub fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
 
 /// Adds the informers and the controller to `factory`.
 pub fn setup(factory: &Factory, namespace: &str) -> RunningController {
-    let apps = factory.informer_with(InformerSpec::<App>::new().namespace(namespace));
-    let deployments = factory.informer_with(InformerSpec::new().namespace(namespace));
-    let services = factory.informer_with(InformerSpec::new().namespace(namespace));
-    let secrets = factory.informer_with(InformerSpec::new().namespace(namespace));
-    let by_secret = apps.index("secret", secret_key);
-    let operator = Operator {
-        client: factory.client().with_field_manager("app-operator"),
-        events: factory.client().event_recorder("example.com/app-operator"),
-        deployments: deployments.lister(),
-        services: services.lister(),
-        secrets: secrets.lister(),
-    };
-    Controller::new(apps)
-        .named("app")
-        .owns(&deployments)
-        .owns(&services)
-        .watches_fn(&secrets, move |secret| by_secret.keys(&secret.key().to_key()))
-        .read_own_writes(Duration::from_secs(10))
-        .start(move |key, cx| operator.reconcile(key, cx))
+    Operator::new(factory, namespace).start(factory.informer_with(InformerSpec::new().namespace(namespace)))
 }
 
-struct Operator {
-    client: Client,
+/// What all reconciles share.
+pub struct Operator {
+    // Children are cached as JSON, which is smaller than typed objects.
+    deployments: Informer<DynamicObject>,
+    services: Informer<DynamicObject>,
+    secrets: Informer<Secret>,
     events: EventRecorder,
-    deployments: Lister<Deployment>,
-    services: Lister<Service>,
-    secrets: Lister<Secret>,
 }
 
 impl Operator {
-    fn reconcile(&self, key: Key, cx: Context<App>) -> Result<Outcome> {
+    /// Adds the informers of related objects to `factory`.
+    pub fn new(factory: &Factory, namespace: &str) -> Arc<Self> {
+        Arc::new(Operator {
+            deployments: factory.informer_with(InformerSpec::of(Deployment::resource()).namespace(namespace)),
+            services: factory.informer_with(InformerSpec::of(Service::resource()).namespace(namespace)),
+            secrets: factory.informer_with(InformerSpec::new().namespace(namespace).without_managed_fields()),
+            events: factory.client().event_recorder("example.com/app-operator"),
+        })
+    }
+
+    /// Starts the controller, for all Apps or for those of one shard.
+    pub fn start(self: Arc<Self>, apps: Informer<App>) -> RunningController {
+        Controller::new(apps)
+            .named("app")
+            .field_manager("app-operator")
+            .manages(&self.deployments)
+            .manages(&self.services)
+            .reads(&self.secrets)
+            .start(move |key, cx| self.reconcile(key, cx))
+    }
+
+    fn reconcile(&self, key: Key, cx: Context<App>) -> Result<Outcome, ReconcileError> {
         let Some(app) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let apps = self.client.api::<App>();
-        let cleanup = || Ok(self.delete::<Service>(&app).and(self.delete::<Deployment>(&app))?);
-        let Some(app) = apps.reconcile_finalizer(&app, "example.com/cleanup", cleanup)? else {
+        let cleanup = || {
+            cx.delete_children(&app)?;
+            // Release anything outside the cluster here. Without that, owner references are enough and no finalizer is needed.
+            Ok(())
+        };
+        let Some(app) = cx.client().api().reconcile_finalizer(&app, "example.com/cleanup", cleanup)? else {
             return Ok(Outcome::done());
         };
 
-        let condition = if let Some(secret) = self.secrets.get(&secret_key(&app)) {
-            let (deployment, service) = children(&app, &secret)?;
-            self.apply(&app, &self.deployments, deployment)?;
-            self.apply(&app, &self.services, service)?;
-            Condition::new("Deployed", true, "Applied", "the Deployment and the Service are up to date")
-        } else {
-            Condition::new("Deployed", false, "SecretNotFound", format!("Secret {} does not exist", app.spec.secret))
+        let Some(secret) = cx.read(&self.secrets.lister(), &Key::new(key.namespace(), &app.spec.secret))? else {
+            self.report(&cx, &app, false, "SecretNotFound", &format!("Secret {} does not exist", app.spec.secret))?;
+            return Ok(Outcome::done());
         };
-
-        let mut conditions = app.status.conditions.clone();
-        if set_condition(&mut conditions, condition.clone().observed_generation(app.metadata.generation)) {
-            apps.force().apply_status(&key, &json!({"status": {"conditions": conditions}}))?;
-            let record = if condition.is_true() { EventRecorder::normal } else { EventRecorder::warning };
-            record(&self.events, &app, &condition.reason, "Deploy", &condition.message);
+        for child in children(&app, &secret) {
+            if let Err(error) = cx.apply_child(&app, child) {
+                if !error.is_outcome_unknown() {
+                    self.report(&cx, &app, false, "ApplyFailed", &error.to_string())?;
+                }
+                return Err(error.into());
+            }
         }
+        cx.prune_children(&app)?;
+        self.report(&cx, &app, true, "Applied", "the children are up to date")?;
         Ok(Outcome::done())
     }
 
-    fn apply<T: Object + Serialize>(&self, app: &Obj<App>, cache: &Lister<T>, child: Value) -> Result<()> {
-        if needs_apply(app, cache.get(&app.key()), &child)? {
-            self.client.api::<T>().force().apply(&app.key(), &child)?;
+    fn report(
+        &self,
+        cx: &Context<App>,
+        app: &Obj<App>,
+        is_deployed: bool,
+        reason: &str,
+        message: &str,
+    ) -> Result<(), Error> {
+        if cx.set_status(app, json!({}), [Condition::new("Deployed", is_deployed, reason, message)])? {
+            let record = if is_deployed { EventRecorder::normal } else { EventRecorder::warning };
+            record(&self.events, app, reason, "Deploy", message);
         }
         Ok(())
-    }
-
-    /// Reads from the server, because the cache may not have a new child yet.
-    fn delete<T: Object>(&self, app: &Obj<App>) -> Result<(), Error> {
-        match self.client.get::<T>(&app.key()).map(Obj::of) {
-            Ok(Some(child)) if owns(app, &child) => {
-                self.client.delete::<T>(&app.key(), DeleteOptions::default().with_uid(child.uid())).map(drop)
-            }
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
-        }
     }
 }

@@ -5,8 +5,7 @@ use serde_json::json;
 
 #[test]
 fn the_example_operator_passes_exploration() {
-    const APP: &str =
-        "{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s}}";
+    const APP: &str = "{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s, args: [x]}}";
     const SECRET: &str = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {password: old}}";
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let _entered = runtime.enter();
@@ -16,8 +15,8 @@ fn the_example_operator_passes_exploration() {
         .step("create", |cluster| cluster.apply(APP))
         .step("delete", |cluster| cluster.delete("apps", "a"))
         .step("create again", |cluster| cluster.apply(APP))
-        .step("scale and rotate", |cluster| {
-            cluster.patch("apps", "a", &json!({"spec": {"replicas": 2}}))?;
+        .step("shrink and rotate", |cluster| {
+            cluster.patch("apps", "a", &json!({"spec": {"replicas": 2, "args": null, "service": false}}))?;
             cluster.apply(&SECRET.replace("old", "new"))
         })
         .run()

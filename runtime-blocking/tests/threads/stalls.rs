@@ -92,3 +92,31 @@ fn shard_errors_and_holders_are_shown_and_departed_histograms_are_removed() {
     first.shows("/metrics", "_seconds_count{controller=", 3);
     [first, second].into_iter().for_each(Replica::stop);
 }
+
+#[test]
+fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
+    let served = serve(server());
+    let manager = Manager::new(client(&served.url()), options().status_page(true)).unwrap();
+    let (maps, widgets) = (manager.factory().informer::<ConfigMap>(), client(&served.url()).api::<Widget>());
+    widgets.create("web", &serde_json::json!({"metadata": {"name": "shop"}})).unwrap();
+    let controller =
+        Controller::new(manager.factory().informer::<Widget>()).field_manager("test").manages(&maps).reads(&maps);
+    controller.start(move |key, cx| {
+        let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let length = cx.read(&maps.lister(), &key)?.map_or(0, |map| map.text().len());
+        cx.apply_child(&widget, &ConfigMap::new("shop", &"x".repeat(6.min(length + 1))))?;
+        Ok(Outcome::done())
+    });
+    let replica = Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) };
+    replica.shows("/status", "keeps rewriting ConfigMap web/shop: 6 writes in a row", 1);
+    let page = get(&replica.handle, "/status/web/shop").1;
+    for text in
+        ["ago</td><td>configmaps</td>", "<td>configmaps</td><td>web/shop</td>", "<td>ConfigMap</td><td>web/shop</td>"]
+    {
+        assert!(page.contains(text), "{page}");
+    }
+    replica.shows("/status/web/%3Cb%3E", "&lt;b&gt;", 1);
+    _ = widgets.delete(&Key::new("web", "shop"), DeleteOptions::default()).unwrap();
+    replica.shows("/status/web/shop", "has not reconciled web/shop", 1);
+    replica.stop();
+}

@@ -10,6 +10,8 @@ use std::fmt;
 
 pub(super) type Decoder<R> = fn(&ApiRequest, u16, &[u8]) -> Result<R, Error>;
 
+const UNDECODED: Decoder<Vec<u8>> = |request, code, body| request.read(code, body).map(<[u8]>::to_vec);
+
 /// A request together with the decoder of its response. `Client::execute` sends it and returns an `R`.
 ///
 /// ```
@@ -40,8 +42,7 @@ impl Operation<Vec<u8>> {
             let request = ApiRequest::raw(verb, format!("{target:?}"));
             return Err(request.invalid("the target must start with \"/\" and be percent-encoded"));
         }
-        let decode: Decoder<_> = |request, code, body| request.read(code, body).map(<[u8]>::to_vec);
-        Ok(Operation { request: ApiRequest::raw(verb, target.into()), decode })
+        Ok(Operation { request: ApiRequest::raw(verb, target.into()), decode: UNDECODED })
     }
 }
 
@@ -64,6 +65,10 @@ impl<R> Operation<R> {
     /// Decodes the response body as JSON.
     pub fn json<J: DeserializeOwned>(self) -> Operation<J> {
         Operation { request: self.request.accepting_whole_objects(), decode: ApiRequest::read_json }
+    }
+
+    pub(crate) fn undecoded(self) -> Operation<Vec<u8>> {
+        Operation { request: self.request, decode: UNDECODED }
     }
 
     /// The request.

@@ -18,7 +18,7 @@ use std::marker::PhantomData;
 /// state while the server is unreachable.
 #[doc(alias = "GenericLister", alias = "Store")]
 pub struct Lister<T> {
-    store: Arc<SharedStore<T>>,
+    pub(crate) store: Arc<SharedStore<T>>,
     namespace: Option<String>,
 }
 
@@ -106,7 +106,7 @@ impl<T> Lister<T> {
         Lister { store: Arc::clone(&self.store), namespace: Some(namespace) }
     }
 
-    fn scope(&self) -> &str {
+    pub(crate) fn scope(&self) -> &str {
         self.namespace.as_deref().unwrap_or_default()
     }
 
@@ -225,7 +225,7 @@ impl<T> fmt::Debug for Lister<T> {
 /// Reads one index whose values have type `V`. Every index can be read as `String`.
 #[doc(alias = "ByIndex")]
 pub struct Index<T, V = String> {
-    store: Arc<SharedStore<T>>,
+    pub(crate) store: Arc<SharedStore<T>>,
     name: String,
     value: PhantomData<fn() -> V>,
 }

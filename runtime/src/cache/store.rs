@@ -90,6 +90,10 @@ impl<T> SharedStore<T> {
         self
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.of
+    }
+
     /// A namespace that a user names, as it counts here.
     pub(crate) fn namespace<'n>(&self, namespace: &'n str) -> &'n str {
         if self.cluster_scoped { "" } else { namespace }

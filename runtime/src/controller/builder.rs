@@ -1,6 +1,7 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
 use super::caches::SourceCaches;
+use super::declarative::{ChildKind, Declarative, ReadSource, child_kind};
 use super::inferred_owner::InferredOwner;
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::ControllerScope;
@@ -19,6 +20,10 @@ use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate,
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
 use informer_core::{Key, Object};
+use serde::Serialize;
+
+/// The default of `read_own_writes` in a controller with children.
+const CHILDREN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Attach = Box<dyn FnOnce(Sink) -> (Source, Box<dyn HandlerLoop>) + Send>;
 
@@ -50,6 +55,9 @@ pub struct ControllerBuilder<T> {
     own_writes_timeout: Option<Duration>,
     reconcile_undecodable: bool,
     cuts_short: bool,
+    field_manager: Option<Arc<str>>,
+    kinds: Vec<Box<dyn ChildKind>>,
+    reads: Vec<Arc<ReadSource>>,
 }
 
 impl<T: Object> ControllerBuilder<T> {
@@ -66,6 +74,9 @@ impl<T: Object> ControllerBuilder<T> {
             own_writes_timeout: None,
             reconcile_undecodable: false,
             cuts_short: false,
+            field_manager: None,
+            kinds: Vec::new(),
+            reads: Vec::new(),
         }
     }
 
@@ -121,6 +132,26 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Sets the name under which children and status are written.
+    pub fn field_manager(mut self, name: &str) -> Self {
+        self.field_manager = Some(name.into());
+        self
+    }
+
+    /// Declares a kind of children.
+    pub fn manages<U: Object + Serialize>(mut self, informer: &InformerHandle<U>) -> Self {
+        self.kinds.push(child_kind(informer));
+        self.owns(informer)
+    }
+
+    /// Declares an informer for tracked reads.
+    pub fn reads<U: Object>(mut self, informer: &InformerHandle<U>) -> Self {
+        let source = ReadSource::new(informer);
+        self.reads.push(Arc::clone(&source));
+        self.sources.push(plan(informer, |informer, sink| source.attach(informer, sink)));
+        self
+    }
+
     /// Sets how many reconciles can run at once.
     pub fn workers(mut self, workers: usize) -> Self {
         self.workers = workers;
@@ -163,7 +194,11 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
-    pub fn build(self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
+    pub fn build(mut self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
+        if !self.kinds.is_empty() {
+            self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
+        }
+        let declarative = self.take_declarative(factory);
         let mut config = ControllerConfig::new(random_seed()).workers(self.workers).limiter(self.limiter.bucket_only());
         (config.reconcile_deadline, config.cuts_short) = (self.deadline, self.cuts_short);
         let primary = plan(&self.primary, move |informer, sink| {
@@ -175,7 +210,7 @@ impl<T: Object> ControllerBuilder<T> {
         let caches = SourceCaches::new(caches, self.reconcile_undecodable, &signal);
         let admission = Admission::new(self.own_writes_timeout.unwrap_or_default());
         let core = Arc::new_cyclic(|controller| ControllerCore {
-            state: Mutex::new(State::new(Controller::new(config), admission, caches)),
+            state: Mutex::new(State::new(Controller::new(config), admission, caches, declarative.clone())),
             cluster_scoped: !self.primary.resource().namespaced,
             signal,
             clock: factory.clock(),
@@ -187,6 +222,7 @@ impl<T: Object> ControllerBuilder<T> {
             limiter: Quiet::new(self.limiter),
             scope: Arc::new(ControllerScope {
                 controller: controller.clone(),
+                declarative: declarative.as_ref().map(Arc::downgrade).unwrap_or_default(),
                 client: factory.client.clone(),
                 tracks_writes: self.own_writes_timeout.is_some(),
                 condition: factory.run_condition(),
@@ -211,5 +247,24 @@ impl<T: Object> ControllerBuilder<T> {
         *core.gate.lock() = Gate::new(sources);
         factory.adopt(&(Arc::clone(&core) as Arc<dyn Stoppable>));
         (core, loops)
+    }
+
+    fn take_declarative(&mut self, factory: &FactoryCore) -> Option<Arc<Declarative>> {
+        if self.field_manager.is_none() && self.reads.is_empty() && !factory.records_runs {
+            return None;
+        }
+        let primary = Arc::downgrade(&(Arc::clone(&self.primary.0) as Arc<dyn AnyCache>));
+        let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
+        let mut others = running.filter_map(|other| other.scope.declarative.upgrade());
+        Some(Arc::new(Declarative {
+            is_duplicate: others
+                .any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager),
+            primary,
+            field_manager: self.field_manager.take(),
+            kinds: std::mem::take(&mut self.kinds),
+            reads: std::mem::take(&mut self.reads),
+            records_runs: factory.records_runs,
+            records: Mutex::default(),
+        }))
     }
 }

@@ -140,7 +140,11 @@ pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -
     let mut client =
         cx.client.as_ref().or_else(|| cx.scope.as_ref()?.shared.client.as_ref())?.downcast_ref::<C>()?.clone();
     if let Some(scope) = &cx.scope {
-        settings(&mut client).scope = Some(scope.clone());
+        let settings = settings(&mut client);
+        settings.scope = Some(scope.clone());
+        if let Some(name) = scope.shared.declarative.upgrade().and_then(|state| state.field_manager.clone()) {
+            settings.field_manager = name;
+        }
     }
     Some(client)
 }

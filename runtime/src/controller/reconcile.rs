@@ -22,7 +22,7 @@ impl ControllerCore {
     ) {
         let (scope, context) = self.begin(primary, &run);
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        self.end(run, result.map_or_else(Verdict::Panicked, Verdict::from), scope.retry_after());
+        self.end(run, result.map_or_else(Verdict::Panicked, Verdict::from), scope.end());
     }
 
     /// Runs an async reconciler and records its result. Its future is dropped on cancellation, or when `timeout` completes.
@@ -61,7 +61,7 @@ impl ControllerCore {
                 .await
             }
         };
-        self.end(run, verdict, scope.retry_after());
+        self.end(run, verdict, scope.end());
     }
 
     /// The context to pass to the reconciler of `run`.
@@ -74,6 +74,7 @@ impl ControllerCore {
             shared: Arc::clone(&self.scope),
             key: run.key().clone(),
             retry_after: Mutex::default(),
+            progress: Mutex::default(),
         });
         let context = Context {
             attempt: run.attempt(),
@@ -97,7 +98,9 @@ impl Entered {
         self.span.in_scope(|| with_scope(&(Arc::clone(&self.scope) as Arc<dyn RequestScope>), work))
     }
 
-    fn retry_after(self) -> Option<Duration> {
+    /// Returns the `Retry-After` of the last response.
+    fn end(self) -> Option<Duration> {
+        self.scope.progress.lock().has_ended = true;
         *self.scope.retry_after.lock()
     }
 }

@@ -1,6 +1,7 @@
 //! [`ControllerCore`]: hands keys to workers and records the results.
 
 use super::caches::SourceCaches;
+use super::declarative::Declarative;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
 use super::scope::ControllerScope;
@@ -65,6 +66,8 @@ pub(super) struct State {
     pub(super) admission: Admission<ExpectedWrite>,
     /// Read under this lock, so that no release of a held key is missed.
     pub(super) caches: SourceCaches,
+    /// It keeps caches alive, so it is dropped when the last reconcile after a stop has ended.
+    declarative: Option<Arc<Declarative>>,
     pub(super) failing: Failures,
     pub(super) running: Vec<Running>,
     pub(super) started: bool,
@@ -89,9 +92,14 @@ enum Report {
 }
 
 impl State {
-    pub(super) fn new(machine: Controller, admission: Admission<ExpectedWrite>, caches: SourceCaches) -> Self {
+    pub(super) fn new(
+        machine: Controller,
+        admission: Admission<ExpectedWrite>,
+        caches: SourceCaches,
+        declarative: Option<Arc<Declarative>>,
+    ) -> Self {
         let (failing, running) = Default::default();
-        State { machine, admission, caches, failing, running, started: false, parked: false }
+        State { machine, admission, caches, declarative, failing, running, started: false, parked: false }
     }
 
     fn next(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> Option<Run> {
@@ -335,11 +343,13 @@ impl ControllerCore {
             run.delay_retry(retry_after.unwrap_or_default().min(Limiter::CAP));
         }
         let (now, trigger) = (self.clock.now(), run.source());
+        let declarative = self.scope.declarative.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
         let mut state = self.state.lock();
         state.running.retain(|running| running.key != *run.key());
         let mut finished = state.machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
         let stopped = state.machine.is_stopped();
+        state.declarative.take_if(|_| stopped);
         let has_work = finished.due.is_some() || !state.machine.queue().is_empty();
         let wake = stopped || (has_work && std::mem::take(&mut state.parked));
         drop(state);
@@ -348,6 +358,9 @@ impl ControllerCore {
         }
         if stopped {
             self.watch.notify();
+        }
+        if let Some(declarative) = declarative {
+            declarative.finished(&finished, trigger);
         }
         finished.controller = Arc::clone(&self.name);
         self.observe(&Observed::Reconcile(&finished));
@@ -365,8 +378,9 @@ impl ControllerCore {
         let mut state = self.state.lock();
         state.machine.stop();
         let caches = std::mem::take(&mut state.caches.all);
+        let declarative = if state.machine.is_stopped() { state.declarative.take() } else { None };
         drop(state);
-        drop_quietly(caches); // may have the last handle of a cache
+        drop_quietly((caches, declarative)); // may have the last handle of a cache
         // A removal drops what waits, which may be code of the user's: under no lock.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);

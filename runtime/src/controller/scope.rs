@@ -1,5 +1,6 @@
 //! The surroundings of one reconcile: cancellation, and the fence and record of its API calls.
 
+use super::declarative::{Declarative, Progress};
 use super::own_writes::ExpectedWrite;
 use super::running::{ControllerCore, State};
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget};
@@ -15,6 +16,7 @@ use std::time::Duration;
 pub(super) struct ControllerScope {
     pub(super) controller: Weak<ControllerCore>,
     pub(super) client: Option<AnyClient>,
+    pub(super) declarative: Weak<Declarative>,
     pub(super) tracks_writes: bool,
     pub(super) condition: RunCondition,
     pub(super) aborted: AtomicBool,
@@ -39,6 +41,7 @@ pub(super) struct ReconcileScope {
     pub(super) key: Key,
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
+    pub(super) progress: Mutex<Progress>,
 }
 
 // No user code runs while it is being changed.
@@ -52,6 +55,12 @@ impl RequestScope for ReconcileScope {
 
     fn report(&self, report: &RequestReport) {
         *self.retry_after.lock() = report.retry_after;
+        if let Some(written) = report.written.as_ref().filter(|written| written.key == self.key)
+            && let Some(primary) = self.shared.declarative.upgrade().and_then(|state| state.primary.upgrade())
+            && primary.scope().resource.plural == written.resource.plural
+        {
+            self.progress.lock().parent_version.clone_from(&written.version);
+        }
     }
 
     fn track_write(&self) -> Option<WriteCallback> {

@@ -1,6 +1,6 @@
 //! A controller's sources: handlers that turn an informer's notifications into keys.
 
-use super::running::ControllerCore;
+use super::running::{ControllerCore, PRIMARY};
 use crate::guard::Quiet;
 use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{ForAdapters, InformerHandle};
@@ -30,7 +30,7 @@ pub(super) struct Sink {
 }
 
 impl Sink {
-    fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
+    pub(super) fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
         self.core.enqueue_from(keys, priority, self.trigger);
     }
 }
@@ -95,13 +95,13 @@ fn selects<T: Object>(predicates: &Predicates<T>, metadata: &ObjectMeta) -> bool
 }
 
 /// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
-fn options<T: Object>(informer: &InformerHandle<T>) -> HandlerOptions {
+pub(super) fn options<T: Object>(informer: &InformerHandle<T>) -> HandlerOptions {
     let limit = if informer.0.status.fed { FED_LIMIT } else { DEFAULT_LIMIT };
     HandlerOptions::named(&format!("controller source {}", informer.resource()))
         .with_overflow(Overflow::Pause { limit })
 }
 
-fn on_quarantine(
+pub(super) fn on_quarantine(
     sink: &Sink,
     changed: impl Fn(&Sink, &QuarantineChange) + Send + Sync + 'static,
 ) -> Option<crate::handler::OnQuarantine> {
@@ -119,6 +119,13 @@ fn attach<T: Object>(
 ) -> Attached {
     let mapper = Quiet::new(mapper);
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
+        // A predicate may drop the deletion, so no reconcile need follow.
+        if sink.trigger == PRIMARY
+            && matches!(event, Notification::Deleted { .. })
+            && let Some(state) = sink.core.scope.declarative.upgrade()
+        {
+            state.forget_if_deleted(&event.key().to_key());
+        }
         if predicates.iter().all(|predicate| predicate.passes(event)) {
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);

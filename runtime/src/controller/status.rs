@@ -79,8 +79,9 @@ impl ControllerCore {
         }
     }
 
-    /// Up to `limit` keys that are undecodable, failing, or waiting for their writes or namespace, in that order.
+    /// Up to `limit` keys that are undecodable, failing, rewriting a child, or held, in that order.
     pub fn problems(&self, limit: usize) -> Vec<KeyProblem> {
+        let rewriting = self.rewriting_keys(limit);
         let (state, now) = (self.state.lock(), self.clock.now());
         let problem = |key: &Key, trigger, attempts, message: &str, retry_in| KeyProblem {
             key: key.clone(),
@@ -100,7 +101,8 @@ impl ControllerCore {
         let held = [HoldReason::OwnWrites, HoldReason::Namespace].into_iter().flat_map(|reason| {
             state.admission.held(reason).map(move |(key, trigger)| problem(key, *trigger, 0, &reason.to_string(), None))
         });
-        undecodable.chain(failing).chain(held).take(limit).collect()
+        let rewriting = rewriting.iter().map(|(key, message)| problem(key, PRIMARY, 0, message, None));
+        undecodable.chain(failing).chain(rewriting).chain(held).take(limit).collect()
     }
 }
 

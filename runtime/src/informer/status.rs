@@ -21,7 +21,7 @@ pub(crate) struct Status {
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
     /// Completed lists.
-    pub(super) lists: AtomicU64,
+    pub(crate) lists: AtomicU64,
     pub(super) sizes: OnceLock<Sizes>,
     /// Handlers that the machine waits for, in the order in which they became full.
     pub(super) full: Mutex<Vec<(HandlerId, String)>>,

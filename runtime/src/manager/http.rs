@@ -30,6 +30,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
         "/readyz" => probe(handle.is_ready(), "the caches have not synced, or the manager is stopping"),
         "/metrics" => metrics(&registry),
         "/status" if status_page => Content::ok("text/html; charset=utf-8", status_page::render(&handle)),
+        path if status_page && path.starts_with("/status/") => {
+            Content::ok("text/html; charset=utf-8", status_page::render_key(&handle, &path["/status/".len()..]))
+        }
         _ => Content::text(StatusCode::NOT_FOUND, "not found; try /healthz, /readyz or /metrics"),
     };
     let server = Server::start(address, route).map_err(|error| ManagerError::Listen(address, error))?;

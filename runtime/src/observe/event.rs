@@ -161,6 +161,18 @@ pub enum Observed<'a> {
         /// The time since it started.
         age: std::time::Duration,
     },
+    /// A key has changed the same child five times in a row, each within a minute of the last, without a change of its own spec.
+    #[non_exhaustive]
+    ChildRewritten {
+        /// The controller's name.
+        controller: &'a str,
+        /// The parent.
+        key: &'a Key,
+        /// The child's kind.
+        kind: &'a str,
+        /// The child's key.
+        child: &'a Key,
+    },
 }
 
 /// The notification that a handler or its filter was processing, before the filter turned it into an addition or
@@ -220,6 +232,7 @@ impl Observed<'_> {
             | Observed::FactoryDropped { .. }
             | Observed::CachesBehind { .. }
             | Observed::SlowReconcile { .. }
+            | Observed::ChildRewritten { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
             Observed::Election { event, .. } => event.is_failure(),
@@ -305,6 +318,11 @@ impl Observed<'_> {
             Observed::SlowReconcile { controller, key, age } => {
                 write!(f, "controller of {controller}: the reconcile of {key} has been running for {} s", age.as_secs())
             }
+            Observed::ChildRewritten { controller, key, kind, child } => write!(
+                f,
+                "controller of {controller}: {key} keeps rewriting {kind} {child}; either its desired state differs \
+                 in each reconcile, or another client sets the same fields"
+            ),
             Observed::Ignored(line) => f.write_str(line),
         }
     }

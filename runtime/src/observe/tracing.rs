@@ -38,6 +38,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::FactoryDropped { .. }
         | Observed::CachesBehind { .. }
         | Observed::SlowReconcile { .. }
+        | Observed::ChildRewritten { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }

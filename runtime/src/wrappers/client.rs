@@ -38,7 +38,7 @@ macro_rules! async_client {
         }
 
         $crate::client_api!(async);
-        $crate::__context_ext!();
+        $crate::__context_ext!(await);
 
         impl Client {
             /// Creates a client. Connections are opened when they are needed.

@@ -1,21 +1,34 @@
 //! The adapters' `ContextExt`.
 
-/// Defines `ContextExt` beside the adapter's `Client`.
+/// Defines `ContextExt` beside the adapter's `Client`. An async adapter passes `await`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __context_ext {
-    () => {
+    (@returns $value:ty) => { Result<$value, Error> };
+    (@returns $value:ty, $await:ident) => { impl Future<Output = Result<$value, Error>> + Send };
+    (@run $call:expr) => { __private::finish_blocking($call) };
+    (@run $call:expr, $await:ident) => { $call };
+    ($($await:ident)?) => {
         mod context_ext {
             use super::Client;
             use $crate::__private;
-            use $crate::controller::Context;
+            use $crate::api::adapter::imports::Serialize;
+            use $crate::exports::{AppliedChild, Child, Condition, Context, Error, Obj, Object, Operation};
+
+            struct Sender(Client);
+
+            impl __private::SendRequest for Sender {
+                fn send_request(&self, operation: Operation<Vec<u8>>) -> __private::Pending<'_, Vec<u8>> {
+                    Box::pin(async { self.0.execute(operation)$(.$await)? })
+                }
+            }
 
             pub trait Sealed {}
             impl<T> Sealed for Context<T> {}
 
             /// The methods of [`Context`] that use this runtime's [`Client`]. The prelude includes it.
             pub trait ContextExt<T>: Sealed {
-                /// Returns the factory's client, bound to this reconcile.
+                /// Returns the factory's client, bound to this reconcile and with the controller's field manager.
                 ///
                 /// On any thread or task, and also after the reconcile has returned, its writes count for
                 /// [`read_own_writes`](crate::Controller::read_own_writes) and fail once the controller is aborted or has
@@ -25,9 +38,61 @@ macro_rules! __context_ext {
                 /// Sets the client. Without one, every request of a context from [`Context::new`] fails.
                 #[must_use]
                 fn with_client(self, client: Client) -> Self;
+
+                /// Makes a child of `parent` exist as given, with an owner reference. It sends nothing if the child is up to date.
+                ///
+                /// `parent` is the object that is being reconciled. Declare the child's kind with
+                /// [`Controller::manages`](crate::Controller::manages). Fields that an earlier reconcile set and this one omits are
+                /// removed. [`Child`] has the options.
+                ///
+                /// # Errors
+                ///
+                /// If a request fails, the child is invalid or outside its informer's scope, an object of its name is not this
+                /// controller's or is being deleted, or a write is needed while `parent` is being deleted.
+                #[doc(alias = "CreateOrUpdate")]
+                fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?);
+
+                /// Deletes this controller's children of `parent` that this reconcile has not applied. Call it after the last
+                /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted.
+                ///
+                /// # Errors
+                ///
+                /// If a request fails. Also, without deleting anything, if an `apply_child` of this reconcile has not succeeded
+                /// or the server has a newer spec, labels or annotations than `parent`.
+                fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
+
+                /// Deletes the children of a `parent` that is being deleted, ahead of the garbage collector and without waiting
+                /// for them to go. Call it in a finalizer's cleanup.
+                ///
+                /// It leaves [kept](Child::keep) children and those of other field managers, and does nothing if the deletion
+                /// has the orphan policy.
+                ///
+                /// # Errors
+                ///
+                /// If a request fails, or `parent` is not being deleted.
+                fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
+
+                /// Writes this controller's status fields and conditions, with the generation of `parent` as `observedGeneration`.
+                /// Returns true if the status changed; an unchanged one is not written.
+                ///
+                /// `fields` is a struct or a JSON object. Fields that an earlier call wrote and this one omits are removed, as
+                /// are null ones. Pass `()` to write only conditions. Conditions of other types stay as they are.
+                ///
+                /// # Errors
+                ///
+                /// If a request fails, the resource has no status subresource, or `fields` contains conditions.
+                #[doc(alias = "SetStatusCondition")]
+                fn set_status(
+                    &self,
+                    parent: &Obj<T>,
+                    fields: impl Serialize,
+                    conditions: impl IntoIterator<Item = Condition>,
+                ) -> $crate::__context_ext!(@returns bool $(, $await)?)
+                where
+                    T: Serialize;
             }
 
-            impl<T> ContextExt<T> for Context<T> {
+            impl<T: Object> ContextExt<T> for Context<T> {
                 fn client(&self) -> Client {
                     __private::context_client(self, |client: &mut Client| &mut client.settings)
                         .unwrap_or_else(Client::offline)
@@ -35,6 +100,34 @@ macro_rules! __context_ext {
 
                 fn with_client(self, client: Client) -> Self {
                     __private::with_context_client(self, client)
+                }
+
+                fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?) {
+                    let call = __private::apply_child(self, parent, child.into(), Box::new(Sender(self.client())));
+                    $crate::__context_ext!(@run call $(, $await)?)
+                }
+
+                fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?) {
+                    let call = __private::prune_children(self, parent, Box::new(Sender(self.client())));
+                    $crate::__context_ext!(@run call $(, $await)?)
+                }
+
+                fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?) {
+                    let call = __private::delete_children(self, parent, Box::new(Sender(self.client())));
+                    $crate::__context_ext!(@run call $(, $await)?)
+                }
+
+                fn set_status(
+                    &self,
+                    parent: &Obj<T>,
+                    fields: impl Serialize,
+                    conditions: impl IntoIterator<Item = Condition>,
+                ) -> $crate::__context_ext!(@returns bool $(, $await)?)
+                where
+                    T: Serialize,
+                {
+                    let call = __private::set_status(self, parent, fields, Vec::from_iter(conditions), Box::new(Sender(self.client())));
+                    $crate::__context_ext!(@run call $(, $await)?)
                 }
             }
         }

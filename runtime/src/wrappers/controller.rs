@@ -29,6 +29,39 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Sets the name under which this controller writes, in at most 121 characters. Children and status require it.
+                ///
+                /// It identifies the controller's fields and children, so keep it across releases, and give every other
+                /// controller of the same objects another one.
+                #[doc(alias = "FieldOwner")]
+                #[must_use]
+                pub fn field_manager(mut self, name: &str) -> Self {
+                    self.builder = self.builder.field_manager(name);
+                    self
+                }
+
+                /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and
+                /// [`prune_children`](crate::ContextExt::prune_children).
+                ///
+                /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. The
+                /// informer should keep `managedFields`; without them, every child is applied once after a restart.
+                #[must_use]
+                pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
+                    mut self,
+                    informer: &Informer<U>,
+                ) -> Self {
+                    self.builder = self.builder.manages(informer);
+                    self
+                }
+
+                /// Declares an informer for [`Context::read`](crate::Context::read). A change in it enqueues the keys that have
+                /// read the object.
+                #[must_use]
+                pub fn reads<U: Object>(mut self, informer: &Informer<U>) -> Self {
+                    self.builder = self.builder.reads(informer);
+                    self
+                }
+
                 /// When an object in `informer` changes, enqueues its controlling owner if that is of this controller's kind.
                 ///
                 /// If the primary resource was parsed from a name and has no kind, the kind is taken from the first owner

@@ -112,6 +112,10 @@ impl<T> IndexDef<T> {
         &self.source
     }
 
+    pub(crate) fn is_by_namespace(&self) -> bool {
+        self.source == Source::Namespace
+    }
+
     pub(crate) fn value_type(&self) -> ValueType {
         self.value_type
     }

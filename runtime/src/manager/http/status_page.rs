@@ -5,6 +5,7 @@ use crate::informer::InformerHealth;
 use crate::manager::handle::ManagerHandle;
 use crate::manager::metrics::errors;
 use crate::sharding::ShardStatus;
+use informer_core::Key;
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
@@ -51,6 +52,7 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
     for (name, _) in problems.iter().filter(|(_, keys)| keys.len() > MAX_KEYS) {
         page.element("p", format_args!("Only the first {MAX_KEYS} keys of {name} are shown."));
     }
+    page.element("p", "For one key, open /status/NAMESPACE/NAME, or /status/NAME if it is cluster-scoped.");
     page.table(
         "Controllers",
         ["Name", "State", "Queued", "Delayed", "Busy workers", "Longest running", "Reconciles", "Errors"],
@@ -78,6 +80,39 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
             ["Group", "Shard", "Holder", "On this replica", "Last error"],
             shards.into_iter().map(shard_row),
         );
+    }
+    page.0
+}
+
+/// The page of one key. `path` is the percent-encoded rest of the URL after `/status/`.
+pub(super) fn render_key(manager: &ManagerHandle, path: &str) -> String {
+    let (path, mut page) = (percent_encoding::percent_decode_str(path).decode_utf8_lossy(), Page(HEAD.into()));
+    let key = match path.parse::<Key>() {
+        Ok(key) => key,
+        Err(error) => {
+            page.element("p", error);
+            return page.0;
+        }
+    };
+    let mut is_known = false;
+    for controller in manager.gather(|factory| factory.controllers()) {
+        let details = controller.key_details(&key);
+        let running = controller.status().running.into_iter().find(|(running, _)| *running == key);
+        let problems: Vec<_> =
+            controller.problems(usize::MAX).into_iter().filter(|problem| problem.key == key).collect();
+        if details.runs.is_empty() && running.is_none() && problems.is_empty() {
+            continue;
+        }
+        is_known = true;
+        page.element("h1", format_args!("{key} in {}", controller.name()));
+        running.iter().for_each(|(_, age)| page.element("p", format_args!("Running for {}.", seconds(*age))));
+        problems.iter().for_each(|problem| page.element("p", &problem.message));
+        page.table("Recent runs", ["Ended", "Trigger", "Duration", "Result"], details.runs);
+        page.table("Dependencies", ["Informer", "Read"], details.reads.into_iter().take(MAX_KEYS));
+        page.table("Children", ["Kind", "Key", "Last written", "State"], details.children.into_iter().take(MAX_KEYS));
+    }
+    if !is_known {
+        page.element("p", format_args!("This replica has not reconciled {key}, or the object does not exist."));
     }
     page.0
 }

@@ -1,0 +1,154 @@
+//! Ownership, pruning, the options of a child, and status.
+
+use super::*;
+use crate::harness::cluster;
+
+fn map(name: &str, value: &str, option: &str) -> Value {
+    object("ConfigMap", name, json!({"data": {"v": value}, "option": option}))
+}
+
+fn owner(of: &Value) -> Value {
+    json!([{"apiVersion": of["apiVersion"], "kind": of["kind"], "name": of["metadata"]["name"], "uid": of["metadata"]["uid"], "controller": true}])
+}
+
+#[track_caller]
+fn assert_refused(result: Result<String, String>, cause: &str) {
+    assert!(result.as_ref().is_err_and(|error| error.contains(cause)), "{result:?}");
+}
+
+#[test]
+fn another_owners_object_is_never_taken_even_on_a_stale_cache() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-owners", "Map");
+    let other = owner(&scene.create(&map("other", "", "")));
+    // The same field manager, which the server would let replace the owner.
+    let theirs = |name: &str| {
+        let body = object("ConfigMap", name, json!({"metadata": {"ownerReferences": other}}));
+        scene.send("APPLY", "ConfigMap", &format!("{name}?fieldManager=test"), body)
+    };
+    scene.want(&[map("changed", "1", ""), map("pruned", "1", "")]).unwrap();
+    scene.proxy.hold();
+    for name in ["missed", "changed", "pruned"] {
+        scene.set_spec(json!({"children": Vec::from_iter((name != "pruned").then(|| map(name, "2", "adopt")))}));
+        scene.catch_up();
+        let before = theirs(name);
+        match name {
+            "pruned" => assert_eq!(scene.run_stale().unwrap(), "GET DELETE GET"),
+            _ => assert_refused(scene.run_stale(), "is controlled by the ConfigMap \"other\""),
+        }
+        assert_eq!(scene.get("ConfigMap", name), before);
+    }
+}
+
+#[test]
+fn adoption_is_explicit_and_removes_the_previous_authors_fields() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-adoption", "Map");
+    for (name, owners) in [("loose", Value::Null), ("legacy", owner(&scene.get("Map", "parent")))] {
+        scene.create(&object(
+            "ConfigMap",
+            name,
+            json!({"metadata": {"ownerReferences": owners}, "data": {"v": "0", "old": ""}}),
+        ));
+        scene.send("PATCH", "ConfigMap", &format!("{name}?fieldManager=third"), json!({"data": {"third": ""}}));
+    }
+    assert_refused(scene.want(&[map("loose", "1", "")]), "Child::adopt");
+    scene.want(&[map("loose", "1", "adopt"), map("legacy", "1", "")]).unwrap();
+    for name in ["loose", "legacy"] {
+        assert_eq!(scene.get("ConfigMap", name)["data"], json!({"v": "1", "third": ""}));
+    }
+    assert_eq!(scene.run().unwrap(), "");
+}
+
+#[test]
+fn pruning_spares_kept_and_foreign_children_and_create_only_is_not_overwritten() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-options", "Map");
+    let children = |password| [map("password", password, "create_only"), map("volume", "", "keep")];
+    assert_eq!(scene.want(&children("first")).unwrap(), "PATCH PATCH");
+    assert_eq!(scene.want(&children("second")).unwrap(), "");
+    let password = scene.get("ConfigMap", "password");
+    assert_eq!(password["data"]["v"], "first");
+    let copied = json!({"annotations": password["metadata"]["annotations"], "ownerReferences": owner(&password)});
+    scene.create(&object("ConfigMap", "grandchild", json!({"metadata": copied})));
+    scene.create(&object(
+        "ConfigMap",
+        "sibling",
+        json!({"metadata": {"ownerReferences": password["metadata"]["ownerReferences"]}}),
+    ));
+    assert_eq!(scene.want(&[]).unwrap(), "GET DELETE");
+    assert_eq!(scene.get("ConfigMap", "password"), Value::Null);
+}
+
+#[test]
+fn stale_or_terminating_parent_neither_prunes_nor_creates() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-stale", "Map");
+    scene.want(&[map("a", "", "")]).unwrap();
+    scene.proxy.hold();
+    scene.set_spec(json!({}));
+    scene.catch_up();
+    scene.set_spec(json!({"children": [map("a", "", "")]}));
+    assert_refused(scene.run_stale(), "has changed on the server");
+
+    scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["example.com/a"]}}));
+    scene.send("DELETE", "Map", "parent", json!({"propagationPolicy": "Orphan"}));
+    assert_refused(scene.want(&[map("b", "", "")]), "its parent is being deleted");
+    assert_eq!(scene.want(&[]).unwrap(), "");
+    scene.set_spec(json!({"cleanup": true}));
+    assert_eq!(scene.run().unwrap(), "");
+    scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["example.com/a"]}}));
+    assert_eq!(scene.run().unwrap(), "DELETE");
+}
+
+#[test]
+fn recreation_needs_the_option_and_a_valid_replacement() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-recreate", "Map");
+    let want = |label: &str, image: &str, option: &str| {
+        let mut child =
+            object("Deployment", "c", workload(label, json!({"containers": [{"name": "app", "image": image}]})));
+        child["option"] = option.into();
+        scene.want(&[child])
+    };
+    want("a", "i", "").unwrap();
+    let first = scene.get("Deployment", "c");
+    assert_refused(want("b", "i", ""), "immutable");
+    assert_refused(want("b", "", "recreate"), "image");
+    assert_eq!(scene.get("Deployment", "c"), first);
+    want("b", "i", "recreate").unwrap();
+    assert_eq!(scene.get("Deployment", "c")["spec"]["selector"]["matchLabels"]["app"], "b");
+}
+
+#[test]
+fn set_status_keeps_other_writers_conditions_in_map_and_atomic_lists() {
+    let Some(cluster) = cluster() else { return };
+    for kind in ["Map", "Atomic"] {
+        let mut scene = Scene::new(&cluster, &format!("status-{}", kind.to_lowercase()), kind);
+        scene.proxy.hold();
+        for (round, fields) in
+            [json!({"a": 1, "b": {"x": 1, "y": 2}}), json!({"b": {"x": 1}}), json!({})].into_iter().enumerate()
+        {
+            scene.set_spec(json!({"status": fields, "ready": round == 1}));
+            scene.catch_up();
+            // The cache misses this write. In a map list it must not conflict with ours.
+            let theirs = json!({"type": "Other", "status": round.to_string(), "lastProbeTime": "then"});
+            let body = object(kind, "parent", json!({"status": {"theirs": round, "conditions": [theirs]}}));
+            scene.send("APPLY", kind, &format!("parent/status?fieldManager=other&force={}", kind == "Atomic"), body);
+            scene.run_stale().unwrap();
+
+            let (mut status, mut expected) = (scene.get(kind, "parent")["status"].take(), fields);
+            let conditions = status.as_object_mut().unwrap().remove("conditions").unwrap();
+            (expected["theirs"], expected["observedGeneration"]) = (round.into(), (round + 2).into());
+            assert_eq!((status, &conditions[0]), (expected, &theirs));
+            assert_eq!(
+                (conditions[1]["status"] == "True", &conditions[1]["observedGeneration"]),
+                (round == 1, &json!(round + 2))
+            );
+            assert_eq!(scene.run().unwrap(), "");
+        }
+        scene.proxy.release();
+        scene.restart();
+        assert_eq!(scene.run().unwrap(), "");
+    }
+}

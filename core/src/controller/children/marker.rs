@@ -1,0 +1,38 @@
+//! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
+
+use core::fmt;
+
+pub(super) const ANNOTATION: &str = "informer-child";
+
+pub(super) struct Marker<'a> {
+    pub(super) parent_uid: &'a str,
+    /// Of the applied body; 0 for a create-only child.
+    pub(super) hash: u64,
+    pub(super) keep: bool,
+    pub(super) manager: &'a str,
+}
+
+impl<'a> Marker<'a> {
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
+        let mut parts = text.strip_prefix("1 ")?.splitn(4, ' ');
+        Some(Marker {
+            parent_uid: parts.next()?,
+            hash: u64::from_str_radix(parts.next()?, 16).ok()?,
+            keep: parts.next()? != "prune",
+            manager: parts.next()?,
+        })
+    }
+}
+
+impl fmt::Display for Marker<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "1 {} {:016x} {} {}",
+            self.parent_uid,
+            self.hash,
+            if self.keep { "keep" } else { "prune" },
+            self.manager
+        )
+    }
+}

@@ -1,0 +1,295 @@
+//! [`Dependencies`]: which keys have read what from one cache.
+//!
+//! Queries of one *shape* test the same properties of an object for equality, and are filed under a hash of the values that
+//! they require. An event costs one lookup per shape, however many keys there are.
+
+use crate::object::{Key, KeyRef, Meta, Obj};
+use crate::selector::{LabelSelector, LabelTest};
+use crate::store::Indexers;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+use core::hash::BuildHasher;
+use foldhash::quality::FixedState;
+use hashbrown::{HashMap, HashTable};
+use smallvec::SmallVec;
+
+/// One read of a cache.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Query {
+    /// The object with this key.
+    Key(Key),
+    /// The objects that the index with this name files under this value.
+    Index(String, String),
+    /// The matching objects in this namespace, or in all if it is empty.
+    Selector(String, LabelSelector),
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Shape {
+    Key,
+    Index(String),
+    Labels { in_namespace: bool, names: Vec<String> },
+}
+
+impl Query {
+    fn shape(&self) -> Shape {
+        match self {
+            Query::Key(_) => Shape::Key,
+            Query::Index(name, _) => Shape::Index(name.clone()),
+            Query::Selector(namespace, selector) => Shape::Labels {
+                in_namespace: !namespace.is_empty(),
+                names: required(selector).map(|(name, _)| name.into()).collect(),
+            },
+        }
+    }
+
+    fn topic(&self, hasher: &FixedState) -> u64 {
+        match self {
+            Query::Key(key) => hasher.hash_one(key.as_str()),
+            Query::Index(name, value) => hasher.hash_one((name, value)),
+            Query::Selector(namespace, selector) => label_topic(hasher, namespace, required(selector)),
+        }
+    }
+}
+
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Query::Key(key) => write!(f, "{key}"),
+            Query::Index(name, value) => write!(f, "{value:?} in the index {name:?}"),
+            Query::Selector(namespace, selector) if namespace.is_empty() => write!(f, "labels \"{selector}\""),
+            Query::Selector(namespace, selector) => write!(f, "labels \"{selector}\" in namespace {namespace}"),
+        }
+    }
+}
+
+/// The labels that can have only one value.
+fn required(selector: &LabelSelector) -> impl Iterator<Item = (&str, &str)> {
+    selector.requirements().filter_map(|requirement| match requirement.test() {
+        LabelTest::Equals(value) => Some((requirement.key(), &**value)),
+        LabelTest::In(values) => (values.len() == 1).then(|| (requirement.key(), &*values[0])),
+        LabelTest::NotEquals(_)
+        | LabelTest::NotIn(_)
+        | LabelTest::Exists
+        | LabelTest::Absent
+        | LabelTest::Greater(_)
+        | LabelTest::Less(_) => None,
+    })
+}
+
+fn label_topic<'a>(hasher: &FixedState, namespace: &str, labels: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
+    labels.fold(hasher.hash_one((namespace, 0)), |hash, label| hasher.hash_one((hash, label)))
+}
+
+/// Passes the values that the index `name` has for `object` to `found`.
+pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, found: &mut dyn FnMut(&str)) {
+    let Some(index) = indexers.list.iter().find(|index| index.name() == name) else { return };
+    if index.is_by_namespace() {
+        found(object.key().namespace());
+    }
+    index.values(object).iter().for_each(|value| found(value.as_str()));
+}
+
+struct Readers {
+    topic: u64,
+    query: Arc<Query>,
+    /// True if the key's current reconcile has made the read.
+    keys: HashMap<Key, bool, FixedState>,
+}
+
+/// The reads of one cache by one controller.
+pub struct Dependencies {
+    hasher: FixedState,
+    readers: HashTable<Readers>,
+    /// How many queries have each shape.
+    shapes: BTreeMap<Shape, usize>,
+    by_key: HashMap<Key, SmallVec<[Arc<Query>; 2]>, FixedState>,
+}
+
+impl Dependencies {
+    /// `seed` should be random, because users choose the names and labels.
+    pub fn new(seed: u64) -> Self {
+        let hasher = FixedState::with_seed(seed);
+        Dependencies {
+            by_key: HashMap::with_hasher(hasher.clone()),
+            hasher,
+            readers: HashTable::new(),
+            shapes: BTreeMap::new(),
+        }
+    }
+
+    /// Records a read. Call it before reading, so that no change falls between the two.
+    pub fn register(&mut self, reader: &Key, query: Query) {
+        let topic = query.topic(&self.hasher);
+        let mut entry =
+            self.readers.entry(topic, |known| *known.query == query, |known| known.topic).or_insert_with(|| {
+                *self.shapes.entry(query.shape()).or_default() += 1;
+                Readers { topic, query: Arc::new(query), keys: HashMap::with_hasher(self.hasher.clone()) }
+            });
+        if entry.get_mut().keys.insert(reader.clone(), true).is_none() {
+            self.by_key.entry(reader.clone()).or_default().push(Arc::clone(&entry.get().query));
+        }
+    }
+
+    /// Ends a reconcile. A failed one may have stopped before some reads, so it keeps the earlier ones too.
+    pub fn finish(&mut self, reader: &Key, succeeded: bool) {
+        self.retain(reader, |was_read| was_read || !succeeded);
+    }
+
+    /// Removes all reads of a key.
+    pub fn forget(&mut self, reader: &Key) {
+        self.retain(reader, |_| false);
+    }
+
+    fn retain(&mut self, reader: &Key, keep: impl Fn(bool) -> bool) {
+        let Some(queries) = self.by_key.get_mut(reader) else { return };
+        queries.retain(|query| {
+            let Ok(mut entry) =
+                self.readers.find_entry(query.topic(&self.hasher), |known| Arc::ptr_eq(&known.query, query))
+            else {
+                return false;
+            };
+            let keys = &mut entry.get_mut().keys;
+            if keep(keys.get_mut(reader).is_some_and(core::mem::take)) {
+                return true;
+            }
+            keys.remove(reader);
+            if keys.is_empty() {
+                entry.remove();
+                let (shape, count) = self.shapes.remove_entry(&query.shape()).expect("every query is counted");
+                self.shapes.extend((count > 1).then_some((shape, count - 1)));
+            }
+            false
+        });
+        if queries.is_empty() {
+            self.by_key.remove(reader);
+        }
+    }
+
+    /// The reads of a key.
+    pub fn of(&self, reader: &Key) -> impl Iterator<Item = &Query> {
+        self.by_key.get(reader).into_iter().flatten().map(|query| &**query)
+    }
+
+    /// Appends the keys that have a read whose result contains one of `states`, the old and new state of an object.
+    /// `index_values` reports the values of all states in an index. A key appears once for each such read.
+    pub fn affected<'a, M: Meta + 'a>(
+        &self,
+        object: KeyRef<'_>,
+        states: impl Iterator<Item = &'a M> + Clone,
+        index_values: impl Fn(&str, &mut dyn FnMut(&str)),
+        keys: &mut Vec<Key>,
+    ) {
+        let mut topics = SmallVec::<[u64; 4]>::new();
+        for shape in self.shapes.keys() {
+            match shape {
+                Shape::Key => topics.push(self.hasher.hash_one(object.as_str())),
+                Shape::Index(name) => index_values(name, &mut |value| topics.push(self.hasher.hash_one((name, value)))),
+                Shape::Labels { in_namespace, names } => topics.extend(states.clone().map(|state| {
+                    let labels = names.iter().map(|name| (name.as_str(), state.label(name).unwrap_or_default()));
+                    label_topic(&self.hasher, if *in_namespace { object.namespace() } else { "" }, labels)
+                })),
+            }
+        }
+        topics.sort_unstable();
+        topics.dedup();
+        for topic in topics {
+            // A collision of all 64 bits costs one needless reconcile.
+            for readers in self.readers.iter_hash(topic).filter(|readers| readers.topic == topic) {
+                if !matches!(&*readers.query, Query::Selector(_, selector) if !states.clone().any(|state| selector.matches(state)))
+                {
+                    keys.extend(readers.keys.keys().cloned());
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object::ObjectMeta;
+    use crate::rng::Rng;
+    use alloc::collections::BTreeSet;
+
+    fn pick<'a>(rng: &mut Rng, choices: &[&'a str]) -> &'a str {
+        choices[rng.below(choices.len() as u64) as usize]
+    }
+
+    fn key(rng: &mut Rng) -> Key {
+        Key::new(pick(rng, &["x", "y"]), pick(rng, &["1", "2", "3"]))
+    }
+
+    fn query(rng: &mut Rng) -> Query {
+        let selectors = ["", "a=1", "a=", "a=1,b=2", "a in (1)", "a in (1,2)", "a=2,b!=1", "!b", "b>1"];
+        match rng.below(3) {
+            0 => Query::Key(key(rng)),
+            1 => Query::Index(pick(rng, &["a", "b"]).into(), pick(rng, &["1", "2"]).into()),
+            _ => Query::Selector(pick(rng, &["", "x", "y"]).into(), pick(rng, &selectors).parse().unwrap()),
+        }
+    }
+
+    /// An index has the values of the label with its name.
+    fn evaluate<'a>(query: &Query, cache: &'a BTreeMap<Key, ObjectMeta>) -> Vec<(&'a Key, &'a ObjectMeta)> {
+        let matches = |(key, object): &(&Key, &ObjectMeta)| match query {
+            Query::Key(wanted) => *key == wanted,
+            Query::Index(name, value) => object.label(name) == Some(value),
+            Query::Selector(namespace, selector) => {
+                ["", key.namespace()].contains(&&**namespace) && selector.matches(*object)
+            }
+        };
+        cache.iter().filter(matches).collect()
+    }
+
+    #[test]
+    fn dependencies_agree_with_full_recomputation() {
+        for seed in 0..30 {
+            let (mut rng, mut dependencies) = (Rng::new(seed), Dependencies::new(seed));
+            // For each reader: the reads of earlier reconciles, and of the current one.
+            let (mut cache, mut reads) = (BTreeMap::new(), BTreeMap::<Key, (Vec<Query>, Vec<Query>)>::new());
+            for step in 0..400 {
+                let (reader, object, before) = (key(&mut rng), key(&mut rng), cache.clone());
+                let (earlier, current) = reads.entry(reader.clone()).or_default();
+                match rng.below(8) {
+                    0 => (dependencies.forget(&reader), earlier.clear(), current.clear()).0,
+                    result @ 1..=3 => {
+                        dependencies.finish(&reader, result > 1);
+                        earlier.retain(|_| result == 1);
+                        earlier.append(current);
+                    }
+                    _ => {
+                        current.push(query(&mut rng));
+                        dependencies.register(&reader, current.last().unwrap().clone());
+                    }
+                }
+                assert!(earlier.iter().all(|query| dependencies.of(&reader).any(|known| known == query)));
+
+                let labels = serde_json::json!({pick(&mut rng, &["a", "c"]): pick(&mut rng, &["", "1", "2"]), pick(&mut rng, &["b", "d"]): pick(&mut rng, &["1", "2"])});
+                let state = ObjectMeta {
+                    generation: Some(step),
+                    labels: serde_json::from_value(labels).unwrap(),
+                    ..Default::default()
+                };
+                if rng.below(3) > 0 || cache.remove(&object).is_none() {
+                    cache.insert(object.clone(), state);
+                }
+                let (states, mut affected) = (before.get(&object).into_iter().chain(cache.get(&object)), Vec::new());
+                let values = |name: &str, found: &mut dyn FnMut(&str)| {
+                    states.clone().filter_map(|state| state.label(name)).for_each(found)
+                };
+                dependencies.affected(object.borrowed(), states.clone(), values, &mut affected);
+                let changed = |query: &Query| evaluate(query, &before) != evaluate(query, &cache);
+                let expected =
+                    reads.iter().filter(|(_, (earlier, current))| earlier.iter().chain(current).any(changed));
+                assert_eq!(BTreeSet::from_iter(&affected), expected.map(|(key, _)| key).collect(), "seed {seed}");
+            }
+            reads.keys().for_each(|reader| dependencies.forget(reader));
+            assert!(
+                dependencies.readers.is_empty() && dependencies.shapes.is_empty() && dependencies.by_key.is_empty()
+            );
+        }
+    }
+}

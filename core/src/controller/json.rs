@@ -1,0 +1,108 @@
+//! JSON helpers for desired objects and `managedFields`.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde::Serialize;
+use serde_json::{Map, Value};
+use xxhash_rust::xxh64::Xxh64;
+
+/// Converts through text, because `to_value` would widen the `f32` 0.1 to 0.10000000149011612.
+pub(super) fn to_json(value: &impl Serialize) -> Result<Value, String> {
+    serde_json::to_vec(value).and_then(|text| serde_json::from_slice(&text)).map_err(|error| error.to_string())
+}
+
+/// Removes null members and writes whole numbers as integers, as the server does.
+pub(super) fn normalize(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, field| !field.is_null());
+            fields.values_mut().for_each(normalize);
+        }
+        Value::Array(items) => items.iter_mut().for_each(normalize),
+        Value::Number(number) => {
+            if let Some(whole) = number.as_f64().filter(|float| number.is_f64() && *float as i64 as f64 == *float) {
+                *number = (whole as i64).into();
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::String(_) => {}
+    }
+}
+
+/// A hash that does not depend on the order of members. It is stored in children, so it must not change.
+pub(super) fn hash(value: &Value) -> u64 {
+    fn write(tag: u8, length: usize, bytes: &[u8], hasher: &mut Xxh64) {
+        [&[tag], &(length as u64).to_le_bytes()[..], bytes].iter().for_each(|part| hasher.update(part));
+    }
+    fn feed(value: &Value, hasher: &mut Xxh64) {
+        match value {
+            Value::Object(fields) => {
+                let mut fields: Vec<_> = fields.iter().collect();
+                fields.sort_unstable_by_key(|(name, _)| *name);
+                write(b'{', fields.len(), &[], hasher);
+                for (name, field) in fields {
+                    write(b'"', name.len(), name.as_bytes(), hasher);
+                    feed(field, hasher);
+                }
+            }
+            Value::Array(items) => {
+                write(b'[', items.len(), &[], hasher);
+                items.iter().for_each(|item| feed(item, hasher));
+            }
+            Value::String(text) => write(b'"', text.len(), text.as_bytes(), hasher),
+            Value::Null | Value::Bool(_) | Value::Number(_) => {
+                let text = value.to_string();
+                write(b'=', text.len(), text.as_bytes(), hasher);
+            }
+        }
+    }
+    let mut hasher = Xxh64::new(0);
+    feed(value, &mut hasher);
+    hasher.digest()
+}
+
+pub(super) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub(super) fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}
+
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(super) fn remove(value: &mut Value, name: &str) -> Option<Value> {
+    value.as_object_mut()?.remove(name)
+}
+
+pub(super) fn managed_fields(object: &Value) -> &[Value] {
+    items(&object["metadata"]["managedFields"])
+}
+
+/// The part of a `fieldsV1` set below a field; null if the set has nothing there.
+pub(super) fn field<'a>(set: &'a Value, name: &str) -> &'a Value {
+    if set.is_null() { set } else { &set[["f:", name].concat()] }
+}
+
+/// True if a set contains this path and nothing below it.
+pub(super) fn is_leaf(set: &Value) -> bool {
+    set.as_object().is_some_and(Map::is_empty)
+}
+
+/// The union of the sets of these `managedFields` entries.
+pub(super) fn union<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Value {
+    fn merge(into: &mut Value, set: &Value) {
+        if !into.is_object() {
+            *into = set.clone();
+            return;
+        }
+        if is_leaf(into) != is_leaf(set) {
+            into["."] = Map::new().into();
+        }
+        members(set).for_each(|(name, below)| merge(&mut into[name], below));
+    }
+    let mut all = Value::Null;
+    entries.into_iter().for_each(|entry| merge(&mut all, &entry["fieldsV1"]));
+    all
+}

@@ -1,0 +1,78 @@
+//! Children, tracked reads and status: the state that a controller keeps for them, and the requests that the core asks for.
+//!
+//! The request sequences are written once, as futures. On threads every request blocks, so they finish in their first poll.
+
+mod applied;
+mod apply;
+mod kinds;
+mod prune;
+mod reads;
+mod records;
+mod session;
+mod set_status;
+
+pub use applied::AppliedChild;
+pub use apply::apply_child;
+pub(super) use kinds::{ChildKind, child_kind};
+pub use prune::{delete_children, prune_children};
+pub(super) use reads::ReadSource;
+pub(super) use session::Progress;
+pub use session::{Pending, SendRequest, finish_blocking};
+pub use set_status::set_status;
+
+use crate::informer::AnyCache;
+use crate::sync::{Arc, Mutex, Weak};
+use informer_core::Key;
+use informer_core::controller::{Finished, Verdict};
+use records::KeyRecord;
+use std::collections::HashMap;
+
+/// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
+pub(super) struct Declarative {
+    pub(super) primary: Weak<dyn AnyCache>,
+    pub(super) field_manager: Option<Arc<str>>,
+    /// An earlier controller of the same informer has the same field manager.
+    pub(super) is_duplicate: bool,
+    pub(super) kinds: Vec<Box<dyn ChildKind>>,
+    pub(super) reads: Vec<Arc<ReadSource>>,
+    pub(super) records_runs: bool,
+    pub(super) records: Mutex<HashMap<Key, KeyRecord>>,
+}
+
+impl Declarative {
+    /// Call it before the key can run again.
+    pub(super) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
+        let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        self.reads.iter().for_each(|source| source.dependencies.lock().finish(key, succeeded));
+    }
+
+    pub(super) fn finished(&self, finished: &Finished, trigger: u16) {
+        if self.records_runs {
+            self.record(&finished.key, |record| record.add_run(finished, trigger));
+        }
+        if let Some(record) = self.records.lock().get_mut(&finished.key) {
+            record.drop_deleted_children(&self.kinds);
+        }
+        self.forget_if_deleted(&finished.key);
+    }
+
+    pub(super) fn forget_if_deleted(&self, key: &Key) {
+        let primary = self.primary.upgrade();
+        let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));
+        if !is_deleted() {
+            return;
+        }
+        self.records.lock().remove(key);
+        for source in &self.reads {
+            // Checked again under the lock, because a new object of this name may be registering its reads.
+            let mut dependencies = source.dependencies.lock();
+            if is_deleted() {
+                dependencies.forget(key);
+            }
+        }
+    }
+
+    fn record<R>(&self, key: &Key, access: impl FnOnce(&mut KeyRecord) -> R) -> R {
+        access(self.records.lock().entry(key.clone()).or_default())
+    }
+}

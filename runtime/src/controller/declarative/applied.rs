@@ -1,0 +1,51 @@
+//! [`AppliedChild`]: the result of `cx.apply_child`.
+
+use super::kinds::Cached;
+use crate::error::Error;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::fmt;
+
+/// A child that is up to date: the server's response, or the cached object if no request was needed.
+///
+/// A cached object has only the fields that its informer's type keeps.
+pub struct AppliedChild {
+    pub(super) state: State,
+    pub(super) was_changed: bool,
+}
+
+pub(super) enum State {
+    Cached(Box<dyn Cached>),
+    Parsed(Value),
+    Response(Vec<u8>),
+}
+
+impl AppliedChild {
+    /// Decodes the child, for example to read its status or a generated password. `serde_json::Value` works for any kind.
+    ///
+    /// Right after a change, the status still describes the old spec. Compare its `observedGeneration`.
+    ///
+    /// # Errors
+    ///
+    /// If the object does not fit `K`.
+    pub fn parse<K: DeserializeOwned>(&self) -> Result<K, Error> {
+        let parsed = match &self.state {
+            State::Cached(cached) => serde_json::from_value(cached.to_json()?),
+            State::Parsed(object) => Deserialize::deserialize(object),
+            State::Response(body) => serde_json::from_slice(body),
+        };
+        parsed.map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
+    }
+
+    /// True if this call created or changed the child.
+    pub fn was_changed(&self) -> bool {
+        self.was_changed
+    }
+}
+
+impl fmt::Debug for AppliedChild {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AppliedChild").field("was_changed", &self.was_changed).finish_non_exhaustive()
+    }
+}

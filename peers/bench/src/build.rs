@@ -39,11 +39,26 @@ pub fn rust(packages: &[&str]) -> Result<PathBuf, Unbuilt> {
 
 /// Like [`rust`], with more arguments for cargo.
 pub(crate) fn rust_with(packages: &[&str], arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
+    let packages = packages.iter().flat_map(|package| ["-p", package]);
+    cargo("the Rust sides", &peers(), &packages.chain(arguments.iter().copied()).collect::<Vec<_>>())
+}
+
+/// Builds one program of `peers/controllers`, and returns its path.
+pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
+    Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
+}
+
+/// Builds an example of the root workspace, and returns its path.
+pub(crate) fn example(name: &str) -> Result<PathBuf, Unbuilt> {
+    Ok(cargo("our example", &peers().join(".."), &["--example", name])?.join("examples").join(name))
+}
+
+/// Runs a release build in `workspace`, and returns the output folder.
+fn cargo(what: &str, workspace: &Path, arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.args(["build", "--release", "--locked"]).args(arguments).env("CARGO_INCREMENTAL", "0");
-    packages.iter().for_each(|package| _ = cargo.args(["-p", package]));
-    run("the Rust sides", &mut cargo)?;
-    Ok(std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| peers().join("target"), PathBuf::from).join("release"))
+    run(what, cargo.current_dir(workspace))?;
+    Ok(workspace.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join("release"))
 }
 
 /// Builds a Go program: the package `of` of the module in a folder below `peers`. Gives the program.

@@ -1,13 +1,11 @@
-//! A real kube-apiserver from `peers/apiserver`, filled with Pods.
+//! A real kube-apiserver from `peers/apiserver`.
 
 use crate::build::peers;
+use crate::meter::cpu_seconds_of;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs, process};
-
-/// The unit of the times in `/proc/PID/stat`.
-const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Dropping it stops the servers and removes their data.
 pub(crate) struct Cluster {
@@ -17,13 +15,19 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the servers, and stores `objects` Pods with the program `pods`.
-    pub(crate) fn start(pods: &Path, objects: usize) -> Result<Self, String> {
+    /// Starts the servers with no data.
+    pub(crate) fn empty() -> Result<Self, String> {
         let owner = process::id().to_string();
         let dir = env::temp_dir().join(format!("informer-peers-{owner}"));
         fs::create_dir(&dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
         let mut cluster = Cluster { dir, facts: String::new() };
         cluster.facts = output(cluster.script("start").args(["--owner", &owner]))?;
+        Ok(cluster)
+    }
+
+    /// Starts the servers, and stores `objects` Pods with the program `pods`.
+    pub(crate) fn start(pods: &Path, objects: usize) -> Result<Self, String> {
+        let cluster = Cluster::empty()?;
         let ports = fs::read_to_string(cluster.dir.join("ports")).map_err(|error| format!("no etcd port: {error}"))?;
         let etcd = format!("http://127.0.0.1:{}", ports.split_whitespace().next().unwrap_or_default());
         output(Command::new(pods).args(["load", &etcd, &objects.to_string()]))?;
@@ -38,9 +42,7 @@ impl Cluster {
 
     /// The CPU time that kube-apiserver has used so far.
     pub(crate) fn cpu_seconds(&self) -> Option<f64> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.fact("apiserver ")?)).ok()?;
-        let user_and_system = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
-        user_and_system.map(|ticks| Some(ticks.parse::<f64>().ok()? / TICKS_PER_SECOND)).sum()
+        cpu_seconds_of(self.fact("apiserver ")?.parse().ok()?)
     }
 
     fn fact(&self, prefix: &str) -> Option<&str> {

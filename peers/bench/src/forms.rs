@@ -19,7 +19,7 @@ use std::path::PathBuf;
 /// The environment variable that tells a side which form to use.
 pub const FORM: &str = "PEERS_FORM";
 /// The environment variable with the folder of the real cluster. Empty if there is none.
-const CLUSTER: &str = "PEERS_CLUSTER";
+pub(crate) const CLUSTER: &str = "PEERS_CLUSTER";
 
 /// For a side: the kubeconfig of the real cluster, if it is to use one.
 pub fn kubeconfig() -> Option<PathBuf> {

@@ -11,14 +11,18 @@
 //!
 //! Here is the one home of tables, bounds and files of results; [`wire`] adds what is measured over the wire, [`cache`]
 //! what a cache costs that is read, indexed and listened to, and [`queue`] the work queue and reconciles.
+//! [`operator`] and [`handover`] measure whole controllers on a real API server.
 
 pub mod build;
 pub mod cache;
 mod cluster;
 pub mod forms;
+pub mod handover;
 pub mod heap;
 pub mod latency;
 pub mod meter;
+pub mod operator;
+mod options;
 pub mod pace;
 pub mod queue;
 pub mod report;

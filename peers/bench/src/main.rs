@@ -1,11 +1,13 @@
-//! `peers/run COMMAND [--quick]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
+//! `peers/run COMMAND [OPTION...]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
 //! failed, 3 a peer cannot be built here.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, forms, queue, wire};
+use informer_peers::{Report, cache, forms, handover, operator, queue, wire};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|scale|cache|queue [--quick]";
+const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|scale|cache|queue [--quick]
+       peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE]
+       peers/run handover [--pods N] [--rounds N]";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -30,6 +32,8 @@ fn run(args: &[&str]) -> u8 {
         ["cache", "--quick"] => run_cache(cache::Size::QUICK),
         ["queue"] => run_queue(queue::Size::WHOLE),
         ["queue", "--quick"] => run_queue(queue::Size::QUICK),
+        ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),
+        ["handover", ..] => handover::Options::parse(&args[1..]).map_or_else(misused, run_handover),
         _ => {
             eprintln!("{USAGE}");
             return 2;
@@ -54,6 +58,18 @@ fn run(args: &[&str]) -> u8 {
             2
         }
     }
+}
+
+fn misused(error: String) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(Err(format!("{error}\n{USAGE}")))
+}
+
+fn run_operator(options: operator::Options) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(operator::measure(&operator::build(&options)?, &options))
+}
+
+fn run_handover(options: handover::Options) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(handover::measure(&handover::build()?, &options))
 }
 
 fn run_wire(size: wire::Size) -> Result<Result<Report, String>, Unbuilt> {

@@ -1,4 +1,4 @@
-//! [`Meter`]: time on the clock and on the processors; [`Memory`]: what a process holds. Of this process, from Linux.
+//! Measures wall time, CPU time and resident memory on Linux.
 
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
@@ -39,6 +39,20 @@ fn cpu() -> Duration {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     let (secs, nanos) = (u64::try_from(time.tv_sec), u32::try_from(time.tv_nsec));
     Duration::new(secs.expect("time since the start of the process"), nanos.expect("less than a second"))
+}
+
+/// The user and system time of another process so far, or `None` if it does not exist.
+pub fn cpu_seconds_of(pid: u32) -> Option<f64> {
+    const TICKS_PER_SECOND: f64 = 100.0;
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let user_and_system = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    user_and_system.map(|ticks| Some(ticks.parse::<f64>().ok()? / TICKS_PER_SECOND)).sum()
+}
+
+/// The peak RSS of another process in MiB, or `None` if it has exited.
+pub fn peak_mib_of(pid: u32) -> Option<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    status.contains("VmHWM:").then(|| field(&status, "VmHWM:"))
 }
 
 /// Resident memory of this process.

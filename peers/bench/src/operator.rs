@@ -1,0 +1,202 @@
+//! `peers/run operator`: the example operator beside the same operator on controller-runtime.
+//!
+//! Each side gets a new API server in each round, on which `operator-trial` of `peers/controllers` measures it.
+
+use crate::build::{self, Unbuilt};
+use crate::cluster::Cluster;
+use crate::forms::CLUSTER;
+use crate::options::{pairs, positive};
+use crate::report::Better::AtMost;
+use crate::report::{Bound, Report, Row, Side};
+use crate::run::{Program, once_with};
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+
+const OURS: &str = "ours";
+const UPDATE: &str = "controller-runtime, CreateOrUpdate";
+const APPLY: &str = "controller-runtime, always apply";
+const FLOOR: &str = "floor";
+/// The names for `--only`, and their columns.
+const SIDES: [(&str, &str); 4] = [("ours", OURS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
+
+const ROWS: [Row; 10] = [
+    Row { name: "time to converge", unit: "s" },
+    Row { name: "operator CPU", unit: "s" },
+    Row { name: "peak RSS", unit: "MiB" },
+    Row { name: "writes", unit: "per App" },
+    Row { name: "Events", unit: "per App" },
+    Row { name: "reads", unit: "per App" },
+    Row { name: "writes at rest", unit: "with Events" },
+    Row { name: "writes after a restart", unit: "with Events" },
+    Row { name: "operator CPU after a restart", unit: "s" },
+    Row { name: "peak RSS after a restart", unit: "MiB" },
+];
+// Positions in `ROWS`.
+const CPU: usize = 1;
+const PEAK: usize = 2;
+const WRITES: usize = 3;
+const AT_REST: usize = 6;
+const AFTER_RESTART: usize = 7;
+
+/// What `operator-trial` prints. The floor has only the first phase.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Trial {
+    /// From the start of the process until every App is deployed.
+    pub converged_s: f64,
+    /// From the start of the process until it is idle.
+    pub first: Usage,
+    /// An interval without changes after that.
+    pub rest: Option<Usage>,
+    /// From the start of a second process until it is idle.
+    pub restart: Option<Usage>,
+}
+
+/// What an operator used in one phase of a trial.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Usage {
+    /// User and system time.
+    pub cpu_s: f64,
+    /// The peak RSS since the process started.
+    pub peak_mib: f64,
+    /// Write requests, without those for Events and Leases.
+    pub writes: f64,
+    /// Write requests for Events.
+    pub events: f64,
+    /// Get and list requests, without those for Leases.
+    pub reads: f64,
+}
+
+/// The command's options.
+#[derive(Debug)]
+pub struct Options {
+    apps: usize,
+    rounds: usize,
+    sides: Vec<&'static str>,
+    ours: Option<PathBuf>,
+}
+
+impl Options {
+    /// Parses the arguments after `operator`.
+    ///
+    /// # Errors
+    ///
+    /// If an option is unknown or its value is invalid.
+    pub fn parse(args: &[&str]) -> Result<Self, String> {
+        let mut options = Options { apps: 2_000, rounds: 3, sides: SIDES.map(|side| side.1).into(), ours: None };
+        for [name, value] in pairs(args)? {
+            match name {
+                "--apps" => options.apps = positive(name, value)?,
+                "--rounds" => options.rounds = positive(name, value)?,
+                "--only" => options.sides = select(value)?,
+                "--ours" => {
+                    let file = Path::new(&std::env::var_os("PEERS_CALLER_DIR").unwrap_or_default()).join(value);
+                    options.ours = Some(file.canonicalize().map_err(|error| format!("{name} {value}: {error}"))?);
+                }
+                _ => return Err(format!("unknown option {name}")),
+            }
+        }
+        Ok(options)
+    }
+}
+
+fn select(names: &str) -> Result<Vec<&'static str>, String> {
+    if let Some(name) = names.split(',').find(|name| SIDES.iter().all(|side| side.0 != *name)) {
+        return Err(format!("unknown side {name:?}"));
+    }
+    Ok(SIDES.iter().filter(|side| names.split(',').any(|name| name == side.0)).map(|side| side.1).collect())
+}
+
+/// Builds the selected sides. Returns `operator-trial` with its arguments for each.
+///
+/// # Errors
+///
+/// If a program cannot be built here.
+pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> {
+    let trial = build::controller_side("operator-trial")?;
+    let go = || build::go("controller-runtime", "controller-runtime", ".");
+    let mut trials = Vec::new();
+    for &name in &options.sides {
+        let (phases, file, flag) = match name {
+            OURS => ("all", options.ours.clone().map_or_else(|| build::example("operator"), Ok)?, Some("--replica")),
+            FLOOR => ("first", build::controller_side("operator-floor")?, None),
+            peer => ("all", go()?, (peer == APPLY).then_some("--apply")),
+        };
+        let mut args = vec![options.apps.to_string(), phases.into(), file.display().to_string()];
+        args.extend(flag.map(String::from));
+        trials.push((Program { name, file: trial.clone() }, args));
+    }
+    Ok(trials)
+}
+
+/// Runs the trials in interleaved rounds.
+///
+/// # Errors
+///
+/// If the server or a side fails.
+pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<Report, String> {
+    let Options { apps, rounds, .. } = *options;
+    let mut sides: Vec<_> =
+        trials.iter().map(|(program, _)| Side { name: program.name, values: vec![Vec::new(); ROWS.len()] }).collect();
+    for round in 1..=rounds {
+        for ((program, args), side) in trials.iter().zip(&mut sides) {
+            eprintln!("round {round} of {rounds}: {}", side.name);
+            let cluster = Cluster::empty()?;
+            let Trial { converged_s, first, rest, restart } =
+                once_with(program, args, &[(CLUSTER, cluster.dir.as_os_str())])?;
+            eprintln!(
+                "  converged in {converged_s:.1} s, with {:.2} s of CPU and {:.0} MiB",
+                first.cpu_s, first.peak_mib
+            );
+            let values: [_; ROWS.len()] = [
+                Some(converged_s),
+                Some(first.cpu_s),
+                Some(first.peak_mib),
+                Some(first.writes / apps as f64),
+                Some(first.events / apps as f64),
+                Some(first.reads / apps as f64),
+                rest.map(|usage| usage.writes + usage.events),
+                restart.map(|usage| usage.writes + usage.events),
+                restart.map(|usage| usage.cpu_s),
+                restart.map(|usage| usage.peak_mib),
+            ];
+            side.values.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
+        }
+    }
+    let title = format!("operator: {apps} Apps, {rounds} rounds");
+    Ok(Report { title, rows: ROWS.into(), sides, bounds: bounds(&options.sides) })
+}
+
+/// The aims that can be judged with the measured sides.
+fn bounds(sides: &[&'static str]) -> Vec<Bound> {
+    let mut bounds = Vec::new();
+    if !sides.contains(&OURS) {
+        return bounds;
+    }
+    for (row, limit) in [(CPU, 0.5), (PEAK, 0.5), (WRITES, 1.0)] {
+        let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
+        if !peers.is_empty() {
+            bounds.push(Bound::beside_least(ROWS[row].name, (OURS, row), &peers, AtMost(limit)).over((FLOOR, row)));
+        }
+    }
+    bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (OURS, row), AtMost(0.0))));
+    bounds
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_omits_aims_that_need_other_sides() {
+        let aims = |only| bounds(&Options::parse(&["--only", only]).unwrap().sides).len();
+        assert_eq!(["floor,update", "ours", "apply,ours"].map(aims), [0, 2, 5]);
+    }
+
+    #[test]
+    fn invalid_options_are_rejected() {
+        for args in [&["--apps"][..], &["--apps", "0"], &["--only", "ours,"], &["--pods", "1"], &["--ours", "missing"]]
+        {
+            assert!(Options::parse(args).is_err(), "{args:?}");
+        }
+    }
+}

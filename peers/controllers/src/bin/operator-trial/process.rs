@@ -1,0 +1,74 @@
+//! Starts, measures and stops the operator's process.
+
+use informer_controller_sides::{Result, kubeconfig};
+use informer_peers::meter::{cpu_seconds_of, peak_mib_of};
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+
+const LOG_LINES: usize = 20;
+
+/// A running operator. Dropping it kills the process.
+pub(crate) struct Operator {
+    child: Child,
+    deadline: Instant,
+}
+
+impl Operator {
+    pub(crate) fn start(program: &str, args: &[String], timeout: Duration) -> Result<Self> {
+        let log = File::create(log_path()?)?;
+        let mut command = Command::new(program);
+        // If the benchmark runs in a Pod, the operator must not use that Pod's cluster.
+        command.args(args).env("KUBECONFIG", kubeconfig()?).env_remove("KUBERNETES_SERVICE_HOST");
+        command.stdout(log.try_clone()?).stderr(log);
+        let child = command.spawn().map_err(|error| format!("cannot start {program}: {error}"))?;
+        Ok(Operator { child, deadline: Instant::now() + timeout })
+    }
+
+    /// Fails if the process has exited or timed out. `goal` is what the caller is waiting for.
+    pub(crate) fn check(&mut self, goal: &str) -> Result {
+        match self.child.try_wait()? {
+            Some(status) => Err(format!("the operator ended with {status} before {goal}").into()),
+            None if Instant::now() > self.deadline => Err(format!("the operator timed out before {goal}").into()),
+            None => Ok(()),
+        }
+    }
+
+    /// CPU time in seconds, and peak RSS in MiB.
+    pub(crate) fn cpu_and_peak(&self) -> Result<(f64, f64)> {
+        Ok(cpu_seconds_of(self.child.id()).zip(peak_mib_of(self.child.id())).ok_or("the operator has exited")?)
+    }
+
+    /// Sends SIGTERM, so that the operator releases its Lease, and waits for it to exit.
+    pub(crate) async fn stop(mut self) -> Result {
+        kill_process(Pid::from_child(&self.child), Signal::TERM)?;
+        while self.child.try_wait()?.is_none() {
+            if Instant::now() > self.deadline {
+                return Err("the operator did not exit after SIGTERM".into());
+            }
+            tokio::time::sleep(crate::POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Operator {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// The last lines that the operator printed.
+pub(crate) fn log_tail() -> String {
+    let log = log_path().and_then(|path| Ok(fs::read_to_string(path)?)).unwrap_or_default();
+    let lines: Vec<_> = log.lines().collect();
+    lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
+}
+
+/// The log is removed with the server's folder.
+fn log_path() -> Result<PathBuf> {
+    Ok(kubeconfig()?.with_file_name("operator.log"))
+}

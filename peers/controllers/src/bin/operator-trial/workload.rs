@@ -1,0 +1,116 @@
+//! Creates the Apps, and verifies what an operator made of them.
+
+use crate::progress::App;
+use informer_controller_sides::{NAMESPACE, Result};
+use informer_peers::build::peers;
+use informer_tokio::prelude::*;
+use informer_tokio::{Operation, Verb};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+use std::time::Instant;
+use tokio::task::JoinSet;
+
+const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");
+const SERVICES: Resource = Resource::namespaced("", "v1", "services", "Service");
+const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
+
+const IMAGE: &str = "pause:3.10";
+const REPLICAS: u32 = 2;
+const SECRET: &str = "credentials";
+const CONCURRENT_CREATES: usize = 8;
+const CRD_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Creates the CRD, one Secret, and `count` Apps that refer to it.
+pub(crate) async fn create(client: &Client, count: usize) -> Result {
+    install_crd(client).await?;
+    let secret = json!({"metadata": {"name": SECRET}, "stringData": {"PASSWORD": "example"}});
+    client.api_of::<DynamicObject>(SECRETS).create(NAMESPACE, &secret).await?;
+    let mut tasks = JoinSet::<Result>::new();
+    for first in 0..CONCURRENT_CREATES {
+        let apps = client.api::<App>();
+        tasks.spawn(async move {
+            let spec = json!({"image": IMAGE, "replicas": REPLICAS, "secret": SECRET});
+            for number in (first..count).step_by(CONCURRENT_CREATES) {
+                apps.create(NAMESPACE, &json!({"metadata": {"name": key(number).name()}, "spec": spec})).await?;
+            }
+            Ok(())
+        });
+    }
+    tasks.join_all().await.into_iter().collect()
+}
+
+async fn install_crd(client: &Client) -> Result {
+    let yaml = std::fs::read(peers().join("../examples/deploy/crd.yaml"))?;
+    let create = Operation::raw(Verb::Create, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions")?;
+    client.execute(create.with_body("application/yaml", yaml)).await?;
+    let start = Instant::now();
+    while let Err(error) = client.api::<App>().list(NAMESPACE, &ListOptions::default()).await {
+        if start.elapsed() > CRD_TIMEOUT {
+            return Err(error.into());
+        }
+        tokio::time::sleep(crate::POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Fails unless every App has its finalizer, its condition and the right children.
+pub(crate) async fn verify(client: &Client, count: usize) -> Result {
+    let apps = client.api::<App>().list(NAMESPACE, &ListOptions::default()).await?.items;
+    let complete = apps.iter().filter(|app| app.is_deployed() && app.metadata.finalizers == ["example.com/cleanup"]);
+    if complete.count() != count {
+        return Err("an App lacks its finalizer or its Deployed condition".into());
+    }
+    let deployment = |name: &str| {
+        vec![
+            ("/spec/replicas", json!(REPLICAS)),
+            ("/spec/selector/matchLabels", json!({"example.com/app": name})),
+            ("/spec/template/spec/containers/0/image", json!(IMAGE)),
+            ("/spec/template/spec/containers/0/envFrom/0/secretRef/name", json!(SECRET)),
+        ]
+    };
+    let service =
+        |name: &str| vec![("/spec/selector", json!({"example.com/app": name})), ("/spec/ports/0/port", json!(80))];
+    verify_children(client, &apps, DEPLOYMENTS, deployment).await?;
+    verify_children(client, &apps, SERVICES, service).await
+}
+
+/// `fields` returns JSON pointers and their expected values for an App's name.
+async fn verify_children(
+    client: &Client,
+    apps: &[App],
+    resource: Resource,
+    fields: fn(&str) -> Vec<(&'static str, Value)>,
+) -> Result {
+    let list = client.api_of::<DynamicObject>(resource.clone()).list(NAMESPACE, &ListOptions::default()).await?;
+    let children: HashMap<_, _> = list.items.iter().map(|child| (&child.metadata().name, child)).collect();
+    for app in apps {
+        let (kind, name) = (&resource.kind, &app.metadata.name);
+        let child: Value = children.get(name).ok_or_else(|| format!("{kind} {name} does not exist"))?.parse()?;
+        let owner = ("/metadata/ownerReferences/0/uid", json!(app.metadata.uid));
+        for (path, expected) in fields(name).into_iter().chain([owner]) {
+            let found = child.pointer(path).unwrap_or(&Value::Null);
+            if *found != expected {
+                return Err(format!("{kind} {name}: {path} is {found}, expected {expected}").into());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the first App's Service.
+pub(crate) async fn delete_service(client: &Client) -> Result {
+    _ = client.api_of::<DynamicObject>(SERVICES).delete(&key(0), DeleteOptions::default()).await?;
+    Ok(())
+}
+
+/// Returns true if the first App's Service exists.
+pub(crate) async fn has_service(client: &Client) -> Result<bool> {
+    match client.api_of::<DynamicObject>(SERVICES).get(&key(0)).await {
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        result => Ok(result.is_ok()),
+    }
+}
+
+fn key(number: usize) -> Key {
+    Key::new(NAMESPACE, &format!("app-{number}"))
+}

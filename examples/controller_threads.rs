@@ -1,11 +1,11 @@
-//! The main job on plain threads: almost line for line what `controller_tokio` does, and the same reconcile logic.
+//! A controller on plain threads: almost line for line what `controller_tokio` does, and the same reconcile logic.
 //!
 //! ```text
 //! cargo run --release --example controller_threads [-- --kubeconfig FILE]
 //! ```
 
-use informer_blocking::{Client, Controller, DeleteOptions, Factory, InformerSpec, Outcome, generation_changed};
-use informer_examples::reconcile::{ConfigMap, Step, Widget, plan};
+use informer_blocking::{Client, ContextExt, Controller, Factory, InformerSpec, Outcome};
+use informer_examples::reconcile::{ConfigMap, Widget, desired};
 use informer_examples::world::World;
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -16,25 +16,16 @@ fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     println!("a controller on threads against {}, namespace {}", world.place(), world.namespace());
 
     let client = Client::connect(world.config())?;
-    let factory = Factory::new(client.clone());
+    let factory = Factory::new(client);
     let widgets = factory.try_informer(InformerSpec::<Widget>::new().namespace(world.namespace()))?;
     let config_maps = factory.try_informer(InformerSpec::<ConfigMap>::new().namespace(world.namespace()))?;
-    let children = config_maps.lister();
-    let api = client.api::<ConfigMap>();
 
     let controller =
-        Controller::new(widgets).when(generation_changed()).owns(&config_maps).workers(4).start(move |key, cx| {
-            match plan(&key, cx.get(&key).as_deref(), children.get(&key).as_ref()) {
-                Step::Nothing => {}
-                Step::Create(child) => drop(api.create(key.namespace(), &child)?),
-                Step::Update(child) => drop(api.update(&key, &child)?),
-                Step::Delete { uid } => {
-                    let only_it = DeleteOptions::default().with_uid(uid);
-                    match api.delete(&key, only_it) {
-                        Err(error) if !error.is_not_found() => return Err(error.into()),
-                        _ => {}
-                    }
-                }
+        Controller::new(widgets).field_manager("informer-example").manages(&config_maps).start(|key, cx| {
+            // Kubernetes deletes the children of a deleted widget.
+            if let Some(widget) = cx.get(&key).filter(|widget| widget.metadata.deletion_timestamp.is_none()) {
+                cx.apply_child(&widget, &desired(&widget))?;
+                cx.prune_children(&widget)?;
             }
             Ok(Outcome::done())
         });

@@ -1,13 +1,13 @@
-//! The main job on tokio: one ConfigMap for each Widget, whatever happens around it.
+//! A controller on tokio: one ConfigMap for each Widget, whatever happens around it.
 //!
 //! ```text
 //! cargo run --release --example controller_tokio                        # a simulated API server, restarted under it
 //! cargo run --release --example controller_tokio -- --kubeconfig FILE   # a real cluster, in a namespace of its own
 //! ```
 
-use informer_examples::reconcile::{ConfigMap, Step, Widget, plan};
+use informer_examples::reconcile::{ConfigMap, Widget, desired};
 use informer_examples::world::World;
-use informer_tokio::{Client, Controller, DeleteOptions, Factory, InformerSpec, Outcome, generation_changed};
+use informer_tokio::{Client, ContextExt, Controller, Factory, InformerSpec, Outcome};
 use std::error::Error;
 use std::time::{Duration, Instant};
 
@@ -19,30 +19,18 @@ async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     println!("a controller on tokio against {}, namespace {}", world.place(), world.namespace());
 
     let client = Client::connect(world.config())?;
-    let factory = Factory::new(client.clone());
+    let factory = Factory::new(client);
     let widgets = factory.try_informer(InformerSpec::<Widget>::new().namespace(world.namespace()))?;
     let config_maps = factory.try_informer(InformerSpec::<ConfigMap>::new().namespace(world.namespace()))?;
-    let children = config_maps.lister();
-    let api = client.api::<ConfigMap>();
 
     let controller =
-        Controller::new(widgets).when(generation_changed()).owns(&config_maps).workers(4).start(move |key, cx| {
-            let (api, children) = (api.clone(), children.clone());
-            async move {
-                match plan(&key, cx.get(&key).as_deref(), children.get(&key).as_ref()) {
-                    Step::Nothing => {}
-                    Step::Create(child) => drop(api.create(key.namespace(), &child).await?),
-                    Step::Update(child) => drop(api.update(&key, &child).await?),
-                    Step::Delete { uid } => {
-                        let only_it = DeleteOptions::default().with_uid(uid);
-                        match api.delete(&key, only_it).await {
-                            Err(error) if !error.is_not_found() => return Err(error.into()),
-                            _ => {}
-                        }
-                    }
-                }
-                Ok(Outcome::done())
+        Controller::new(widgets).field_manager("informer-example").manages(&config_maps).start(|key, cx| async move {
+            // Kubernetes deletes the children of a deleted widget.
+            if let Some(widget) = cx.get(&key).filter(|widget| widget.metadata.deletion_timestamp.is_none()) {
+                cx.apply_child(&widget, &desired(&widget)).await?;
+                cx.prune_children(&widget).await?;
             }
+            Ok(Outcome::done())
         });
     factory.start();
     factory.synced(Duration::from_secs(30)).await?;

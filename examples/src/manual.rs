@@ -23,3 +23,4 @@ page!(operator, "operator.md");
 page!(testing, "testing.md");
 page!(large_clusters, "large-clusters.md");
 page!(sharding, "sharding.md");
+page!(children, "children.md");

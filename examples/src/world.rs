@@ -6,7 +6,7 @@
 use crate::reconcile::{ConfigMap, MANAGED_BY, Widget, WidgetSpec, desired};
 use informer_blocking::{Api, Client, Config, DeleteOptions, Error, Factory, InformerSpec, LabelSelector};
 use informer_core::lister::Objects;
-use informer_core::object::Meta;
+use informer_core::object::{Meta, controller_reference};
 use informer_core::rng::Rng;
 use informer_core::{DynamicObject, Key, Metadata, Object, Resource};
 use informer_sim::serve::Served;
@@ -157,7 +157,8 @@ impl World {
         let created = widgets.create(&self.namespace, &json!({"metadata": {"name": UNDECODABLE}, "spec": {}}))?;
         let metadata = serde_json::from_value(serde_json::to_value(&created)?["metadata"].take())?;
         let earlier = Widget { metadata, spec: WidgetSpec { text: "keep this".into() } };
-        let child = desired(&Key::new(&self.namespace, UNDECODABLE), &earlier);
+        let mut child = desired(&earlier);
+        child.metadata.owner_references.push(controller_reference(&earlier)?);
         self.survivor = Some(self.client.api::<ConfigMap>().create(&self.namespace, &child)?.metadata.uid);
         Ok(())
     }
@@ -261,6 +262,7 @@ impl World {
         factory.synced(PATIENCE)?;
         let give_up = Instant::now() + PATIENCE;
         let wrong = loop {
+            self.collect_garbage(&widgets.lister().list(), &children.lister().list())?;
             let wrong = self.wrong(&widgets.lister().list(), &children.lister().list());
             if wrong.is_empty() || Instant::now() >= give_up {
                 break wrong;
@@ -272,6 +274,24 @@ impl World {
             None => Ok(Checked { children: self.expected.len() }),
             Some(first) => Err(format!("{} things are wrong, first: {first}", wrong.len()).into()),
         }
+    }
+
+    /// Deletes the children of deleted widgets, because a bare API server has no garbage collector. No widget is created
+    /// during a check, so `widgets` cannot lack a new one.
+    fn collect_garbage(&self, widgets: &Objects<Widget>, children: &Objects<ConfigMap>) -> Result<(), Error> {
+        for child in children.iter().filter(|child| self.survivor.as_ref() != Some(&child.metadata.uid)) {
+            if child.metadata.owners().any(|owner| widgets.iter().all(|widget| widget.metadata.uid != owner.uid)) {
+                match self
+                    .client
+                    .api::<ConfigMap>()
+                    .delete(&child.key(), DeleteOptions::default().with_uid(child.uid()))
+                {
+                    Err(error) if error.is_conflict() => {}
+                    result => gone(result)?,
+                }
+            }
+        }
+        Ok(())
     }
 
     fn wrong(&self, widgets: &Objects<Widget>, children: &Objects<ConfigMap>) -> Vec<String> {
@@ -292,13 +312,13 @@ impl World {
                 wrong.push(format!("widget {name} is missing"));
                 continue;
             };
-            let wanted = desired(&Key::new(&self.namespace, name), widget);
+            let wanted = Vec::from_iter(controller_reference(*widget));
             match found.get(name.as_str()) {
                 None => wrong.push(format!("widget {name} has no child")),
                 Some(child) if child.data.get("text") != Some(text) => {
                     wrong.push(format!("the child of {name} says {:?}, not {text:?}", child.data.get("text")));
                 }
-                Some(child) if child.metadata.owner_references != wanted.metadata.owner_references => {
+                Some(child) if child.metadata.owner_references != wanted => {
                     wrong.push(format!("the child of {name} belongs to an earlier widget"));
                 }
                 Some(_) => {}

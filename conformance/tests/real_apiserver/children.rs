@@ -80,12 +80,8 @@ fn reconcile(key: &Key, cx: &Context<DynamicObject>) -> Result<(), Error> {
         )?;
     }
     cx.prune_children(&parent)?;
-    cx.set_status(
-        &parent,
-        &spec["status"],
-        spec["ready"].as_bool().map(|ready| Condition::new("Ready", ready, "Test", "")),
-    )
-    .map(drop)
+    let Some(ready) = spec["ready"].as_bool() else { return Ok(()) };
+    cx.set_status(&parent, &spec["status"], [Condition::new("Ready", ready, "Test", "")]).map(drop)
 }
 
 /// One parent in its own namespace. It is reconciled only on request, so that each test controls the order of events.

@@ -26,8 +26,8 @@ struct Replica {
     reconciled: Names,
 }
 
-/// Each App has an external resource, a generated Secret, and a ConfigMap with its image and a shared setting. With an
-/// election, the example operator runs too and adds a Deployment.
+/// Each App has an external resource, a generated Secret, and a ConfigMap with its image and a shared setting. The
+/// example operator runs too and adds a Deployment.
 fn start(
     cluster: &Cluster,
     namespace: &str,
@@ -51,7 +51,10 @@ fn start(
         options = options.leader_election(LeaderElection::new("lock").timing(lease, renew, retry));
     }
     let mut manager = Manager::new(Client::connect(proxy.config.clone()).unwrap(), options).unwrap();
-    let secrets = manager.factory().informer_with(InformerSpec::<Secret>::new().namespace(namespace)).lister();
+    let secrets = manager
+        .factory()
+        .informer_with(InformerSpec::<Secret>::new().namespace(namespace).without_managed_fields())
+        .lister();
     let maps = manager.factory().informer_with(InformerSpec::<ConfigMap>::new().namespace(namespace));
     let (external, scope) = (Arc::clone(external), namespace.to_string());
     // A shard's first list would be held too if it were a streaming list.
@@ -76,12 +79,16 @@ fn start(
             Ok(Outcome::done())
         });
     };
+    let example = example_operator::threads::Operator::new(manager.factory(), namespace);
+    let (scope, factory) = (namespace.to_string(), manager.factory().clone());
+    let typed = move || InformerSpec::new().namespace(&scope).strategy(ListStrategy::Paged);
     if sharded {
-        let sharding = Sharding::new("lock", 1).identity(identity).timing(lease, renew, retry);
-        manager.sharded(sharding, spec, move |apps, _| setup(apps)).unwrap();
+        let sharding = |name| Sharding::new(name, 1).identity(identity).timing(lease, renew, retry);
+        manager.sharded(sharding("lock"), spec, move |apps, _| setup(apps)).unwrap();
+        manager.sharded(sharding("example"), typed, move |apps, _| _ = Arc::clone(&example).start(apps)).unwrap();
     } else {
         setup(manager.factory().informer_with(spec()));
-        example_operator::threads::setup(manager.factory(), namespace);
+        example.start(factory.informer_with(typed()));
     }
     Replica { proxy, handle: manager.handle(), run: spawn(|| _ = manager.run().unwrap()), reconciled }
 }
@@ -115,8 +122,11 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
             admin.ask("APPLY", &format!("{apps}/{name}?fieldManager=user"), &app).status < 300
         });
     };
-    let mut fields = vec![("image", &maps, "/data/image"), ("setting", &maps, "/data/setting")];
-    fields.extend((!sharded).then_some(("Deployment", &deployments, "/spec/template/spec/containers/0/image")));
+    let fields = [
+        ("image", &maps, "/data/image"),
+        ("setting", &maps, "/data/setting"),
+        ("Deployment", &deployments, "/spec/template/spec/containers/0/image"),
+    ];
     let converges = |name: &str, value: &str| {
         for (what, path, field) in &fields {
             until(what, || {
@@ -152,7 +162,7 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
     leader.run.join().unwrap();
 
     // Each controller has two keys, whether its cache is old or new.
-    until("the takeover", || standby.reconciled.lock().unwrap().len() >= if sharded { 2 } else { 4 });
+    until("the takeover", || standby.reconciled.lock().unwrap().len() >= 4);
     let mut faults = Vec::from_iter(external.lock().unwrap().contains("deleted").then_some("recreated"));
     standby.proxy.release();
     converges("changed", "v2");

@@ -120,7 +120,9 @@ fn changes(wanted: &Value, live: &Value, ours: &Value, others: &Value) -> Map<St
         } else {
             let [mut value, mut stored] = [value.clone(), live[name].clone()];
             [&mut value, &mut stored].into_iter().for_each(normalize);
-            (value != stored).then_some(value)
+            // A cached type may hide the field.
+            let is_removal = value.is_null() && !field(ours, name).is_null();
+            (value != stored || is_removal).then_some(value)
         };
         patch.extend(change.map(|change| (name.clone(), change)));
     }

@@ -129,7 +129,7 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
 fn undecodable_child_is_repaired_and_pruned() {
     with_cluster(|cluster| {
         let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource())
-            .transform(|_| Err(informer_core::object::DecodeError::new("never")));
+            .transform(|_| Err::<DynamicObject, _>(informer_core::object::DecodeError::new("never")));
         copy_input(cluster.factory.informer(), &cluster.factory.informer_with(spec), &cluster.factory.informer(), "a");
         cluster.factory.start();
         cluster.annotate("w", json!({"a": ""}));

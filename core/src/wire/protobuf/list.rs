@@ -3,6 +3,8 @@
 //! ```text
 //! magic │ 1: type │ 2: list ( 1: metadata │ 2: item │ 2: item … ) │ 3, 4: empty strings
 //! ```
+//!
+//! Fields that a newer server adds to the envelope or to the list are skipped.
 
 use super::buffer::Buffer;
 use super::envelope::{MAGIC, parse_status, parse_type};
@@ -53,8 +55,7 @@ impl List {
             let Some((byte, rest)) = bytes.split_first() else { return Ok(()) };
             bytes = rest;
             self.header.push(*byte);
-            let mut header = self.header.as_slice();
-            match varint(&mut header).and_then(|tag| Ok((tag, varint(&mut header)?))) {
+            match parse_header(&self.header) {
                 Ok((tag, length)) => self.begin_field(tag, length)?,
                 Err(Invalid) if self.header.len() < 2 * MAX_VARINT => {}
                 Err(Invalid) => return Err(self.malformed("a protobuf field")),
@@ -72,10 +73,10 @@ impl List {
         let start = self.offset + self.header.len() as u64;
         let end = start.saturating_add(length);
         let enclosing_end = self.list_end.filter(|list_end| self.offset < *list_end);
-        if tag & 7 != 2 || enclosing_end.is_some_and(|list_end| end > list_end) {
+        // Fields 1 and 2 are never skipped, because a skipped item would look like a deletion.
+        if (tag >> 3 <= 2 && tag & 7 != 2) || enclosing_end.is_some_and(|list_end| end > list_end) {
             return Err(self.malformed("a length-delimited protobuf field that fits the list"));
         }
-        // Skipping an unexpected field could skip an item, which would look like a deletion.
         let part = match (tag >> 3, self.list_end.is_some(), enclosing_end.is_some()) {
             (1, false, _) => Some(Part::Type),
             (2, false, _) if self.end.kind == "Status" => Some(Part::Status),
@@ -83,7 +84,7 @@ impl List {
             (2, false, _) => return Err(WireError::NotAList { kind: self.end.kind.clone() }),
             (1, true, true) => Some(Part::Metadata),
             (2, true, true) => Some(Part::Item),
-            (3.., true, false) => Some(Part::Ignored),
+            (3.., _, _) => Some(Part::Ignored),
             _ => return Err(self.malformed("a known field of a protobuf list")),
         };
         match part {
@@ -125,4 +126,17 @@ impl List {
     fn malformed(&self, expected: &'static str) -> WireError {
         WireError::Malformed { at: self.offset, expected }
     }
+}
+
+/// The tag of a field, and how many bytes of it follow the header. A varint's value counts as part of the header.
+fn parse_header(mut header: &[u8]) -> Result<(u64, u64), Invalid> {
+    let tag = varint(&mut header)?;
+    let length = match tag & 7 {
+        0 => varint(&mut header).map(|_| 0)?,
+        1 => 8,
+        2 => varint(&mut header)?,
+        5 => 4,
+        _ => return Err(Invalid),
+    };
+    Ok((tag, length))
 }

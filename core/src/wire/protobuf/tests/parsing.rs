@@ -53,6 +53,21 @@ fn list_is_complete_only_with_its_last_item() {
 }
 
 #[test]
+fn unknown_list_fields_of_any_wire_type_are_skipped_anywhere() {
+    let fixed = |tag: u8, length| [vec![tag], vec![0xff; length]].concat();
+    for new in [bytes(3, pod("x", "1", "")), bytes(999, ""), int(5, -1), fixed(6 << 3 | 1, 8), fixed(7 << 3 | 5, 4)] {
+        let metadata = nested(1, &[bytes(2, "9"), bytes(3, "next"), int(4, 1), new.clone()]);
+        let list = [vec![], metadata, bytes(2, pod("a", "1", "")), bytes(2, pod("b", "2", "")), vec![]].join(&new[..]);
+        let body = [b"k8s\0".to_vec(), pair(1, "v1", "PodList"), bytes(2, list), vec![]].join(&new[..]);
+        for chunk in [1, 7, usize::MAX] {
+            let (batch, end) = read_list(&body, chunk);
+            assert!(batch.iter().map(|item| item.name).eq(["a", "b"]));
+            assert_eq!(end.map(|end| (end.version, end.continue_token)), Ok((Version::new("9"), "next".into())));
+        }
+    }
+}
+
+#[test]
 fn status_and_control_frames_are_parsed() {
     let status = response_status(500, &envelope("Status", &expired()));
     assert_eq!((status.to_string().as_str(), status.retry_after.unwrap().as_secs()), ("410 Expired: too old", 3));
@@ -67,7 +82,7 @@ fn status_and_control_frames_are_parsed() {
 #[test]
 fn other_bodies_are_not_empty_lists() {
     assert_eq!(read_list(&envelope("Pod", &[]), 7).1, Err(WireError::NotAList { kind: "Pod".into() }));
-    for body in [b"<html>".to_vec(), envelope("PodList", &bytes(3, pod("a", "1", "")))] {
+    for body in [b"<html>".to_vec(), envelope("PodList", &int(2, 1))] {
         assert!(matches!(read_list(&body, 7).1, Err(WireError::Malformed { .. })));
     }
 }

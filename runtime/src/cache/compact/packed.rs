@@ -1,8 +1,8 @@
 //! Compresses an object with LZ4, using a similar object as the dictionary.
 //!
 //! Objects with the same owner, such as the Pods of a ReplicaSet, are nearly identical, so they form a group. A group
-//! starts with the dictionary of its resource. When poor compression has wasted as many bytes as a dictionary costs, the
-//! current object becomes the group's dictionary. A dictionary is freed with the last object that uses it.
+//! starts with the dictionary of its resource. When its objects compress poorly, or worse than they used to, the current
+//! object becomes the group's dictionary. A dictionary is freed with the last object that uses it.
 
 use informer_core::Resource;
 use informer_core::object::Schema;
@@ -16,6 +16,12 @@ const MAX_DICTIONARY: usize = 32 << 10;
 
 /// Compressed bytes beyond this fraction of the original count as wasted.
 const GOOD_RATIO: usize = 4;
+
+/// Objects that never compress well get a dictionary when they have wasted at most 2 to this power times its cost.
+const MAX_BACKOFF: u8 = 5;
+
+/// How many objects are averaged to learn how well a dictionary can compress its group.
+const SAMPLE: u8 = 8;
 
 /// Unused groups are not removed until there are this many groups.
 const MIN_SWEEP: usize = 8192;
@@ -49,8 +55,7 @@ impl Packed {
         let mut promoted_in = shared;
         if let Some(dictionary) = find(own).or_else(|| find(shared)) {
             let packed = Packed::compress(bytes, dictionary);
-            let wasted = packed.compressed.len().saturating_sub(bytes.len() / GOOD_RATIO);
-            if wasted == 0 || !groups().entry(own).needs_dictionary(wasted, bytes.len()) {
+            if !groups().entry(own).needs_dictionary(packed.compressed.len(), bytes.len()) {
                 return packed;
             }
             promoted_in = own;
@@ -115,20 +120,37 @@ impl Groups {
 #[derive(Default)]
 struct Group {
     dictionary: Weak<Dictionary>,
-    /// Bytes wasted so far, and when the last dictionary was made.
-    wasted: u64,
-    wasted_before: u64,
+    /// Bytes beyond [`GOOD_RATIO`] with this dictionary.
+    wasted: usize,
+    /// How many dictionaries in a row were replaced because of such waste.
+    backoff: u8,
+    /// The lowest mean compressed size of a sample with this dictionary.
+    best: Option<usize>,
+    /// The count and compressed size of the objects in the current sample.
+    sample: (u8, usize),
+    /// Bytes beyond `best`, in the current run of objects that are half as large again.
+    regression: usize,
 }
 
 impl Group {
-    /// The threshold doubles each time, so objects that never compress well get few dictionaries.
-    fn needs_dictionary(&mut self, wasted: usize, cost: usize) -> bool {
-        self.wasted += wasted as u64;
-        let is_due = self.wasted >= 2 * self.wasted_before + cost as u64;
-        if is_due {
-            self.wasted_before = self.wasted;
+    /// Records that an object of `length` bytes was compressed to `size`.
+    fn needs_dictionary(&mut self, size: usize, length: usize) -> bool {
+        self.wasted = self.wasted.saturating_add(size.saturating_sub(length / GOOD_RATIO));
+        let exceeded = self.best.filter(|best| size > best + best / 2);
+        self.regression = exceeded.map_or(0, |best| self.regression + size - best);
+        // A changed template also affects the objects to come, so it is not worth waiting for the full cost.
+        let has_changed = self.regression > length / 2;
+        if has_changed || (size > length / GOOD_RATIO && self.wasted >> self.backoff >= length) {
+            let backoff = if has_changed { 0 } else { MAX_BACKOFF.min(self.backoff + 1) };
+            *self = Group { dictionary: self.dictionary.clone(), backoff, ..Group::default() };
+            return true;
         }
-        is_due
+        self.sample = (self.sample.0 + 1, self.sample.1 + size);
+        if self.sample.0 == SAMPLE {
+            let mean = std::mem::take(&mut self.sample).1 / usize::from(SAMPLE);
+            self.best = Some(self.best.map_or(mean, |best| best.min(mean)));
+        }
+        false
     }
 }
 

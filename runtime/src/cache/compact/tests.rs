@@ -36,6 +36,32 @@ fn dictionary_is_replaced_when_objects_change() {
 }
 
 #[test]
+fn replicas_stay_under_twice_their_first_size_through_any_number_of_templates() {
+    // Replicas; bytes of the template, and how often it repeats them; bytes that differ between replicas.
+    for case in [(200, 2000, 1, 32), (20, 8000, 1, 32), (100, 400, 8, 32), (50, 1200, 1, 800)] {
+        let (count, shared, repeats, own) = case;
+        let resource = Resource::dynamic("example.com", "v1", &format!("{case:?}"), "Widget", false);
+        let pack = |template: &str, seed| {
+            Packed::new((noise(seed, own) + template).as_bytes(), None, &resource, Some("owner"))
+        };
+        let size = |replicas: &[Packed]| replicas.iter().map(Packed::size).sum::<usize>();
+        let template = noise(usize::MAX, shared).repeat(repeats);
+        let mut replicas: Vec<_> = (0..count).map(|n| pack(&template, n)).collect();
+        let first = size(&replicas);
+        for round in 1..30 {
+            let template = noise(usize::MAX - round, shared).repeat(repeats);
+            replicas.iter_mut().zip(round * count..).for_each(|(replica, seed)| *replica = pack(&template, seed));
+            assert!(size(&replicas) < 2 * first, "{case:?}, round {round}: {first} grew to {}", size(&replicas));
+        }
+    }
+}
+
+#[test]
+fn compression_resumes_after_many_incompressible_objects() {
+    assert!(packed_percent("recovering", 1600, |n| (0, noise(n.min(800), 1000))) < 58);
+}
+
+#[test]
 fn incompressible_and_large_objects_do_not_grow() {
     assert!(packed_percent("random", 50, |n| (0, noise(n, 2000))) <= 101);
     assert!(packed_percent("large", 4, |n| (0, noise(n, 100_000))) <= 101);

@@ -3,6 +3,7 @@
 //! The server's certificate is checked against the configured CA, or against the system roots if there is none.
 
 mod client;
+mod constraints;
 mod diagnose;
 mod provider;
 mod reload;

@@ -1,4 +1,4 @@
-//! Certificates and keys that Go accepts and rustls alone does not.
+//! Certificates and keys that Go and rustls alone treat differently.
 
 use super::provider::{built_in, connect, server};
 use super::*;
@@ -46,6 +46,46 @@ fn server_certificate_in_the_trust_file_vouches_for_no_sibling_and_needs_its_key
     assert!(Server::start(&sibling, None).refuses(&config).contains("unknown CA"));
     let without_key = Identity { cert: listed.cert, key: sibling.key };
     assert!(Server::start(&without_key, None).refuses(&config).contains("lacks its certificate's key"));
+}
+
+#[test]
+fn trusted_certificate_signs_for_others_only_as_a_valid_ca() {
+    type Change = fn(&mut CertificateParams);
+    let cases: [(Change, &str); 8] = [
+        (|params| params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1)), "hello"),
+        (|params| params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0)), "pathlen"),
+        (|params| params.is_ca = IsCa::ExplicitNoCa, "is not a CA"),
+        (|params| params.is_ca = IsCa::NoCa, "is not a CA"),
+        (expired, "the issuer of the server's certificate expired at 2004"),
+        (|params| params.not_before = date_time_ymd(2399, 1, 1), "not valid before 2399"),
+        (|params| params.key_usages = vec![rcgen::KeyUsagePurpose::DigitalSignature], "keyCertSign"),
+        (|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth], "serverAuth"),
+    ];
+    let [(root, root_key), (middle, middle_key)] = ["root", "middle"].map(|name| {
+        let mut params = CertificateParams::new([name.into()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        (params, KeyPair::generate().unwrap())
+    });
+    let valid =
+        Authority { pem: root.self_signed(&root_key).unwrap().pem(), issuer: Issuer::new(root.clone(), root_key) };
+    let pem = middle.signed_by(&middle_key, &valid.issuer).unwrap().pem();
+    let middle = Authority { pem, issuer: Issuer::new(middle, middle_key) };
+    let [direct, mut indirect] = [&valid, &middle].map(|ca| ca.issue(&["127.0.0.1"], |_| ()));
+    indirect.cert += &middle.pem;
+    for (change, want) in cases {
+        let mut params = root.clone();
+        change(&mut params);
+        let changed = params.self_signed(valid.issuer.key()).unwrap().pem();
+        for (leaf, trusted, want) in [
+            (&indirect, changed.clone(), want),
+            (&direct, changed.clone(), if want == "pathlen" { "hello" } else { want }),
+            (&indirect, changed + &valid.pem, "hello"),
+        ] {
+            let (Ok(said) | Err(said)) = Server::start(leaf, None).try_with(&trusting(&trusted));
+            assert!(said.contains(want), "{want}: {said}");
+        }
+    }
 }
 
 #[test]

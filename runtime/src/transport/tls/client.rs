@@ -92,9 +92,7 @@ fn trust(settings: &TlsSettings) -> Result<Trust, ConfigError> {
     // Like client-go, skip unusable certificates as long as one is left.
     let mut roots = RootCertStore::empty();
     let mut rejected = None;
-    for certificate in &listed {
-        rejected = roots.add(certificate.clone()).err().or(rejected);
-    }
+    listed.retain(|certificate| roots.add(certificate.clone()).map_err(|error| rejected = Some(error)).is_ok());
     if let Some(error) = rejected.filter(|_| roots.is_empty()) {
         let message = "certificate-authority: its certificate cannot be used as a root; give the CA's own certificate";
         return Err(fail(message).caused_by(error));

@@ -1,5 +1,6 @@
 //! Explains TLS errors and suggests a fix.
 
+use super::constraints::UnusableIssuer;
 use informer_core::wire::rfc3339;
 use rustls::{AlertDescription, CertificateError};
 use std::error::Error;
@@ -128,6 +129,7 @@ fn explain_certificate(error: &CertificateError) -> String {
             format!("the server's certificate uses an unsupported signature algorithm; {EXTRA_ECDSA}")
         }
         C::Revoked => "the server's certificate has been revoked; renew it".into(),
+        C::Other(other) if other.0.is::<UnusableIssuer>() => other.0.to_string(),
         // webpki's words for a certificate that is its own root but says that it is a CA.
         C::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
             "the server shows a CA certificate as its own; give it one that the CA has issued".into()

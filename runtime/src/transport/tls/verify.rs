@@ -1,15 +1,14 @@
 //! Verifies the server's certificate.
 
+use super::constraints::{check_issuer, check_listed};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use x509_cert::Certificate;
-use x509_cert::der::Decode;
-use x509_cert::der::oid::db::rfc5280::{ANY_EXTENDED_KEY_USAGE, ID_KP_SERVER_AUTH};
-use x509_cert::ext::pkix::ExtendedKeyUsage;
+use std::cell::Cell;
+use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 
 #[derive(Debug)]
 pub(super) struct Verifier {
@@ -22,7 +21,8 @@ pub(super) struct Verifier {
 pub(super) enum Trust {
     /// `insecure-skip-tls-verify`.
     Any,
-    /// Those that chain to one of `roots` and, as in Go, those that are themselves `listed` in the trust file.
+    /// Those that chain to one of `roots` and, as in Go, those that are themselves `listed` in the trust file. Both
+    /// lists have the same order.
     Only { roots: RootCertStore, listed: Vec<CertificateDer<'static>> },
 }
 
@@ -37,8 +37,8 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         if let Trust::Only { roots, listed } = &self.trust {
             let parsed = ParsedCertificate::try_from(leaf)?;
-            match verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, self.algorithms.all) {
-                Err(_) if listed.iter().any(|trusted| trusted == leaf) => verify_listed(leaf, now)?,
+            match self.verify_chain(leaf, intermediates, roots, listed, now) {
+                Err(_) if listed.iter().any(|trusted| trusted == leaf) => check_listed(leaf, now)?,
                 chained => chained?,
             }
             verify_server_name(&parsed, name)?;
@@ -69,22 +69,35 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// A listed certificate needs no issuer, but it must be valid now and meant for a server.
-fn verify_listed(leaf: &[u8], time: UnixTime) -> Result<(), CertificateError> {
-    let certificate = Certificate::from_der(leaf).map_err(|_| CertificateError::BadEncoding)?;
-    let fields = certificate.tbs_certificate();
-    let not_before = UnixTime::since_unix_epoch(fields.validity().not_before.to_unix_duration());
-    let not_after = UnixTime::since_unix_epoch(fields.validity().not_after.to_unix_duration());
-    if time < not_before {
-        return Err(CertificateError::NotValidYetContext { time, not_before });
-    }
-    if time > not_after {
-        return Err(CertificateError::ExpiredContext { time, not_after });
-    }
-    match fields.get_extension::<ExtendedKeyUsage>().map_err(|_| CertificateError::BadEncoding)? {
-        Some((_, usage)) if !usage.0.iter().any(|id| [ID_KP_SERVER_AUTH, ANY_EXTENDED_KEY_USAGE].contains(id)) => {
-            Err(CertificateError::InvalidPurpose)
+impl Verifier {
+    /// Looks for a chain in which every issuer, including the root, may issue certificates now.
+    fn verify_chain(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        roots: &RootCertStore,
+        listed: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let refusal = Cell::new(None);
+        // After an error, webpki tries the other chains, such as one to a renewed CA with the same key.
+        let check = |path: &VerifiedPath<'_>| {
+            let root = roots.roots.iter().position(|root| std::ptr::eq(root, path.anchor()));
+            let root = CertificateDer::from(&*listed[root.ok_or(webpki::Error::UnknownIssuer)?]);
+            let mut issuers = path.intermediate_certificates().map(|issuer| issuer.der()).chain([root]).enumerate();
+            issuers.try_for_each(|(below, issuer)| check_issuer(&issuer, below, now)).map_err(|error| {
+                refusal.set(Some(error));
+                webpki::Error::UnknownIssuer
+            })
+        };
+        let (algorithms, usage) = (self.algorithms.all, KeyUsage::server_auth());
+        if EndEntityCert::try_from(leaf).is_ok_and(|leaf| {
+            leaf.verify_for_usage(algorithms, &roots.roots, intermediates, now, usage, None, Some(&check)).is_ok()
+        }) {
+            return Ok(());
         }
-        _ => Ok(()),
+        // rustls does not export its translation of webpki's errors, so it repeats the search to name the cause.
+        verify_server_cert_signed_by_trust_anchor(&leaf.try_into()?, roots, intermediates, now, algorithms)?;
+        Err(refusal.take().unwrap_or(rustls::CertificateError::UnknownIssuer).into())
     }
 }

@@ -7,7 +7,7 @@ use crate::sync::Mutex;
 use informer_core::time::Time;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// At a terminal, a person may have to log in first.
-const TERMINAL_TIMEOUT: Duration = Duration::from_secs(300);
+/// At a terminal or after a prompt, a person may have to log in first.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How many characters from the end of stderr an error shows.
 const MAX_SHOWN: usize = 2000;
@@ -86,12 +86,20 @@ impl Exec {
             .spawn()
             .map_err(|error| self.not_started(&error))?;
 
-        let captured = Arc::default();
+        let captured = Arc::<Captured>::default();
         *self.captured.lock() = Arc::downgrade(&captured);
         // Prompts and device codes go to stderr, even from a plugin that reads no input.
-        let attended = interactive || io::stderr().is_terminal();
-        let timeout = timeout.unwrap_or(if attended { TERMINAL_TIMEOUT } else { TIMEOUT });
-        let output = match process::wait(child, &captured, attended, timeout, cancelled) {
+        let secrets: Vec<_> = self.secret_settings().map(String::from).collect();
+        let echo = move |chunk: &[u8]| {
+            let text = String::from_utf8_lossy(chunk);
+            let masked = mask(&text, secrets.iter().map(String::as_str));
+            // A chunk can end inside a character, which only the original bytes preserve.
+            _ = io::stderr().write_all(if masked == text { chunk } else { masked.as_bytes() });
+        };
+        let at_terminal = interactive || io::stderr().is_terminal();
+        let attended = || at_terminal || !captured.stderr.lock().is_empty();
+        let timeout = || timeout.unwrap_or(if attended() { LOGIN_TIMEOUT } else { TIMEOUT });
+        let output = match process::wait(child, &captured, echo, timeout, cancelled) {
             Ok(status) if status.success() => self.read(&captured.stdout.lock()),
             Ok(status) => Err(format!("failed ({status})")),
             Err(error) => Err(error.to_string()),
@@ -139,13 +147,10 @@ impl Exec {
     /// The end of the running plugin's stderr, to append to an error. Secrets that we know of are masked.
     pub(super) fn stderr_note(&self) -> String {
         let Some(captured) = self.captured.lock().upgrade() else { return String::new() };
-        let mut text = String::from_utf8_lossy(&captured.stderr.lock()).into_owned();
+        let text = String::from_utf8_lossy(&captured.stderr.lock()).into_owned();
         let printed = decode(&captured.stdout.lock()).and_then(|credential| credential.status).unwrap_or_default();
         let printed = printed.token.iter().chain(&printed.client_key_data).flat_map(|secret| secret.expose().lines());
-        // Masking a value such as "1" would only garble the message.
-        for secret in printed.chain(self.secret_settings()).filter(|secret| secret.len() >= 6) {
-            text = text.replace(secret, "***");
-        }
+        let text = mask(&text, printed.chain(self.secret_settings()));
         let start = text.char_indices().rev().nth(MAX_SHOWN - 1).map_or(0, |(at, _)| at);
         match one_line(&text[start..]) {
             line if line.is_empty() => line,
@@ -179,6 +184,11 @@ impl InteractiveMode {
 /// Like kubectl, accepts YAML as well as JSON.
 fn decode(stdout: &[u8]) -> Option<ExecCredential> {
     serde_json::from_slice(stdout).ok().or_else(|| serde_saphyr::from_slice(stdout).ok())
+}
+
+fn mask<'a>(text: &str, secrets: impl Iterator<Item = &'a str>) -> String {
+    // Masking a value such as "1" would only garble the message.
+    secrets.filter(|secret| secret.len() >= 6).fold(text.into(), |text, secret| text.replace(secret, "***"))
 }
 
 fn one_line(text: &str) -> String {

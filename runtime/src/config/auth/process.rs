@@ -2,7 +2,7 @@
 
 use crate::config::MAX_CREDENTIAL_FILE;
 use crate::sync::Mutex;
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::process::{Child, ExitStatus};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -21,17 +21,19 @@ pub(crate) struct Captured {
     pub(super) stderr: Mutex<Vec<u8>>,
 }
 
-/// Waits for `child`, whose stdout and stderr are pipes, and kills it on an error. `echo` copies its stderr to ours.
+/// Waits for `child`, whose stdout and stderr are pipes, and kills it on an error. `echo` gets each chunk of its stderr.
 pub(super) fn wait(
     mut child: Child,
     captured: &Arc<Captured>,
-    echo: bool,
-    timeout: Duration,
+    echo: impl Fn(&[u8]) + Send + 'static,
+    timeout: impl Fn() -> Duration,
     cancelled: impl Fn() -> bool,
 ) -> io::Result<ExitStatus> {
-    let mut supervise = || {
+    #[cfg(unix)]
+    let stderr = child.stderr.as_ref().and_then(|pipe| std::os::fd::AsFd::as_fd(pipe).try_clone_to_owned().ok());
+    let supervise = || {
         let readers = [
-            capture(child.stdout.take(), captured, |captured| &captured.stdout, false)?,
+            capture(child.stdout.take(), captured, |captured| &captured.stdout, |_| ())?,
             capture(child.stderr.take(), captured, |captured| &captured.stderr, echo)?,
         ];
         let (started, mut exited) = (Instant::now(), None);
@@ -42,11 +44,15 @@ pub(super) fn wait(
             }
             match child.try_wait()? {
                 Some(status) if drained || exited.get_or_insert_with(Instant::now).elapsed() > DRAIN => {
+                    #[cfg(unix)]
+                    if let Some(pipe) = stderr.filter(|_| !readers[1].is_finished()) {
+                        _ = relay(pipe);
+                    }
                     return Ok(status);
                 }
                 None if cancelled() => return Err(io::Error::other("was cancelled")),
-                None if started.elapsed() > timeout => {
-                    return Err(io::Error::other(format!("timed out after {timeout:?}")));
+                None if started.elapsed() > timeout() => {
+                    return Err(io::Error::other(format!("timed out after {:?}", timeout())));
                 }
                 _ => std::thread::sleep(POLL),
             }
@@ -59,28 +65,36 @@ pub(super) fn wait(
     result
 }
 
-/// Reads a pipe to its end on a new thread. Output over the limit is discarded, so that the process does not block.
+/// Gives the stderr of a daemon a reader that outlives this process. Without one, its next write would kill it.
+#[cfg(unix)]
+fn relay(pipe: std::os::fd::OwnedFd) -> io::Result<()> {
+    use std::os::unix::process::CommandExt;
+
+    // In its own process group, Ctrl-C does not reach it. It ends when the daemon does.
+    let mut cat = std::process::Command::new("cat").stdin(pipe).stdout(io::stderr()).process_group(0).spawn()?;
+    std::thread::Builder::new().name("informer-auth-io".into()).spawn(move || cat.wait()).map(drop)
+}
+
+/// Reads a pipe to its end on a new thread. Output over the limit or after the run is not kept, but it is still read,
+/// so that its writer neither blocks nor gets SIGPIPE.
 fn capture(
     pipe: Option<impl Read + Send + 'static>,
     captured: &Arc<Captured>,
     buffer: fn(&Captured) -> &Mutex<Vec<u8>>,
-    echo: bool,
+    echo: impl Fn(&[u8]) + Send + 'static,
 ) -> io::Result<JoinHandle<()>> {
     let (mut pipe, captured) = (pipe.ok_or(io::ErrorKind::BrokenPipe)?, Arc::downgrade(captured));
     std::thread::Builder::new().name("informer-auth-io".into()).spawn(move || {
         let mut chunk = [0; 4096];
         loop {
-            match (pipe.read(&mut chunk), captured.upgrade()) {
-                (Ok(len @ 1..), Some(captured)) => {
-                    if echo {
-                        let _ = io::stderr().write_all(&chunk[..len]);
+            match pipe.read(&mut chunk) {
+                Ok(len @ 1..) => {
+                    if let Some(captured) = captured.upgrade().filter(|captured| !is_full(&buffer(captured).lock())) {
+                        buffer(&captured).lock().extend_from_slice(&chunk[..len]);
                     }
-                    let mut buffer = buffer(&captured).lock();
-                    if !is_full(&buffer) {
-                        buffer.extend_from_slice(&chunk[..len]);
-                    }
+                    echo(&chunk[..len]);
                 }
-                (Err(error), _) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 _ => return,
             }
         }

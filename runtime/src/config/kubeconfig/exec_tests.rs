@@ -118,3 +118,27 @@ fn timestamps_that_mean_never_are_accepted() {
         assert_eq!(header(&load(&Scratch::new(), &script, &json!({}))), "Bearer t");
     }
 }
+
+#[test]
+fn prompt_is_shown_without_a_terminal_and_a_daemon_can_write_after_we_exit() {
+    use std::io::{BufRead, BufReader};
+    use std::process::{Command, Stdio};
+
+    if let Some(path) = std::env::var_os("INFORMER_TEST_KUBECONFIG") {
+        return assert_eq!(header(&Config::from_kubeconfig(path, Some("c")).unwrap()), "Bearer MARKED-token");
+    }
+    let script = r#"await() { until [ -e $1 ] || [ ! -e config ]; do sleep 0.05; done; }
+        echo "enter ABCD $CLIENT_SECRET" >&2; await entered
+        (await exited; echo one >&2; echo two >&2) &"#;
+    let dir = Scratch::new();
+    load(&dir, &format!("{script} {PRINT_TOKEN}"), &json!({}));
+    let mut program = Command::new(std::env::current_exe().unwrap());
+    program.arg("prompt_is_shown_without").env("INFORMER_TEST_KUBECONFIG", dir.path().join("config"));
+    let mut program = program.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(program.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.next().unwrap(), "enter ABCD ***");
+    dir.write("entered", "");
+    assert!(program.wait().unwrap().success());
+    dir.write("exited", "");
+    assert_eq!(lines.collect::<Vec<_>>(), ["one", "two"]);
+}

@@ -38,6 +38,7 @@ pub struct Refresh {
     validity: Validity,
     fetching: bool,
     failed_at: Option<Time>,
+    foreground: bool,
 }
 
 /// What a request must do about its credential.
@@ -67,6 +68,12 @@ enum Validity {
 }
 
 impl Refresh {
+    /// A state in which requests wait for every fetch, so that a program does not finish its work and exit during one.
+    /// Use it if a fetch spends a single-use refresh token.
+    pub fn foreground() -> Self {
+        Refresh { foreground: true, ..Refresh::default() }
+    }
+
     /// Decides for a request that starts at `now`. End each fetch with [`fetched`](Self::fetched) or [`failed`](Self::failed).
     ///
     /// Pass wall-clock time, because credentials also expire while the machine sleeps. It may jump backwards.
@@ -79,7 +86,7 @@ impl Refresh {
         let backing_off = self.failed_at.is_some_and(|at| (at..at + MIN_INTERVAL).contains(&now));
         let fetch = due && !self.fetching && !backing_off;
         self.fetching |= fetch;
-        match (usable, fetch) {
+        match (usable && !(self.foreground && self.fetching), fetch) {
             (true, true) => Decision::UseAndFetch,
             (true, false) => Decision::Use,
             (false, true) => Decision::FetchAndWait,
@@ -138,6 +145,15 @@ mod tests {
             let decisions = [due - 1, due, due, expires - 1, expires].map(|now| refresh.request(at(now)));
             assert_eq!(decisions, [Use, UseAndFetch, Use, Use, Wait]);
         }
+    }
+
+    #[test]
+    fn foreground_refresh_makes_requests_wait_before_expiry() {
+        let mut refresh = Refresh::foreground();
+        refresh.fetched(at(100), Some(at(1000)));
+        assert_eq!([939, 940, 940].map(|now| refresh.request(at(now))), [Use, FetchAndWait, Wait]);
+        refresh.failed(at(941));
+        assert_eq!(refresh.request(at(941)), Use);
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub(crate) use proxy::Proxy;
 pub use tls::{TlsFiles, TlsSettings};
 pub(crate) use warnings::Warnings;
 
-use auth::{Plugin, Source};
+use auth::{ExitGuard, Plugin, Source};
 use proxy::ProxySetting;
 use search::{Surroundings, load};
 use std::path::{Path, PathBuf};
@@ -72,6 +72,7 @@ pub struct Config {
     /// The user to act as.
     pub impersonation: Option<Impersonation>,
     pub(crate) plugin: Option<Arc<Plugin>>,
+    pub(crate) exit_guard: Option<Arc<ExitGuard>>,
     pub(crate) exec_timeout: Option<Duration>,
     /// Building a request does not wait for the plugin, because the client's `Route` adds its credential later.
     pub(crate) authorized_by_route: bool,
@@ -109,6 +110,7 @@ impl Config {
             origin,
             impersonation: None,
             plugin: None,
+            exit_guard: None,
             exec_timeout: None,
             authorized_by_route: false,
             disable_compression: false,

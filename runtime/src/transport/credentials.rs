@@ -26,7 +26,7 @@ impl Config {
     pub(super) fn request_credential(&self) -> Option<Pending<'_>> {
         let plugin = self.active_plugin()?;
         Some(plugin.request(|| {
-            let config = Config { plugin: None, ..self.clone() };
+            let config = Config { plugin: None, exit_guard: None, ..self.clone() };
             move |plugin: &Arc<Plugin>| fetch(&config, plugin)
         }))
     }

@@ -295,6 +295,11 @@ impl Exchange {
     ///
     /// If it was not asked for, or given before.
     pub fn head(&mut self) -> Result<Option<Head>, Fault> {
+        self.head_with(|_| ())
+    }
+
+    /// Like [`head`](Self::head), and shows all headers to `inspect`.
+    pub(super) fn head_with(&mut self, inspect: impl FnOnce(&[httparse::Header<'_>])) -> Result<Option<Head>, Fault> {
         let Stage::Asked(method) = &self.stage else { panic!("no head is awaited") };
         loop {
             let read = &self.buffer[self.start..self.end];
@@ -323,6 +328,7 @@ impl Exchange {
             if let Some(warnings) = self.warnings.take() {
                 warnings.report(fields.clone());
             }
+            inspect(answer.headers);
             let head = head(status, fields);
             self.start += length;
             self.stage = Stage::Body { framing, kept };

@@ -5,10 +5,11 @@ use super::error::Fault;
 use super::http1::{Exchange, Part};
 use super::request::{Outgoing, sensitive};
 use super::route::{Handshake, Route};
-use crate::config::auth::{Credential, Oidc, OidcTokens, credential_error, now};
-use crate::config::kubeconfig::oidc_tokens;
+use crate::config::auth::{Credential, Oidc, OidcState, OidcTokens, credential_error, now};
+use crate::config::kubeconfig::{lock::lock_for_refresh, oidc_tokens};
 use crate::config::{BasicAuth, Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, RESERVED, Secret};
 use crate::observe::{Observed, tracing};
+use fluent_uri::{Uri, UriRef};
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use informer_core::credentials::REFRESH_MARGIN;
 use percent_encoding::utf8_percent_encode;
@@ -20,6 +21,9 @@ use std::time::{Duration, Instant};
 /// For one request to the issuer.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How many requests may follow one another to reach the discovery document, as in Go.
+const MAX_REDIRECTS: usize = 10;
+
 /// The fields that we use from the issuer's responses.
 #[derive(Default, Deserialize)]
 struct Response {
@@ -27,44 +31,50 @@ struct Response {
     id_token: Option<Secret>,
     refresh_token: Option<Secret>,
     error: Option<String>,
+    /// The `Location` header.
+    #[serde(skip)]
+    location: Option<String>,
 }
 
 pub(super) fn fetch(config: &Config, oidc: &Oidc) -> Result<Credential, ConfigError> {
-    // Uncontended: only one fetch runs at a time.
     let mut state = oidc.state.lock();
-    // kubectl or a new login may have replaced the tokens, and a refresh token often works only once.
-    if let Some(saved) = oidc_tokens::load(oidc).filter(|saved| *saved != state.saved) {
-        (state.current, state.saved) = (saved.clone(), saved);
-    }
-    let expires = state.current.expires()?;
-    if expires <= now() + REFRESH_MARGIN {
-        match refresh(config, oidc, &state.current) {
-            Ok(tokens) => {
-                match oidc_tokens::save(oidc, &tokens) {
-                    Ok(saved) => state.saved = saved,
-                    Err(error) => {
-                        let line = format!("cannot save the refreshed OIDC tokens in {:?}: {error}", oidc.file);
-                        tracing::observed(&Observed::Ignored(&line));
-                    }
-                }
-                state.current = tokens;
-            }
-            Err(_) if now() < expires => {}
-            Err(error) => return Err(error.at("the id-token is missing or has expired")),
-        }
+    if reload_and_check_due(oidc, &mut state)?
+        && let Err(error) = refresh_and_save(config, oidc, &mut state)
+        && state.current.expires()? <= now()
+    {
+        return Err(error.at("the id-token is missing or has expired"));
     }
     Ok(Credential::new(state.current.id.clone(), None, Some(state.current.expires()?)))
 }
 
+/// Takes the tokens that kubectl or a new login may have saved. Returns true if they need a refresh.
+fn reload_and_check_due(oidc: &Oidc, state: &mut OidcState) -> Result<bool, ConfigError> {
+    if let Some(saved) = oidc_tokens::load(oidc).filter(|saved| *saved != state.saved) {
+        (state.current, state.saved) = (saved.clone(), saved);
+    }
+    Ok(state.current.expires()? <= now() + REFRESH_MARGIN)
+}
+
+/// Reads, spends and replaces the refresh token under one lock. An issuer may end the login if it sees a token twice.
+fn refresh_and_save(config: &Config, oidc: &Oidc, state: &mut OidcState) -> Result<(), ConfigError> {
+    let _lock = lock_for_refresh(&oidc.file).map_err(|error| credential_error(error.to_string()))?;
+    if !reload_and_check_due(oidc, state)? {
+        return Ok(());
+    }
+    state.current = refresh(config, oidc, &state.current)?;
+    match oidc_tokens::save(oidc, &state.current) {
+        Ok(saved) => state.saved = saved,
+        Err(error) => {
+            let line = format!("cannot save the refreshed OIDC tokens in {:?}: {error}", oidc.file);
+            tracing::observed(&Observed::Ignored(&line));
+        }
+    }
+    Ok(())
+}
+
 fn refresh(config: &Config, oidc: &Oidc, tokens: &OidcTokens) -> Result<OidcTokens, ConfigError> {
     let token = tokens.refresh.as_ref().ok_or_else(|| credential_error("there is no refresh-token; log in again"))?;
-    let discovery = format!("{}/.well-known/openid-configuration", oidc.issuer.trim_end_matches('/'));
-    let (status, found) = call(config, oidc, http::Request::get(discovery), String::new())?;
-    let (200, Some(endpoint)) = (status, found.token_endpoint) else {
-        return Err(credential_error(format!(
-            "the issuer names no token endpoint (status {status}); check idp-issuer-url"
-        )));
-    };
+    let endpoint = token_endpoint(config, oidc)?;
     if !endpoint.starts_with("https://") && !oidc.issuer.starts_with("http://") {
         return Err(credential_error("the issuer's token endpoint is not https"));
     }
@@ -94,6 +104,33 @@ fn refresh(config: &Config, oidc: &Oidc, tokens: &OidcTokens) -> Result<OidcToke
     }
 }
 
+/// Reads the discovery document. Only this request follows redirects, because it carries no secret.
+fn token_endpoint(config: &Config, oidc: &Oidc) -> Result<String, ConfigError> {
+    let mut url = format!("{}/.well-known/openid-configuration", oidc.issuer.trim_end_matches('/'));
+    for _ in 0..MAX_REDIRECTS {
+        match call(config, oidc, http::Request::get(&url), String::new())? {
+            (200, Response { token_endpoint: Some(endpoint), .. }) => return Ok(endpoint),
+            (301..=303 | 307 | 308, Response { location: Some(location), .. }) => url = redirect(&url, &location)?,
+            (status, _) => {
+                let message = format!("the issuer names no token endpoint (status {status}); check idp-issuer-url");
+                return Err(credential_error(message));
+            }
+        }
+    }
+    Err(credential_error("the issuer redirects too often; check idp-issuer-url"))
+}
+
+/// Resolves a `Location` against the URL of its request.
+fn redirect(from: &str, location: &str) -> Result<String, ConfigError> {
+    let invalid = || credential_error("the issuer redirects to an invalid URL");
+    let from = Uri::parse(from).map_err(|_| invalid())?;
+    let to = UriRef::parse(location).ok().and_then(|to| to.resolve_against(&from).ok()).ok_or_else(invalid)?;
+    if to.scheme() != from.scheme() && !to.scheme().as_str().eq_ignore_ascii_case("https") {
+        return Err(credential_error("the issuer redirects to a URL that is not https"));
+    }
+    Ok(to.with_fragment(None).into_string())
+}
+
 fn call(
     config: &Config,
     oidc: &Oidc,
@@ -106,13 +143,12 @@ fn call(
     let mut issuer = Config::from_url(&format!("{scheme}://{authority}"))?;
     issuer.tls.ca.clone_from(&oidc.ca);
     issuer.tls.provider.clone_from(&config.tls.provider);
-    let (status, body) = exchange(&Route::new(issuer, HttpVersion::Http1)?, &Outgoing::plain(head, body.into_bytes()))
-        .map_err(|fault| credential_error(format!("the request to the issuer failed: {fault}")))?;
-    Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
+    exchange(&Route::new(issuer, HttpVersion::Http1)?, &Outgoing::plain(head, body.into_bytes()))
+        .map_err(|fault| credential_error(format!("the request to the issuer failed: {fault}")))
 }
 
 /// Sends one request on a connection of its own.
-fn exchange(route: &Route, outgoing: &Outgoing) -> Result<(u16, Vec<u8>), Fault> {
+fn exchange(route: &Route, outgoing: &Outgoing) -> Result<(u16, Response), Fault> {
     let outgoing = route.authorize_blocking(outgoing, TIMEOUT)?;
     let (hop, deadline) = (route.first_hop(), Instant::now() + TIMEOUT);
     let tcp = dial_blocking(hop.host(), (hop.host(), hop.port()).to_socket_addrs()?, deadline);
@@ -138,8 +174,13 @@ fn exchange(route: &Route, outgoing: &Outgoing) -> Result<(u16, Vec<u8>), Fault>
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => exchange.filled(0),
         Err(error) => exchange.unreadable(error.into()),
     };
+    let mut location = None;
     let status = loop {
-        match exchange.head()? {
+        let head = exchange.head_with(|headers| {
+            let header = headers.iter().find(|header| header.name.eq_ignore_ascii_case("location"));
+            location = header.map(|header| String::from_utf8_lossy(header.value).into_owned());
+        });
+        match head? {
             Some(head) => break head.status,
             None => read(&mut exchange),
         }
@@ -149,7 +190,9 @@ fn exchange(route: &Route, outgoing: &Outgoing) -> Result<(u16, Vec<u8>), Fault>
         match exchange.part()? {
             Part::Bytes(bytes) => body.extend(bytes),
             Part::Wait => read(&mut exchange),
-            Part::Done => return Ok((status, body)),
+            Part::Done => {
+                return Ok((status, Response { location, ..serde_json::from_slice(&body).unwrap_or_default() }));
+            }
         }
     }
     Err(Fault::broken(format_args!("the response is larger than {MAX_CREDENTIAL_FILE} bytes")))

@@ -28,7 +28,9 @@ pub(crate) struct Request {
 }
 
 impl MockServer {
-    pub(crate) fn start(https: bool, respond: fn(&Request) -> (u16, Value)) -> Self {
+    /// The field `location` of a response body is also sent as a header.
+    pub(crate) fn start(https: bool, respond: impl Fn(&Request) -> (u16, Value) + Send + Sync + 'static) -> Self {
+        let respond = Arc::new(respond);
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "mock CA");
@@ -53,6 +55,7 @@ impl MockServer {
         std::thread::spawn(move || {
             for mut socket in listener.incoming().flatten() {
                 let (mut tls, requests) = (ServerConnection::new(tls.clone()).unwrap(), requests.clone());
+                let respond = respond.clone();
                 let respond = move |request: Request| {
                     requests.lock().unwrap().push(request.clone());
                     respond(&request)
@@ -104,10 +107,11 @@ fn serve(stream: impl Read + Write, respond: impl Fn(Request) -> (u16, Value)) -
         let len = request.header("content-length").first().map_or(0, |len| len.parse().unwrap());
         stream.by_ref().take(len).read_to_string(&mut request.body)?;
         let (status, body) = respond(request);
+        let location = body["location"].as_str().map(|url| format!("location: {url}\r\n")).unwrap_or_default();
         let body = body.to_string();
-        stream
-            .get_mut()
-            .write_all(format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes())?;
+        stream.get_mut().write_all(
+            format!("HTTP/1.1 {status} X\r\n{location}content-length: {}\r\n\r\n{body}", body.len()).as_bytes(),
+        )?;
         stream.get_mut().flush()?;
     }
 }

@@ -1,10 +1,11 @@
 //! The `oidc` auth provider against a mock issuer.
 
-use crate::mock_server::MockServer;
+use crate::mock_server::{MockServer, Request};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use informer_runtime::Config;
-use serde_json::json;
-use std::fs;
+use serde_json::{Value, json};
+use std::time::Duration;
+use std::{fs, thread};
 
 const EXPIRED: u64 = 1;
 const VALID: u64 = 4_000_000_000;
@@ -15,13 +16,25 @@ fn jwt(expires: u64) -> String {
 
 /// Accepts the refresh token `MARKED+1`, with the client's credentials in the form.
 fn issuer() -> MockServer {
-    MockServer::start(true, |request| match request.body.as_str() {
+    MockServer::start(true, respond)
+}
+
+/// Gives a refresh time to overlap with something else.
+fn slow_issuer() -> MockServer {
+    MockServer::start(true, |request| {
+        thread::sleep(Duration::from_millis(50));
+        respond(request)
+    })
+}
+
+fn respond(request: &Request) -> (u16, Value) {
+    match request.body.as_str() {
         "" => (200, json!({"token_endpoint": format!("https://{}/token", request.header("host")[0])})),
         "grant_type=refresh_token&refresh_token=MARKED%2B1&client_id=kube&client_secret=MARKED" => {
             (200, json!({"id_token": jwt(VALID), "refresh_token": "MARKED+2"}))
         }
         body => (400, json!({"error": "invalid_grant", "error_description": body})),
-    })
+    }
 }
 
 fn kubeconfig(issuer: &MockServer, expires: u64, refresh: &str) -> String {
@@ -86,5 +99,95 @@ fn failed_refresh_names_the_cause_and_no_secret() {
         let (_path, config) = load(&kubeconfig(&issuer(), EXPIRED, refresh));
         let shown = format!("{:?} {config:?}", config.authorization(false).unwrap_err());
         assert!(shown.contains(want) && !shown.contains("MARKED"), "{shown}");
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn concurrent_configs_spend_the_refresh_token_once_through_any_link() {
+    let (issuer, folder) = (slow_issuer(), tempfile::tempdir().unwrap());
+    let paths = ["file", "file", "hard", "soft"].map(|name| folder.path().join(name));
+    fs::write(&paths[0], kubeconfig(&issuer, EXPIRED, "MARKED+1")).unwrap();
+    fs::hard_link(&paths[0], &paths[2]).unwrap();
+    std::os::unix::fs::symlink(&paths[0], &paths[3]).unwrap();
+    let configs = paths.each_ref().map(|path| Config::from_kubeconfig(path, None).unwrap());
+    thread::scope(|scope| configs.iter().for_each(|config| drop(scope.spawn(|| assert_valid(config)))));
+    assert_eq!(issuer.requests().len(), 3);
+    for path in paths {
+        assert_eq!(fs::read_to_string(path).unwrap(), kubeconfig(&issuer, VALID, "MARKED+2"));
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn lock_file_beside_a_symbolic_link_is_respected() {
+    let (issuer, folder) = (issuer(), tempfile::tempdir().unwrap());
+    let [file, link, lock] = ["file", "link", "link.lock"].map(|name| folder.path().join(name));
+    let text = kubeconfig(&issuer, EXPIRED, "MARKED+1");
+    fs::write(&file, &text).unwrap();
+    std::os::unix::fs::symlink(&file, &link).unwrap();
+    fs::write(&lock, "").unwrap();
+    // The second gets the unsaved tokens from the first.
+    [(); 2].map(|()| Config::from_kubeconfig(&link, None).unwrap()).iter().for_each(assert_valid);
+    assert_eq!((fs::read_to_string(file).unwrap(), lock.exists(), issuer.requests().len()), (text, true, 3));
+}
+
+#[test]
+fn refresh_that_outlives_its_request_is_saved_before_the_config_is_gone() {
+    use informer_runtime::api::ApiRequest;
+    use informer_runtime::transport::{request::Outgoing, route::Route};
+
+    let issuer = slow_issuer();
+    let (path, config) = load(&kubeconfig(&issuer, EXPIRED, "MARKED+1"));
+    let route = Route::new(config.insecure(true), Default::default()).unwrap();
+    let request = ApiRequest::get(&"nodes".parse().unwrap(), &informer_core::Key::new("", "a")).unwrap();
+    _ = route.authorize_blocking(&Outgoing::call(route.config(), &request, false).unwrap(), Duration::ZERO);
+    drop(route);
+    assert_eq!(fs::read_to_string(&path).unwrap(), kubeconfig(&issuer, VALID, "MARKED+2"));
+}
+
+#[test]
+fn missing_or_empty_id_token_is_saved_in_any_style() {
+    let issuer = issuer();
+    let flow = kubeconfig(&issuer, EXPIRED, "MARKED+1");
+    for entry in ["", "id-token: '', ", "id-token: null, ", "id-token: , "] {
+        let flow = flow.replace(&format!("id-token: {}, ", jwt(EXPIRED)), entry);
+        let settings = flow.split_once("config: {").unwrap().1.split_once('}').unwrap().0.replace(", ", "\n     ");
+        let other = "- {name: other, user: {auth-provider: {config: {id-token: '', refresh-token: other}}}}";
+        let start = flow.split_once("users:").unwrap().0;
+        let block = format!(
+            "{start}users:\n{other}\n- name: u\n  user:\n   auth-provider:\n    name: oidc\n    config:\n     {settings}\n"
+        );
+        let json = format!("{:#}", serde_saphyr::from_str::<Value>(&block).unwrap());
+        for text in [flow, block.replace('\n', "\r\n"), block, json] {
+            let (path, config) = load(&text);
+            assert_valid(&config);
+            let mut expected: Value = serde_saphyr::from_str(&text.replace("MARKED+1", "MARKED+2")).unwrap();
+            let user = expected["users"].as_array_mut().unwrap().last_mut().unwrap();
+            user["user"]["auth-provider"]["config"]["id-token"] = jwt(VALID).into();
+            let saved = fs::read_to_string(&path).unwrap();
+            assert_eq!(serde_saphyr::from_str::<Value>(&saved).unwrap(), expected);
+            assert_eq!(serde_json::from_str::<Value>(&saved).is_ok(), text.starts_with('{'));
+        }
+    }
+}
+
+#[test]
+fn discovery_follows_redirects_but_not_to_http_or_for_ever() {
+    for (location, want) in [
+        ("https://HOST/moved", "Bearer"),
+        ("//HOST/moved", "Bearer"),
+        ("/moved#part", "Bearer"),
+        ("../../moved", "Bearer"),
+        ("http://HOST/moved", "is not https"),
+        ("/again", "redirects too often"),
+    ] {
+        let issuer = MockServer::start(true, move |request| match request.head.split(' ').nth(1) {
+            Some("/moved" | "/token") => respond(request),
+            _ => (302, json!({"location": location.replace("HOST", request.header("host")[0])})),
+        });
+        let (_path, config) = load(&kubeconfig(&issuer, EXPIRED, "MARKED+1"));
+        let said = config.authorization(false).map_or_else(|error| error.to_string(), |it| it.unwrap().expose().into());
+        assert!(said.contains(want), "{location}: {said}");
     }
 }

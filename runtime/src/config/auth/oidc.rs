@@ -6,6 +6,7 @@ use crate::sync::Mutex;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use informer_core::time::{Duration, Time};
 use std::path::PathBuf;
+use std::sync::{Arc, LazyLock, Weak};
 
 pub(crate) struct Oidc {
     pub(crate) issuer: String,
@@ -16,13 +17,29 @@ pub(crate) struct Oidc {
     /// The kubeconfig and the user in it that hold the tokens.
     pub(crate) file: PathBuf,
     pub(crate) user: String,
-    pub(crate) state: Mutex<OidcState>,
+    pub(crate) state: Arc<Mutex<OidcState>>,
 }
 
 pub(crate) struct OidcState {
     pub(crate) current: OidcTokens,
     /// What the file held when we last looked. Older than `current` if the file is read-only.
     pub(crate) saved: OidcTokens,
+}
+
+impl OidcState {
+    /// One state for all `Config`s that loaded the same tokens, which cannot share new ones through a read-only file.
+    pub(crate) fn shared(file: PathBuf, user: &str, tokens: OidcTokens) -> Arc<Mutex<Self>> {
+        type Entry = ((PathBuf, String, OidcTokens), Weak<Mutex<OidcState>>);
+        static STATES: LazyLock<Mutex<Vec<Entry>>> = LazyLock::new(Mutex::default);
+
+        let (login, mut states) = ((file, user.to_owned(), tokens.clone()), STATES.lock());
+        states.retain(|(_, state)| state.strong_count() > 0);
+        states.iter().find(|(other, _)| *other == login).and_then(|(_, state)| state.upgrade()).unwrap_or_else(|| {
+            let state = Arc::new(Mutex::new(OidcState { current: tokens.clone(), saved: tokens }));
+            states.push((login, Arc::downgrade(&state)));
+            state
+        })
+    }
 }
 
 #[derive(Clone, PartialEq, Eq)]

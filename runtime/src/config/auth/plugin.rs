@@ -12,7 +12,10 @@ use informer_core::time::Time;
 use rustls::sign::CertifiedKey;
 use std::fmt;
 use std::sync::Arc;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
+
+/// How long an [`ExitGuard`] waits.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Fetched = Result<Arc<Credential>, ConfigError>;
 
@@ -35,6 +38,7 @@ struct State {
     /// The result of the latest fetch, and the number of finished fetches.
     latest: Option<Fetched>,
     fetches: u64,
+    is_fetching: bool,
 }
 
 /// A token, a client certificate, or both.
@@ -54,7 +58,16 @@ pub(crate) struct Pending<'a> {
 
 impl Plugin {
     pub(crate) fn new(source: Source) -> Arc<Self> {
-        Arc::new(Plugin { source, state: Mutex::default(), finished: Signal::new() })
+        let refresh = match source {
+            Source::Exec(_) => Refresh::default(),
+            Source::Oidc(_) => Refresh::foreground(),
+        };
+        Arc::new(Plugin { source, state: Mutex::new(State { refresh, ..State::default() }), finished: Signal::new() })
+    }
+
+    /// The guard for the `Config`, if an interrupted fetch would lose the login.
+    pub(crate) fn exit_guard(self: &Arc<Self>) -> Option<Arc<ExitGuard>> {
+        matches!(self.source, Source::Oidc(_)).then(|| Arc::new(ExitGuard(Arc::clone(self))))
     }
 
     /// Asks for the credential without blocking. If a fetch is due, `prepare` returns the function that performs it.
@@ -70,8 +83,10 @@ impl Plugin {
             Decision::FetchAndWait | Decision::Wait => None,
         };
         let pending = Pending { plugin: self, ready, fetches: state.fetches };
+        let starts_fetch = matches!(decision, Decision::UseAndFetch | Decision::FetchAndWait);
+        state.is_fetching |= starts_fetch;
         drop(state);
-        if matches!(decision, Decision::UseAndFetch | Decision::FetchAndWait) {
+        if starts_fetch {
             let (plugin, fetch) = (Arc::clone(self), prepare());
             let work = move || {
                 let panicked = |panic| Err(credential_error(format!("panicked: {panic}")));
@@ -105,6 +120,7 @@ impl Plugin {
             }
         });
         state.fetches += 1;
+        state.is_fetching = false;
         drop(state);
         self.finished.notify();
     }
@@ -158,6 +174,19 @@ impl Pending<'_> {
             Source::Oidc(_) => String::new(),
         };
         credential_error(format!("has not finished yet{stderr}")).at(self.plugin)
+    }
+}
+
+/// Waits, when it is dropped, for a fetch whose request timed out or was cancelled. The program may be about to exit.
+#[derive(Debug)]
+pub(crate) struct ExitGuard(Arc<Plugin>);
+
+impl Drop for ExitGuard {
+    fn drop(&mut self) {
+        let seen = self.0.finished.generation();
+        if self.0.state.lock().is_fetching {
+            self.0.finished.wait_past(seen, Some(Instant::now() + EXIT_TIMEOUT));
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 #[cfg(all(test, unix))]
 mod exec_tests;
+pub(crate) mod lock;
 pub(crate) mod oidc_tokens;
 mod parse;
 mod resolve;

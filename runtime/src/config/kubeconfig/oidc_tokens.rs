@@ -3,11 +3,12 @@
 //! Many issuers invalidate a refresh token when it is used, so refreshing without saving would log kubectl out.
 //! Only the two values are replaced; comments and layout stay.
 
+use super::lock::WriteLock;
 use super::parse::{decode, parse};
 use crate::config::auth::{Oidc, OidcTokens};
 use crate::config::file;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::Path;
 
 /// The tokens that the file holds now.
@@ -17,26 +18,13 @@ pub(crate) fn load(oidc: &Oidc) -> Option<OidcTokens> {
 
 /// Writes `new` over the tokens in the file, and returns what the file then holds.
 pub(crate) fn save(oidc: &Oidc, new: &OidcTokens) -> io::Result<OidcTokens> {
-    let path = fs::canonicalize(&oidc.file)?;
-    // kubectl's lock file. It receives the new content, so one rename replaces the file and releases the lock.
-    let mut lock = path.clone().into_os_string();
-    lock.push(".lock");
-    let mut options = File::options();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let copy = options.write(true).create_new(true).open(&lock)?;
-    let saved = write_copy(&path, copy, oidc, new).and_then(|saved| fs::rename(&lock, &path).map(|()| saved));
-    saved.inspect_err(|_| drop(fs::remove_file(&lock)))
-}
-
-fn write_copy(path: &Path, mut copy: File, oidc: &Oidc, new: &OidcTokens) -> io::Result<OidcTokens> {
-    let metadata = fs::metadata(path)?;
-    if metadata.permissions().readonly() {
+    if fs::metadata(&oidc.file)?.permissions().readonly() {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
-    let mut text = read(path)?;
+    let _lock = WriteLock::acquire(&oidc.file)?;
+    let mut text = read(&oidc.file)?;
     let old = tokens(&text, oidc).ok_or_else(|| io::Error::other("the user has changed"))?;
-    let expected = OidcTokens { id: old.id.as_ref().and(new.id.clone()), refresh: new.refresh.clone() };
+    let mut expected = OidcTokens { id: old.id.as_ref().and(new.id.clone()), refresh: new.refresh.clone() };
     for (key, old, new) in [("id-token", old.id, &new.id), ("refresh-token", old.refresh, &new.refresh)] {
         if let (Some(old), Some(new)) = (old, new) {
             text = replace(&text, key, old.expose(), new.expose());
@@ -46,15 +34,48 @@ fn write_copy(path: &Path, mut copy: File, oidc: &Oidc, new: &OidcTokens) -> io:
     if tokens(&text, oidc).as_ref() != Some(&expected) {
         return Err(io::Error::other("the tokens cannot be replaced in place"));
     }
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::{MetadataExt, fchown};
-        fchown(&copy, Some(metadata.uid()), Some(metadata.gid()))?;
+    if let (None, Some(id)) = (&expected.id, &new.id) {
+        let complete = insertions(&text, id.expose()).find(|edited| tokens(edited, oidc).as_ref() == Some(new));
+        if let Some(complete) = complete {
+            (text, expected) = (complete, new.clone());
+        }
     }
-    copy.set_permissions(metadata.permissions())?;
-    copy.write_all(text.as_bytes())?;
-    copy.sync_all()?;
+    overwrite(&oidc.file, text.into_bytes())?;
     Ok(expected)
+}
+
+/// Writes in place, as kubectl does, so that hard links and bind mounts see the change. The file is padded with line
+/// breaks and not truncated first, so it is valid after each step, even if the disk is full.
+fn overwrite(path: &Path, mut content: Vec<u8>) -> io::Result<()> {
+    let mut file = File::options().write(true).open(path)?;
+    let (old, new) = (file.seek(SeekFrom::End(0))? as usize, content.len());
+    file.write_all(&vec![b'\n'; new.saturating_sub(old)])?;
+    content.resize(old.max(new), b'\n');
+    file.rewind()?;
+    file.write_all(&content)?;
+    file.set_len(new as u64)?;
+    file.sync_all()
+}
+
+/// Each way to add an `id-token`: in place of an empty one, or before a `refresh-token` in block or flow style. The
+/// parser reports no positions, so the caller takes the first that reads back right.
+fn insertions<'a>(text: &'a str, id: &str) -> impl Iterator<Item = String> + use<'a> {
+    let (value, mut edits) = (serde_json::Value::from(id), Vec::new());
+    for (at, key) in text.match_indices("id-token") {
+        let Some(rest) = text[at + key.len()..].trim_start_matches(['"', '\'', ' ']).strip_prefix(':') else {
+            continue;
+        };
+        let after = ["\"\"", "''", "null", "~"].iter().find_map(|empty| rest.trim_start().strip_prefix(empty));
+        edits.push((text.len() - rest.len(), text.len() - after.unwrap_or(rest).len(), format!(" {value}")));
+    }
+    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    for (at, _) in text.match_indices("refresh-token") {
+        let before = text[..at].trim_end_matches(['"', '\'']);
+        let (at, indent) = (before.len(), &before[before.trim_end_matches(' ').len()..]);
+        edits.push((at, at, format!("\"id-token\": {value}, ")));
+        edits.push((at, at, format!("id-token: {value}{newline}{indent}")));
+    }
+    edits.into_iter().map(|(start, end, new)| [&text[..start], &new, &text[end..]].concat())
 }
 
 /// Replaces `old` wherever it is the whole value of `key`.

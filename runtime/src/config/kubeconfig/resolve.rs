@@ -92,6 +92,7 @@ impl User {
             (Some(_), Some(_)) => return Err(invalid("has both exec and auth-provider; keep one")),
         };
         config.plugin = source.map(Plugin::new);
+        config.exit_guard = config.plugin.as_ref().and_then(Plugin::exit_guard);
         self.static_credentials(folder_of(file), config)
     }
 
@@ -224,7 +225,7 @@ impl AuthProvider {
             ca: bytes_of(ca, self.get("idp-certificate-authority-data"), self.get(ca), Path::new(""))?,
             file: absolute(file),
             user: user.to_owned(),
-            state: Mutex::new(OidcState { current: self.tokens(), saved: self.tokens() }),
+            state: OidcState::shared(absolute(file), user, self.tokens()),
         })
     }
 }

@@ -1,0 +1,70 @@
+//! The two locks on a kubeconfig whose tokens are refreshed.
+//!
+//! kubectl's lock file stays behind if its owner is killed, and then blocks every later write. So it covers only the
+//! write, and an advisory lock of the operating system covers the requests to the issuer.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// Longer than the three requests of another process's refresh.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(120);
+/// kubectl holds its lock for one write.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL: Duration = Duration::from_millis(20);
+
+/// Excludes other refreshes by this library, through any link to the file, until the result is dropped.
+pub(crate) fn lock_for_refresh(path: &Path) -> io::Result<Option<File>> {
+    // On Windows the lock would also keep everyone from reading the file.
+    let file = cfg!(unix).then(|| File::open(path).ok()).flatten();
+    // Any other error means that the file system has no locks.
+    let is_taken = |file: &File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+    if !wait_until(REFRESH_TIMEOUT, || !file.as_ref().is_some_and(is_taken)) {
+        return Err(io::Error::other("another process is still refreshing the tokens"));
+    }
+    // kubectl may be saving new tokens right now.
+    wait_until(WRITE_TIMEOUT, || !lock_path(path).exists());
+    Ok(file)
+}
+
+/// kubectl's lock: an empty file beside the path as given, even if that is a symbolic link.
+pub(super) struct WriteLock(PathBuf);
+
+impl WriteLock {
+    /// `None` if the folder is not writable, so that kubectl cannot write either.
+    pub(super) fn acquire(path: &Path) -> io::Result<Option<Self>> {
+        let (path, mut result) = (lock_path(path), Ok(()));
+        let is_free = wait_until(WRITE_TIMEOUT, || {
+            result = File::create_new(&path).map(drop).map_err(|error| error.kind());
+            result != Err(ErrorKind::AlreadyExists)
+        });
+        if !is_free {
+            return Err(io::Error::other(format!("{path:?} exists; remove it if kubectl is not running")));
+        }
+        Ok(result.ok().map(|()| WriteLock(path)))
+    }
+}
+
+impl Drop for WriteLock {
+    fn drop(&mut self) {
+        _ = fs::remove_file(&self.0);
+    }
+}
+
+fn lock_path(path: &Path) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".lock");
+    name.into()
+}
+
+fn wait_until(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
+    let started = Instant::now();
+    while !is_done() {
+        if started.elapsed() >= timeout {
+            return false;
+        }
+        std::thread::sleep(POLL);
+    }
+    true
+}

@@ -19,7 +19,8 @@ spec:
           image: registry.example.com/app-operator:0.1.0
           args: [--replica]
           env:
-            - {name: LISTEN, value: "0.0.0.0:8080"}
+            # Every IPv4 and IPv6 address.
+            - {name: LISTEN, value: "[::]:8080"}
           ports:
             - {name: http, containerPort: 8080}
           livenessProbe:

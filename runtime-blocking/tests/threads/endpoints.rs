@@ -142,6 +142,57 @@ fn metrics_have_the_expected_values() {
 }
 
 #[test]
+fn probes_respond_while_a_collector_blocks() {
+    use informer_blocking::prometheus_client::{collector::Collector, encoding::DescriptorEncoder};
+    use std::sync::OnceLock;
+
+    static RELEASED: OnceLock<()> = OnceLock::new();
+
+    #[derive(Debug)]
+    struct Blocking;
+
+    impl Collector for Blocking {
+        fn encode(&self, _: DescriptorEncoder) -> std::fmt::Result {
+            RELEASED.wait();
+            Ok(())
+        }
+    }
+
+    let (served, mut registry) = (serve(server()), Registry::default());
+    registry.register_collector(Box::new(Blocking));
+    let manager = Manager::new(client(&served.url()), options().registry(registry).status_page(true)).unwrap();
+    let handle = manager.handle();
+    let _scrapes = [(); 100].map(|()| {
+        let mut stream = TcpStream::connect(handle.local_addr().unwrap()).unwrap();
+        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+        stream
+    });
+    assert_eq!(["/healthz", "/healthz/", "/readyz/", "/status"].map(|path| get(&handle, path).0), [200, 200, 503, 200]);
+    RELEASED.set(()).unwrap();
+    eventually("scrapes work again", || get(&handle, "/metrics").0 == 200);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn process_metrics_are_exported_unless_the_registry_has_them() {
+    let (served, mut own) = (serve(server()), Registry::default());
+    own.register("process_cpu_seconds", "The user's metric", ConstCounter::new(123_456_u64));
+    for (registry, cpu) in [(Registry::default(), 0.0..1e5), (own, 123_456.0..123_457.0)] {
+        let manager = Manager::new(client(&served.url()), options().registry(registry)).unwrap();
+        let (_, metrics) = get(&manager.handle(), "/metrics");
+        for (series, range) in [
+            ("process_cpu_seconds_total ", cpu),
+            ("process_resident_memory_bytes ", 1e6..1e10),
+            ("process_start_time_seconds ", 1e9..1e10),
+            ("process_open_fds ", 3.0..1e5),
+        ] {
+            let values: Vec<f64> = metrics.lines().filter_map(|line| line.strip_prefix(series)?.parse().ok()).collect();
+            assert!(matches!(values[..], [value] if range.contains(&value)), "{series}{values:?}");
+        }
+    }
+}
+
+#[test]
 fn metrics_pass_promtool() {
     with_leader(options(), |manager, _| {
         let folder = Folder::new("promtool");

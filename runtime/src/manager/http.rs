@@ -1,5 +1,7 @@
 //! The manager's HTTP endpoints.
 
+#[cfg(target_os = "linux")]
+mod process_metrics;
 mod server;
 mod status_page;
 
@@ -12,6 +14,11 @@ use http::StatusCode;
 use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 use server::Content;
+use std::sync::Arc;
+
+/// How many requests may render the metrics at once, and how many the status page. A user's collector can block for
+/// ever, and must not use up the threads that the probes need.
+const MAX_RENDERS: usize = 16;
 
 /// Starts the server, if the options have an address.
 pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Option<Server>, ManagerError> {
@@ -25,11 +32,14 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let mut registry = registry.unwrap_or_default();
     manager.register_metrics(&mut registry);
     let handle = manager.clone();
-    let route = move |path: &str| match path {
+    let (scrapes, pages) = (Arc::new(()), Arc::new(()));
+    let route = move |path: &str| match path.trim_end_matches('/') {
         "/healthz" => probe(handle.is_healthy(), "an informer panicked, or the Lease was lost"),
         "/readyz" => probe(handle.is_ready(), "the caches have not synced, or the manager is stopping"),
-        "/metrics" => metrics(&registry),
-        "/status" if status_page => Content::ok("text/html; charset=utf-8", status_page::render(&handle)),
+        "/metrics" => limited(&scrapes, || metrics(&registry)),
+        "/status" if status_page => {
+            limited(&pages, || Content::ok("text/html; charset=utf-8", status_page::render(&handle)))
+        }
         _ => Content::text(StatusCode::NOT_FOUND, "not found; try /healthz, /readyz or /metrics"),
     };
     let server = Server::start(address, route).map_err(|error| ManagerError::Listen(address, error))?;
@@ -41,10 +51,24 @@ fn probe(passes: bool, failure: &str) -> Content {
     if passes { Content::text(StatusCode::OK, "ok") } else { Content::text(StatusCode::SERVICE_UNAVAILABLE, failure) }
 }
 
+/// Each running call holds a clone of `running`, which a panic releases too.
+fn limited(running: &Arc<()>, render: impl FnOnce() -> Content) -> Content {
+    let permit = Arc::clone(running);
+    if Arc::strong_count(&permit) - 1 > MAX_RENDERS {
+        return Content::text(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "too many earlier requests for this path are still running",
+        );
+    }
+    render()
+}
+
 fn metrics(registry: &Registry) -> Content {
     let mut body = String::new();
-    match prometheus_text::encode(&mut body, registry) {
-        Ok(()) => Content::ok("text/plain; version=0.0.4; charset=utf-8", body),
-        Err(_) => Content::text(StatusCode::INTERNAL_SERVER_ERROR, "a metric in the registry could not be encoded"),
+    if prometheus_text::encode(&mut body, registry).is_err() {
+        return Content::text(StatusCode::INTERNAL_SERVER_ERROR, "a metric in the registry could not be encoded");
     }
+    #[cfg(target_os = "linux")]
+    process_metrics::append(&mut body);
+    Content::ok("text/plain; version=0.0.4; charset=utf-8", body)
 }

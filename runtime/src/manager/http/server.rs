@@ -3,6 +3,7 @@
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Weak};
 use http::{Method, Response, StatusCode, header};
+use socket2::{Domain, Socket, Type};
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -12,12 +13,14 @@ use ureq_proto::server::{RecvRequestResult, Reply, SendResponseResult};
 
 /// One more connection closes the oldest, so that idle clients cannot make a liveness probe fail.
 const MAX_CONNECTIONS: usize = 64;
+/// The length of the accept queue, as in `TcpListener::bind`.
+const BACKLOG: i32 = 128;
 const MAX_HEAD_BYTES: usize = 16 * 1024;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after `accept` fails, as it does while the process has no free file descriptor.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Returns the content for a path.
+/// Returns the content for a path. It must bound the number of its calls that block.
 type Route = dyn Fn(&str) -> Content + Send + Sync;
 
 pub(super) struct Content {
@@ -48,7 +51,7 @@ impl Server {
         address: SocketAddr,
         route: impl Fn(&str) -> Content + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        let listener = TcpListener::bind(address)?;
+        let listener = bind(address)?;
         let (address, closing) = (listener.local_addr()?, Arc::new(AtomicBool::new(false)));
         let flag = Arc::clone(&closing);
         let acceptor = spawn(move || accept(&listener, &flag, Arc::new(route)))?;
@@ -65,7 +68,7 @@ impl Drop for Server {
         self.closing.store(true, Ordering::Release);
         let mut address = self.address;
         if address.ip().is_unspecified() {
-            address.set_ip(if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
         }
         // A connection is the only portable way to interrupt `accept`.
         if TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok() {
@@ -74,30 +77,46 @@ impl Drop for Server {
     }
 }
 
+/// As in Go, `[::]` means every address of both families, whatever the system's default, and works without IPv6.
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    if address.ip() != Ipv6Addr::UNSPECIFIED {
+        return TcpListener::bind(address);
+    }
+    let socket = Socket::new(Domain::IPV6, Type::STREAM, None);
+    let Some(socket) = socket.ok().filter(|socket| socket.set_only_v6(false).is_ok()) else {
+        return TcpListener::bind((Ipv4Addr::UNSPECIFIED, address.port()));
+    };
+    // On Windows this option would let two servers share the port.
+    socket.set_reuse_address(cfg!(unix))?;
+    socket.bind(&address.into())?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
 fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
     thread::Builder::new().name("informer-http".into()).spawn(work)
 }
 
 fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
     let close = |stream: Weak<TcpStream>| _ = stream.upgrade().map(|stream| stream.shutdown(Shutdown::Both));
-    let mut open: VecDeque<(Weak<TcpStream>, JoinHandle<()>)> = VecDeque::new();
+    let mut open: VecDeque<Weak<TcpStream>> = VecDeque::new();
     for stream in listener.incoming().take_while(|_| !closing.load(Ordering::Acquire)) {
         let Ok(stream) = stream.map(Arc::new) else {
             thread::sleep(ACCEPT_BACKOFF);
             continue;
         };
-        open.retain(|(_, thread)| !thread.is_finished());
+        open.retain(|stream| stream.strong_count() > 0);
         if open.len() >= MAX_CONNECTIONS
-            && let Some((oldest, thread)) = open.pop_front()
+            && let Some(oldest) = open.pop_front()
         {
+            // Its thread is not joined, because it may be blocked in the route.
             close(oldest);
-            _ = thread.join();
         }
         let (weak, route) = (Arc::downgrade(&stream), Arc::clone(&route));
         // An error affects only this connection, which is closed.
-        open.extend(spawn(move || _ = respond(&stream, &*route)).map(|thread| (weak, thread)));
+        open.extend(spawn(move || _ = respond(&stream, &*route)).map(|_| weak));
     }
-    open.into_iter().for_each(|(stream, _)| close(stream));
+    open.into_iter().for_each(close);
 }
 
 fn respond(mut stream: &TcpStream, route: &Route) -> Result<(), Box<dyn std::error::Error>> {
@@ -196,6 +215,19 @@ mod tests {
         ] {
             assert_eq!(send(&server, request), expected, "{request:.40}");
         }
+    }
+
+    #[test]
+    fn unspecified_ipv6_address_serves_every_family_that_the_host_has() {
+        let server =
+            Server::start((Ipv6Addr::UNSPECIFIED, 0).into(), |path| Content::text(StatusCode::OK, path)).unwrap();
+        let address = server.address();
+        for host in ["127.0.0.1", "::1"].into_iter().filter(|host| TcpListener::bind((*host, 0)).is_ok()) {
+            let mut stream = TcpStream::connect((host, address.port())).unwrap();
+            stream.write_all(b"GET /a HTTP/1.0\r\n\r\n").unwrap();
+            assert!(io::read_to_string(stream).unwrap().ends_with("/a\n"), "{host}");
+        }
+        assert!(bind(address).is_err());
     }
 
     #[test]

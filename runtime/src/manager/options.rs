@@ -82,6 +82,8 @@ impl ManagerOptions {
 #[cfg(feature = "http-server")]
 impl ManagerOptions {
     /// Serves `/healthz`, `/readyz` and `/metrics` on `address`, over plain HTTP and without authentication.
+    ///
+    /// In a Pod, use `(Ipv6Addr::UNSPECIFIED, port)`. It serves IPv4 and IPv6, and also works on a host without IPv6.
     #[doc(alias = "HealthProbeBindAddress", alias = "BindAddress")]
     pub fn listen(mut self, address: impl Into<SocketAddr>) -> Self {
         self.http.address = Some(address.into());

@@ -108,7 +108,7 @@ fn a_stop_waits_for_the_handler_that_runs_and_is_refused_inside_it() {
     factory.start();
     let refused = is_called.recv().unwrap();
     assert!(refused.contains("stop() was called inside a handler or reconciler"), "{refused}");
-    assert!(matches!(maps.stop(Duration::from_millis(20)), Err(Error::StillRunning(1))));
+    assert!(matches!(maps.stop(Duration::from_millis(20)), Err(Error::StillRunning(1..))));
     drop(release);
     maps.stop(PATIENCE).unwrap();
     factory.stop(STOP).unwrap();

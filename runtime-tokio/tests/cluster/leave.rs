@@ -114,7 +114,7 @@ async fn a_stop_waits_for_the_handler_that_runs_and_is_refused_inside_it() {
     factory.start();
     let refused = is_called.await.unwrap();
     assert!(refused.contains("stop() was called inside a handler or reconciler"), "{refused}");
-    assert!(matches!(maps.stop(Duration::from_millis(20)).await, Err(Error::StillRunning(1))));
+    assert!(matches!(maps.stop(Duration::from_millis(20)).await, Err(Error::StillRunning(1..))));
     drop(release);
     maps.stop(LONG).await.unwrap();
     factory.stop(STOP).await.unwrap();

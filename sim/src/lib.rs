@@ -48,6 +48,8 @@
 //! that is bound to a node stays until it is deleted with grace period 0.
 #![forbid(unsafe_code)]
 
+#[doc(hidden)]
+pub mod __private;
 mod body;
 mod common;
 mod config;

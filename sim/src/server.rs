@@ -78,6 +78,8 @@ pub struct Server {
     dry_run: bool,
     /// Warnings for the response to the request being handled.
     warnings: Vec<String>,
+    /// The warnings of [`Server::call`] that have not been taken yet.
+    call_warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -145,6 +147,7 @@ impl Server {
             collector: None,
             dry_run: false,
             warnings: Vec::new(),
+            call_warnings: Vec::new(),
             config,
         };
         server.register(crd::resource(), Options { custom: false, status_subresource: true });

@@ -9,15 +9,26 @@ use std::sync::Arc;
 
 type State = Option<Arc<StoredObject>>;
 
+/// The most warnings that are kept for a caller that does not take them.
+const MAX_CALL_WARNINGS: usize = 1_000;
+
 #[doc(hidden)]
 impl Server {
     /// Carries out a request for one object, without the fault rules.
     pub fn call(&mut self, request: &HttpRequest) -> Result<String, Status> {
         let answer = self.route(request);
         self.dry_run = false;
-        self.warnings.clear();
+        for warning in self.warnings.drain(..) {
+            if self.call_warnings.len() < MAX_CALL_WARNINGS && !self.call_warnings.contains(&warning) {
+                self.call_warnings.push(warning);
+            }
+        }
         self.settle();
         if let Answer::Json { text, .. } = answer? { Ok(text) } else { Err(Status::not_found()) }
+    }
+
+    pub(crate) fn take_call_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.call_warnings)
     }
 
     /// The version, old state and new state of each remembered change after `version`.

@@ -1,0 +1,8 @@
+//! Plumbing for `informer-testkit`. Not part of the public API.
+
+use crate::Server;
+
+/// Takes the warnings of the requests made through `Server::call`, oldest first and without duplicates.
+pub fn take_warnings(server: &mut Server) -> Vec<String> {
+    server.take_call_warnings()
+}

@@ -5,7 +5,7 @@ use clap::Args;
 use informer_core::Resource;
 use informer_sim::fill::{Churn, Fill};
 use informer_sim::serve::Served;
-use informer_sim::{Config, Options as SimOptions, Server};
+use informer_sim::{Config, Options as SimOptions};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::fs;
@@ -79,8 +79,7 @@ fn kubeconfig(url: &str) -> String {
 }
 
 pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
-    let mut server = Server::new(Config { seed: options.seed, ..Config::default() });
-    server.register_common();
+    let mut server = informer_sim::__private::new_cluster(Config { seed: options.seed, ..Config::default() });
     if options.garbage_collect {
         server.enable_garbage_collection();
     }

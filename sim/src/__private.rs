@@ -1,6 +1,18 @@
-//! Plumbing for `informer-testkit`. Not part of the public API.
+//! Plumbing for `informer-testkit` and the `informer` command. Not part of the public API.
 
-use crate::Server;
+use crate::{Config, Server};
+use informer_core::Resource;
+
+/// A server that looks like a new cluster: it has the built-in resources and the system namespaces, and takes timestamps
+/// from the system clock instead of [`Config::wall_clock`].
+pub fn new_cluster(config: Config) -> Server {
+    Server::new_cluster(config)
+}
+
+/// Like [`Server::resources`], but with one version of each resource, so that each object is listed once.
+pub fn stored_resources(server: &Server) -> impl Iterator<Item = &Resource> {
+    server.stored_resources()
+}
 
 /// Takes the warnings of the requests made through `Server::call`, oldest first and without duplicates.
 pub fn take_warnings(server: &mut Server) -> Vec<String> {

@@ -1,9 +1,12 @@
-//! Rules of single built-in kinds: Deployment, Service, Secret, ConfigMap, Lease and Event.
+//! Rules of single built-in kinds: their defaults, immutable fields and selectable fields.
 //!
 //! Kinds are named as in `schema/builtin.txt`. Stored objects may have any shape, so no function here assumes one.
 
+pub(crate) mod autoscaler;
+pub(crate) mod status;
+
 use crate::schema::normalize::fill_defaults;
-use crate::schema::{Schema, take, text};
+use crate::schema::{Schema, items, take, text};
 use crate::status::Cause;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
@@ -31,6 +34,8 @@ pub(crate) fn selectable_fields(kind: &str) -> Vec<String> {
         "core.Node" => (None, "spec.unschedulable"),
         "core.Namespace" => (None, "status.phase"),
         "core.Service" => (None, "spec.clusterIP spec.type"),
+        "certificates.CertificateSigningRequest" => (None, "spec.signerName"),
+        "resource.ResourceSlice" => (None, "spec.nodeName spec.driver"),
         "core.Event" => (Some("involvedObject"), "reason reportingComponent type"),
         "events.Event" => (Some("regarding"), "reason reportingController type"),
         _ => (None, ""),
@@ -40,12 +45,14 @@ pub(crate) fn selectable_fields(kind: &str) -> Vec<String> {
     parts.chain(fields.split_whitespace().map(str::to_owned)).collect()
 }
 
-/// Fills in the defaults of Deployments, Services and Secrets.
+/// Fills in the defaults of Deployments, Services, Secrets and Namespaces, and the zeros of every status.
 pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
     if matches!(kind, "apps.Deployment" | "core.Service" | "core.Secret") {
         fill_defaults(object, schema);
     }
+    status::fill_zeros(object, schema);
     match kind {
+        "core.Namespace" => label_namespace(object),
         "apps.Deployment" => {
             if let Some(strategy) = object.pointer_mut("/spec/strategy").filter(|it| it["type"] == "RollingUpdate") {
                 default(strategy, "rollingUpdate", json!({"maxUnavailable": "25%", "maxSurge": "25%"}));
@@ -74,6 +81,30 @@ pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
             }
         }
         _ => {}
+    }
+}
+
+/// Gives a Namespace its name label, and the finalizer `kubernetes`, which an update cannot change.
+pub(crate) fn complete_namespace(namespace: &mut Value, old: Option<&Value>) {
+    label_namespace(namespace);
+    let mut finalizers = items(&old.unwrap_or(namespace)["spec"]["finalizers"]).to_vec();
+    if old.is_none() && !finalizers.contains(&"kubernetes".into()) {
+        finalizers.push("kubernetes".into());
+    }
+    if !finalizers.is_empty() {
+        default(namespace, "spec", json!({}));
+    }
+    if let Some(spec) = namespace.get_mut("spec").filter(|spec| spec.is_object()) {
+        take(spec, "finalizers");
+        if !finalizers.is_empty() {
+            spec["finalizers"] = finalizers.into();
+        }
+    }
+}
+
+fn label_namespace(namespace: &mut Value) {
+    if let Some(name) = namespace["metadata"].get("name").cloned() {
+        namespace["metadata"]["labels"]["kubernetes.io/metadata.name"] = name;
     }
 }
 

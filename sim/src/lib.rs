@@ -53,6 +53,7 @@ pub mod __private;
 mod body;
 mod common;
 mod config;
+mod definition;
 mod fault;
 pub mod fill;
 mod gzip;

@@ -72,6 +72,8 @@ fn value(raw: Raw<'_>, kind: &str) -> Result<Value, String> {
             let [is_string, int, string] = leading(raw.bytes)?;
             if is_string.varint == 0 { value(int, "int")? } else { value(string, "string")? }
         }
+        // A list in a map is wrapped in a message.
+        "[]string" => split(raw.bytes)?.into_iter().map(|(_, raw)| value(raw, "string")).collect::<Result<_, _>>()?,
         name => message(raw.bytes, Struct::named(name).expect("builtin.txt defines every type it uses"))?.into(),
     })
 }

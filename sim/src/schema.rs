@@ -3,6 +3,7 @@
 pub(crate) mod builtin;
 pub(crate) mod check;
 pub(crate) mod normalize;
+pub(crate) mod structural;
 
 use serde_json::{Value, json};
 

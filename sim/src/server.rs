@@ -11,6 +11,7 @@
 //! Each open call is in `calls` exactly once; a call is in the ready queue only while it has something to send and is
 //! not paused.
 
+mod cluster;
 mod crd;
 mod delete;
 mod discovery;
@@ -22,9 +23,11 @@ mod prepare;
 mod read;
 mod route;
 mod subresource;
+mod versions;
 mod write;
 
 use crate::body::{Left, ListBody, WatchBody, WatchEnd, push_error};
+use crate::common::{BUILTINS, Tier};
 use crate::config::{Config, Options};
 use crate::fault::{Fault, is_background};
 use crate::message::{CallId, HttpRequest, Input, Output};
@@ -37,6 +40,7 @@ use informer_core::rng::Rng;
 use informer_core::time::{Clock, Deadline, Duration, Time};
 use informer_core::wire::rfc3339;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// How long a list waits for a version that has not come yet, before 504 (W5).
@@ -71,6 +75,9 @@ pub struct Server {
     outputs: VecDeque<Output>,
     /// Tables that `register_common` added and that `register` may still replace.
     replaceable: BTreeSet<usize>,
+    /// The tables of [`Tier::Rare`].
+    rare: Range<usize>,
+    follows_system_clock: bool,
     faults: Vec<Fault>,
     client_writes: u64,
     collector: Option<garbage::Collector>,
@@ -142,6 +149,8 @@ impl Server {
             ready: VecDeque::new(),
             outputs: VecDeque::new(),
             replaceable: BTreeSet::new(),
+            rare: 0..0,
+            follows_system_clock: false,
             faults: Vec::new(),
             client_writes: 0,
             collector: None,
@@ -150,7 +159,7 @@ impl Server {
             call_warnings: Vec::new(),
             config,
         };
-        server.register(crd::resource(), Options { custom: false, status_subresource: true });
+        server.register_tier(Tier::Always);
         server
     }
 
@@ -167,35 +176,63 @@ impl Server {
         }
         assert!(self.table_of(&resource).is_none(), "register: {resource} is served already; register it once");
         let shape = Shape::new(&resource, options.custom);
-        self.add_table(resource, shape, options.status_subresource);
-    }
-
-    fn add_table(&mut self, resource: Resource, shape: Shape, status_subresource: bool) {
         let route = route::of(&resource.group, &resource.version, &resource.plural);
         self.routes.insert(route, self.tables.len());
-        self.tables.push(Table::new(resource, shape, status_subresource, self.version));
+        self.tables.push(Table::new(resource, shape, options.status_subresource, self.version));
     }
 
-    /// Serves the built-in resources that controllers use most: pods, deployments, configmaps and so on.
+    /// Serves every stable built-in resource that a real server stores. It creates no objects.
     ///
     /// # Panics
     ///
-    /// If one of them is served already.
+    /// If one of the most common ones, such as pods, deployments or configmaps, is served already. The others may also be
+    /// [registered](Self::register) before or after this call.
     pub fn register_common(&mut self) {
-        for (resource, options) in crate::common::resources() {
-            self.register(resource, options);
-        }
-        for (resource, options) in crate::common::optional_resources() {
-            if self.table_of(&resource).is_none() {
-                self.register(resource, options);
-                self.replaceable.insert(self.tables.len() - 1);
-            }
-        }
+        self.register_tier(Tier::Fixed);
+        self.register_tier(Tier::Replaceable);
+        self.rare = self.register_tier(Tier::Rare);
     }
 
-    /// The resources that are served, custom ones included, in the order in which they were added.
+    /// Returns the tables that it added.
+    fn register_tier(&mut self, tier: Tier) -> Range<usize> {
+        let (first, replaceable) = (self.tables.len(), matches!(tier, Tier::Replaceable | Tier::Rare));
+        for builtin in BUILTINS.iter().filter(|builtin| builtin.tier == tier) {
+            let (resource, at) = (&builtin.resource, self.tables.len());
+            if replaceable && self.table_of(resource).is_some() {
+                continue;
+            }
+            self.register(resource.clone(), builtin.options());
+            self.replaceable.extend(replaceable.then_some(at));
+            // A further version of a resource follows its storage version.
+            if at > first && self.tables[at - 1].resource.plural == resource.plural {
+                self.tables[at].view_of = Some(at - 1);
+                self.tables[at - 1].views.push(at);
+            }
+        }
+        first..self.tables.len()
+    }
+
+    /// The resources that are served, in each of their versions. They come in the order in which they were added, but
+    /// the less common built-in ones come last.
     pub fn resources(&self) -> impl Iterator<Item = &Resource> {
-        self.tables.iter().filter(|table| !table.gone).map(|table| &table.resource)
+        self.served().map(|table| &table.resource)
+    }
+
+    /// The first served version of each resource.
+    pub(crate) fn stored_resources(&self) -> impl Iterator<Item = &Resource> {
+        let mut seen = BTreeSet::new();
+        let usable = self.served_tables().filter(|&at| !self.tables[at].shape.needs_webhook);
+        usable.filter(move |&at| seen.insert(self.storage_of(at))).map(|at| &self.tables[at].resource)
+    }
+
+    fn served(&self) -> impl Iterator<Item = &Table> {
+        self.served_tables().map(|at| &self.tables[at])
+    }
+
+    fn served_tables(&self) -> impl Iterator<Item = usize> + use<> {
+        let mut tables: Vec<usize> = self.routes.values().copied().collect();
+        tables.sort_unstable_by_key(|&at| (self.rare.contains(&at), self.storage_of(at), self.tables[at].view_of, at));
+        tables.into_iter()
     }
 
     /// Whether a resource is served as a custom one.
@@ -451,9 +488,8 @@ impl Server {
     /// Writes one version of one object, or its deletion, into its table, and wakes who watches.
     fn commit(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         self.version += 1;
-        self.track_owners(at, key, new.as_ref());
         self.mirror_event(at, key, new.as_ref());
-        self.append(at, key, new)
+        self.commit_versions(at, key, new)
     }
 
     /// The two Event APIs show the same objects, so a write to one is also a write to the other.
@@ -520,7 +556,8 @@ impl Server {
 
     /// What the wall shows, in seconds since 1970.
     fn now_seconds(&self) -> u64 {
-        self.config.wall_clock.saturating_add(self.clock.now().as_millis() / 1_000)
+        let driven = self.config.wall_clock.saturating_add(self.clock.now().as_millis() / 1_000);
+        if self.follows_system_clock { driven.max(cluster::system_seconds()) } else { driven }
     }
 
     fn now_text(&self) -> String {

@@ -1,5 +1,6 @@
 //! [`Shape`]: the type information of one resource.
 
+use crate::common::Builtin;
 use crate::schema::builtin::Struct;
 use crate::schema::{self, Schema};
 use crate::text::{open_member, push_string};
@@ -14,8 +15,7 @@ pub(crate) struct Shape {
     pub(crate) kind: String,
     pub(crate) api_version: String,
     pub(crate) custom: bool,
-    /// Whether the server counts generations: custom resources, and built-in ones that have a spec, except Leases. Of
-    /// the core group only Pods and ReplicationControllers do.
+    /// Whether the server counts generations.
     pub(crate) generations: bool,
     /// Paths of the fields, beside name and namespace, that field selectors may name.
     pub(crate) fields: Vec<String>,
@@ -23,8 +23,9 @@ pub(crate) struct Shape {
     pub(crate) scale: Option<ScalePaths>,
     /// The schema from the CRD, with type and metadata added.
     pub(crate) declared: Option<Value>,
-    /// Versions that the CRD serves besides the storage version.
-    pub(crate) other_versions: Vec<String>,
+    /// This version of a custom resource would have to be converted by a webhook, so requests for it fail.
+    pub(crate) needs_webhook: bool,
+    known: Option<&'static Builtin>,
     builtin: Option<&'static Struct>,
 }
 
@@ -49,24 +50,28 @@ pub(crate) struct ScalePaths {
 impl Shape {
     pub(crate) fn new(resource: &Resource, custom: bool) -> Self {
         let builtin = Struct::of(resource).filter(|_| !custom);
+        let known = Builtin::of(resource).filter(|_| !custom);
         let name = builtin.map_or("", |of| of.name);
         let scales = matches!(name, "apps.Deployment" | "apps.ReplicaSet" | "apps.StatefulSet");
         Shape {
             kind: resource.kind.to_string(),
             api_version: resource.api_version(),
             custom,
-            generations: custom
-                || matches!(name, "core.Pod" | "core.ReplicationController")
-                || !matches!(&*resource.group, "" | "coordination.k8s.io"),
+            generations: custom || known.map_or(!resource.group.is_empty(), |it| it.has("generation")),
             fields: crate::kinds::selectable_fields(name),
-            names: if custom { OtherNames::default() } else { OtherNames::of_builtin(&resource.plural) },
+            names: OtherNames {
+                singular: None,
+                short_names: known.map(|it| it.values("short=")),
+                categories: known.map(|it| it.values("category=")),
+            },
             scale: scales.then(|| ScalePaths {
                 spec_replicas_path: ".spec.replicas".into(),
                 status_replicas_path: ".status.replicas".into(),
                 label_selector_path: ".spec.selector".into(),
             }),
             declared: None,
-            other_versions: Vec::new(),
+            needs_webhook: false,
+            known,
             builtin,
         }
     }
@@ -74,6 +79,11 @@ impl Shape {
     /// The type's name in `schema/builtin.txt`, as in `apps.Deployment`; empty for other types.
     pub(crate) fn builtin_name(&self) -> &'static str {
         self.builtin.map_or("", |of| of.name)
+    }
+
+    /// True for a built-in resource with this trait in [`common`](crate::common).
+    pub(crate) fn has_trait(&self, name: &str) -> bool {
+        self.known.is_some_and(|it| it.has(name))
     }
 
     pub(crate) fn schema(&self) -> Schema<'_> {
@@ -96,36 +106,5 @@ impl Shape {
             push_string(&mut out, value);
         }
         out.split_off(1)
-    }
-}
-
-impl OtherNames {
-    fn of_builtin(plural: &str) -> Self {
-        let (short_names, categories) = match plural {
-            "configmaps" => ("cm", ""),
-            "cronjobs" => ("cj", "all"),
-            "customresourcedefinitions" => ("crd crds", "api-extensions"),
-            "daemonsets" => ("ds", "all"),
-            "deployments" => ("deploy", "all"),
-            "endpoints" => ("ep", ""),
-            "events" => ("ev", ""),
-            "ingresses" => ("ing", ""),
-            "jobs" => ("", "all"),
-            "namespaces" => ("ns", ""),
-            "networkpolicies" => ("netpol", ""),
-            "nodes" => ("no", ""),
-            "persistentvolumeclaims" => ("pvc", ""),
-            "persistentvolumes" => ("pv", ""),
-            "poddisruptionbudgets" => ("pdb", ""),
-            "pods" => ("po", "all"),
-            "replicasets" => ("rs", "all"),
-            "replicationcontrollers" => ("rc", "all"),
-            "serviceaccounts" => ("sa", ""),
-            "services" => ("svc", "all"),
-            "statefulsets" => ("sts", "all"),
-            _ => ("", ""),
-        };
-        let list = |words: &str| Some(words.split_whitespace().map(str::to_owned).collect());
-        OtherNames { singular: None, short_names: list(short_names), categories: list(categories) }
     }
 }

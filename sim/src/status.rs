@@ -69,7 +69,7 @@ impl Cause {
         Cause { reason, message, field: field.into() }
     }
 
-    pub(crate) fn forbidden(field: &'static str, why: impl fmt::Display) -> Self {
+    pub(crate) fn forbidden(field: impl Into<Cow<'static, str>>, why: impl fmt::Display) -> Self {
         Cause::new("FieldValueForbidden", field, format!("Forbidden: {why}"))
     }
 
@@ -79,7 +79,7 @@ impl Cause {
         Cause::new("FieldValueNotSupported", field, message)
     }
 
-    pub(crate) fn required(field: &'static str, why: &str) -> Self {
+    pub(crate) fn required(field: impl Into<Cow<'static, str>>, why: &str) -> Self {
         Cause::new("FieldValueRequired", field, format!("Required value: {why}").trim_end().into())
     }
 
@@ -103,6 +103,14 @@ impl Cause {
         why: impl fmt::Display,
     ) -> Self {
         Cause::new("FieldValueInvalid", field, format!("Invalid value: {value}: {why}"))
+    }
+
+    pub(crate) fn duplicate(field: String, value: impl fmt::Display) -> Self {
+        Cause::new("FieldValueDuplicate", field, format!("Duplicate value: {value}"))
+    }
+
+    pub(crate) fn too_many(field: &str, count: usize, most: u64) -> Self {
+        Cause::new("FieldValueTooMany", field.to_owned(), format!("Too many: {count}: must have at most {most} items"))
     }
 
     pub(crate) fn too_long(field: impl Into<Cow<'static, str>>, bytes: usize) -> Self {

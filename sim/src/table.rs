@@ -99,6 +99,10 @@ pub(crate) struct Table {
     /// The resource was taken away; what is left is for watches that have not read to the end.
     pub(crate) gone: bool,
     pub(crate) hold: Option<Hold>,
+    /// For a version that is not the storage version, the table of that one.
+    pub(crate) view_of: Option<usize>,
+    /// The tables that show these objects in other versions.
+    pub(crate) views: Vec<usize>,
 }
 
 impl Table {
@@ -117,6 +121,8 @@ impl Table {
             watches: BTreeSet::new(),
             gone: false,
             hold: None,
+            view_of: None,
+            views: Vec::new(),
         }
     }
 
@@ -135,6 +141,11 @@ impl Table {
             }
         }
         (self.shape, self.status_subresource) = (shape, status_subresource);
+    }
+
+    /// Replaces all objects without logging a change.
+    pub(crate) fn load(&mut self, objects: impl IntoIterator<Item = Arc<StoredObject>>) {
+        self.objects = Arc::new(objects.into_iter().map(|object| (object.key().clone(), object)).collect());
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<&Arc<StoredObject>> {

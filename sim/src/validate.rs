@@ -9,6 +9,7 @@
 
 use crate::names::{NameRule, key_refusals, value_refusals};
 use crate::object::Draft;
+use crate::shape::Shape;
 use crate::status::Cause;
 use crate::text::push_strings;
 use informer_core::object::Resource;
@@ -46,22 +47,28 @@ pub(crate) struct OwnerReference {
 }
 
 impl Rules {
-    pub(crate) fn of(resource: &Resource, custom: bool) -> Self {
+    pub(crate) fn of(resource: &Resource, shape: &Shape) -> Self {
+        let custom = shape.custom;
         let group = &*resource.group;
         let name = match (group, &*resource.plural) {
             ("rbac.authorization.k8s.io", _) => NameRule::PathSegment,
+            ("apiregistration.k8s.io", "apiservices")
+            | ("certificates.k8s.io", "certificatesigningrequests")
+            | ("networking.k8s.io", "ipaddresses")
+            | ("storage.k8s.io", "csidrivers") => NameRule::PathSegment,
             ("", "namespaces" | "services") => NameRule::Label,
             _ => NameRule::Subdomain,
         };
         // These use the checks that all share, where others have those of the core group.
-        let shared =
-            custom || matches!(group, "coordination.k8s.io" | "rbac.authorization.k8s.io" | "apiextensions.k8s.io");
+        let shared = custom
+            || matches!(group, "coordination.k8s.io" | "rbac.authorization.k8s.io" | "apiextensions.k8s.io")
+            || matches!(group, "admissionregistration.k8s.io" | "apiregistration.k8s.io" | "node.k8s.io");
         let own_check = match (group, &*resource.plural) {
             ("", plural) => !matches!(plural, "services" | "replicationcontrollers" | "events"),
             ("batch", "jobs") | ("networking.k8s.io", "ingresses") => true,
             _ => false,
         };
-        let needs_version = custom || matches!(group, "coordination.k8s.io" | "apiextensions.k8s.io");
+        let needs_version = custom || shape.has_trait("versioned");
         Rules { name, own_check, needs_version, qualified_finalizers: !shared }
     }
 

@@ -54,8 +54,8 @@ impl Cluster {
     /// Each seed gives other uids, generated names and resource versions.
     pub(crate) fn seeded(seed: u64) -> Result<Cluster, Error> {
         let first_version = 1 + seed * 1_000;
-        let mut server = Server::new(informer_sim::Config { seed, first_version, ..Default::default() });
-        server.register_common();
+        let mut server =
+            informer_sim::__private::new_cluster(informer_sim::Config { seed, first_version, ..Default::default() });
         server.enable_garbage_collection();
         let served = Served::start(server, (Ipv4Addr::LOCALHOST, 0).into());
         let served = served.map_err(|error| Error::setup("cannot start the simulator", error))?;

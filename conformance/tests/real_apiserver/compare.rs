@@ -5,6 +5,8 @@
 mod deleting;
 #[path = "compare/operator.rs"]
 mod operator;
+#[path = "compare/resources.rs"]
+mod resources;
 
 use crate::harness::{Cluster, cluster, eventually};
 use crate::http::{Answer, Endpoint};
@@ -30,7 +32,6 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("custom, update with a foreign uid", "/body/message", STORAGE),
     ("lease, foreign uid", "/body/message", STORAGE),
     ("lease, foreign uid of an old version", "/body/message", STORAGE),
-    ("definition", "/body/spec/conversion", "no defaults are filled in"),
     ("custom, create without kind", "/body/message", "the real one quotes the body, twice"),
     ("discovery, resources", "/body/resources/0/storageVersionHash", "only storage migration reads it"),
     ("lease, time in seconds", "/body/message", GO_JSON),

@@ -20,6 +20,14 @@ pub(crate) struct Manager {
 struct Entry {
     fields: FieldSet,
     time: String,
+    /// The version through which the manager wrote; empty for that of the current request.
+    api_version: String,
+}
+
+impl Entry {
+    fn api_version_or<'a>(&'a self, current: &'a str) -> &'a str {
+        if self.api_version.is_empty() { current } else { &self.api_version }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,7 +44,10 @@ impl Managers {
             };
             let mut fields = FieldSet::new();
             fields::decode(&entry["fieldsV1"], &[], &mut fields);
-            (manager, Entry { fields, time: text(&entry["time"]).into() })
+            (
+                manager,
+                Entry { fields, time: text(&entry["time"]).into(), api_version: text(&entry["apiVersion"]).into() },
+            )
         });
         Managers(entries.filter(|(_, entry)| !entry.fields.is_empty()).collect())
     }
@@ -48,7 +59,7 @@ impl Managers {
             let fields = [
                 ("manager", manager.name.as_str().into()),
                 ("operation", if manager.applies { "Apply" } else { "Update" }.into()),
-                ("apiVersion", api_version.into()),
+                ("apiVersion", entry.api_version_or(api_version).into()),
                 ("time", entry.time.as_str().into()),
                 ("fieldsType", "FieldsV1".into()),
                 ("fieldsV1", fields::encode(&entry.fields)),
@@ -80,6 +91,7 @@ impl Managers {
             let entry = self.0.entry(manager).or_default();
             entry.fields.extend(changes.written);
             entry.time = now.into();
+            entry.api_version.clear();
         }
     }
 
@@ -109,7 +121,7 @@ impl Managers {
         self.disown(&changes);
         claimed.retain(is_ownable);
         if !claimed.is_empty() {
-            self.0.insert(manager, Entry { fields: claimed, time: now.into() });
+            self.0.insert(manager, Entry { fields: claimed, time: now.into(), api_version: String::new() });
         }
         Ok(merged)
     }
@@ -131,7 +143,7 @@ impl Managers {
                 owner += &format!(" with subresource {:?}", manager.subresource);
             }
             if !manager.applies {
-                owner += &format!(" using {api_version}");
+                owner += &format!(" using {}", entry.api_version_or(api_version));
             }
             single = format!("conflict with {owner}: {first}");
             sections.push(format!("conflicts with {owner}:\n- {}", paths.join("\n- ")));

@@ -14,6 +14,9 @@ pub(crate) const ALWAYS: &str = "x-always-present";
 /// Marks a field that Go leaves out when it has its zero value.
 pub(crate) const OMIT_EMPTY: &str = "x-omit-empty";
 
+/// Marks a scalar that Go writes even when it has its zero value.
+pub(crate) const ZERO: &str = "x-keep-zero";
+
 /// Constant defaults that the API server sets in code, as struct, field and JSON.
 const DEFAULTS: &[(&str, &str, &str)] = &[
     ("apps.DeploymentSpec", "replicas", "1"),
@@ -85,8 +88,13 @@ impl Struct {
 
     pub(crate) fn of_kind(api_version: &str, kind: &str) -> Option<&'static Struct> {
         let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
-        let package = group.trim_end_matches(".k8s.io").trim_end_matches(".authorization");
-        Struct::named(&format!("{package}.{kind}")).filter(|_| version == "v1")
+        let package =
+            group.trim_end_matches(".k8s.io").trim_end_matches(".authorization").trim_end_matches(".apiserver");
+        Struct::named(&if version == "v1" {
+            format!("{package}.{kind}")
+        } else {
+            format!("{package}/{version}.{kind}")
+        })
     }
 
     /// The schema of a whole object of this type.
@@ -133,6 +141,7 @@ fn add_fields(of: &Struct, properties: &mut Value) {
             match marker.split_once('=').unwrap_or((marker, "")) {
                 ("always", _) => schema[ALWAYS] = true.into(),
                 ("omitempty", _) => schema[OMIT_EMPTY] = true.into(),
+                ("zero", _) => schema[ZERO] = true.into(),
                 ("atomic", _) => schema["x-kubernetes-map-type"] = "atomic".into(),
                 ("set", _) => schema["x-kubernetes-list-type"] = "set".into(),
                 ("keys", keys) => {

@@ -6,6 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use regex_lite::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
 /// Adds what is wrong with `value` to `causes`. As on a real server, a part that equals its `old` value is accepted.
@@ -36,7 +37,7 @@ pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path
                 let path = format!("{path}[{at}]");
                 check(item, None, schema.items(), &path, causes);
                 if let Some(key) = schema.is_associative().then(|| keys.replace(schema.item_key(item))).flatten() {
-                    causes.push(Cause::new("FieldValueDuplicate", path, format!("Duplicate value: {}", &key[2..])));
+                    causes.push(Cause::duplicate(path, &key[2..]));
                 }
             }
         }
@@ -125,7 +126,31 @@ fn check_string(text: &str, schema: Schema<'_>, path: &str, causes: &mut Vec<Cau
         "micro-time" if TIME.captures(text).and_then(|time| time.get(1)).is_none_or(|digits| digits.len() != 6) => {
             causes.push(Cause::wrong_type(path, "date-time with six fractional digits", text));
         }
+        format if !has_format(text, format) => causes.push(Cause::wrong_type(path, format, text)),
         _ => {}
+    }
+}
+
+/// Checks the formats of addresses, UUIDs and dates. Any other format passes.
+fn has_format(text: &str, format: &str) -> bool {
+    static UUID: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)^[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$").expect("the pattern is valid")
+    });
+    static DATE: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])$").expect("the pattern is valid"));
+    let byte = |digits: &str| digits.parse::<u8>().ok().filter(|_| !digits.starts_with('+'));
+    // Unlike `Ipv4Addr`, the server accepts leading zeros.
+    let is_v4 = |text: &str| text.split('.').count() == 4 && text.split('.').all(|part| byte(part).is_some());
+    let is_v6 = |text: &str| text.parse::<Ipv6Addr>().is_ok();
+    match format {
+        "ipv4" => is_v4(text) || (is_v6(text) && text.contains('.')),
+        "ipv6" => is_v6(text),
+        "cidr" => text.split_once('/').is_some_and(|(address, bits)| {
+            byte(bits).is_some_and(|bits| (is_v4(address) && bits <= 32) || (is_v6(address) && bits <= 128))
+        }),
+        "uuid" => UUID.is_match(text),
+        "date" => DATE.is_match(text),
+        _ => true,
     }
 }
 
@@ -134,7 +159,6 @@ fn check_count(count: usize, of: &str, schema: Schema<'_>, path: &str, causes: &
         causes.push(should(path, count, format!("have at least {least} {}", of.to_lowercase())));
     }
     if let Some(most) = schema.0[format!("max{of}")].as_u64().filter(|&most| count as u64 > most) {
-        let message = format!("Too many: {count}: must have at most {most} items");
-        causes.push(Cause::new("FieldValueTooMany", path.to_owned(), message));
+        causes.push(Cause::too_many(path, count, most));
     }
 }

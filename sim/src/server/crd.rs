@@ -6,171 +6,20 @@
 //!              └► the last one is gone: the finalizer is taken away; others of the definition hold it
 //!                 └► the definition is gone: its watches end once they have told so, its path answers 404
 //! ```
-//!
-//! Only the storage version is served.
 
+use super::Server;
 use super::delete::{DeleteOptions, Deleted};
-use super::{Server, WatchEnd};
-use crate::names::{NameRule, identifier_refusals};
+use super::prepare::parse;
+use crate::definition::Definition;
 use crate::object::{Draft, StoredObject};
-use crate::shape::{OtherNames, ScalePaths, Shape};
-use crate::status::{Cause, Named, Status};
+use crate::status::Status;
 use crate::table::Table;
-use crate::text::push_string;
-use informer_core::object::{Key, Resource};
-use serde::Deserialize;
-use std::borrow::Cow;
+use informer_core::object::Key;
+use serde_json::json;
 use std::sync::Arc;
 
 /// Holds a definition as long as there are objects of it.
 const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
-
-/// The resource of the definitions themselves; always served, and the first table.
-pub(super) fn resource() -> Resource {
-    Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition")
-}
-
-/// The part of a definition that this server acts on.
-#[derive(Debug)]
-pub(super) struct Definition {
-    resource: Resource,
-    status_subresource: bool,
-    shape: Shape,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "camelCase", default)]
-struct Spec {
-    group: String,
-    scope: String,
-    names: Names,
-    versions: Vec<VersionSpec>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Names {
-    plural: String,
-    kind: String,
-    #[serde(flatten)]
-    other: OtherNames,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "camelCase", default)]
-struct VersionSpec {
-    name: String,
-    served: bool,
-    storage: bool,
-    schema: serde_json::Value,
-    subresources: Option<Subresources>,
-    selectable_fields: Vec<SelectableField>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Subresources {
-    status: Option<serde_json::Value>,
-    scale: Option<ScalePaths>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "camelCase", default)]
-struct SelectableField {
-    json_path: String,
-}
-
-impl Spec {
-    /// All of these become part of a path, of a key, or of what each object says it is. That some are missing is told apart.
-    fn refuse_names(&self, causes: &mut Vec<Cause>) {
-        let mut refuse = |field: Cow<'static, str>, value: &str, but: &str, why: Vec<String>| {
-            if !why.is_empty() {
-                causes.push(Cause::invalid(field, format_args!("{value:?}"), format_args!("{but}{}", why.join(","))));
-            }
-        };
-        let Spec { group, names: Names { plural, kind, .. }, .. } = self;
-        if !group.is_empty() {
-            let mut why = NameRule::Subdomain.refusals(group);
-            if why.is_empty() && !group.contains('.') {
-                why.push("should be a domain with at least one dot".to_owned());
-            }
-            refuse("spec.group".into(), group, "", why);
-        }
-        if !plural.is_empty() {
-            refuse("spec.names.plural".into(), plural, "", identifier_refusals(plural));
-        }
-        if !kind.is_empty() {
-            let but = "may have mixed case, but should otherwise match: ";
-            refuse("spec.names.kind".into(), kind, but, identifier_refusals(&kind.to_lowercase()));
-        }
-        for (at, VersionSpec { name, .. }) in self.versions.iter().enumerate() {
-            refuse(format!("spec.versions[{at}].name").into(), name, "", identifier_refusals(name));
-        }
-    }
-}
-
-impl Definition {
-    pub(super) fn read(draft: &Draft<'_>) -> Result<Self, Status> {
-        let named = Named {
-            group: "apiextensions.k8s.io".into(),
-            kind: "CustomResourceDefinition".into(),
-            name: draft.name.clone(),
-        };
-        let spec: Spec = serde_json::from_str(draft.get("spec").unwrap_or("{}"))
-            .map_err(|error| Status::bad_request(format!("{} cannot be handled: spec: {error}", named)))?;
-        let mut causes = Vec::new();
-        for (value, field) in [
-            (&spec.group, "spec.group"),
-            (&spec.names.plural, "spec.names.plural"),
-            (&spec.names.kind, "spec.names.kind"),
-        ] {
-            if value.is_empty() {
-                causes.push(Cause::required(field, ""));
-            }
-        }
-        if !matches!(spec.scope.as_str(), "Namespaced" | "Cluster") {
-            causes.push(Cause::unsupported(
-                "spec.scope",
-                format_args!("{:?}", spec.scope),
-                r#""Cluster", "Namespaced""#,
-            ));
-        }
-        spec.refuse_names(&mut causes);
-        let expected = format!("{}.{}", spec.names.plural, spec.group);
-        if draft.name != expected {
-            let why = "must be spec.names.plural+\".\"+spec.group";
-            causes.push(Cause::invalid("metadata.name", format_args!("{:?}", draft.name), why));
-        }
-        let version = spec.versions.iter().find(|version| version.storage && version.served);
-        if version.is_none() {
-            let why = "must have exactly one version marked as storage version, and it must be served";
-            causes.push(Cause::invalid("spec.versions", "[]", why));
-        }
-        let (Some(version), true) = (version, causes.is_empty()) else { return Err(Status::invalid(&named, causes)) };
-        let Spec { group, names, .. } = &spec;
-        let resource = Resource::dynamic(group, &version.name, &names.plural, &names.kind, spec.scope == "Namespaced");
-        let subresources = version.subresources.as_ref();
-        let mut shape = Shape::new(&resource, true);
-        shape.fields =
-            version.selectable_fields.iter().map(|f| f.json_path.trim_start_matches('.').to_owned()).collect();
-        shape.names = names.other.clone();
-        shape.scale = subresources.and_then(|all| all.scale.clone());
-        shape.declared = Some(crate::schema::of_object(version.schema.get("openAPIV3Schema")));
-        shape.other_versions =
-            spec.versions.iter().filter(|it| it.served && !it.storage).map(|it| it.name.clone()).collect();
-        Ok(Definition { resource, status_subresource: subresources.is_some_and(|all| all.status.is_some()), shape })
-    }
-}
-
-/// What a new definition has for a status until the server has looked at it; `spec` is its own.
-pub(super) fn new_status(spec: Option<&str>) -> String {
-    let spec: Spec = spec.and_then(|spec| serde_json::from_str(spec).ok()).unwrap_or_default();
-    let mut stored = String::new();
-    if let Some(version) = spec.versions.iter().find(|version| version.storage) {
-        push_string(&mut stored, &version.name);
-    }
-    format!(r#"{{"conditions":null,"acceptedNames":{{"plural":"","kind":""}},"storedVersions":[{stored}]}}"#)
-}
 
 impl Server {
     /// The table of the definitions.
@@ -178,49 +27,45 @@ impl Server {
         0
     }
 
-    /// Serves the resource of a definition and says so in its status.
-    pub(super) fn establish(&mut self, key: &Key, definition: Definition) {
-        let resource = definition.resource;
-        if self.table_of(&resource).is_none() {
-            self.add_table(resource.clone(), definition.shape, definition.status_subresource);
+    /// Serves the resource of a new definition and says so in its status.
+    pub(super) fn establish(&mut self, key: &Key, mut definition: Definition) {
+        let storage = definition.versions[0].resource.version.clone();
+        // What `register` serves already stays as it is.
+        if self.table_of(&definition.versions[0].resource).is_none() {
+            definition.versions.retain(|version| self.table_of(&version.resource).is_none());
+            self.serve_versions(definition, None);
         }
         let since = self.now_text();
-        let condition = |kind: &str, reason: &str, message: &str| {
-            format!(
-                r#"{{"type":"{kind}","status":"True","lastTransitionTime":"{since}","reason":"{reason}","message":"{message}"}}"#
-            )
-        };
-        let mut names = String::new();
-        for (name, value) in [("plural", &resource.plural), ("kind", &resource.kind)] {
-            names.push_str(if names.is_empty() { "\"" } else { ",\"" });
-            names.push_str(name);
-            names.push_str("\":");
-            push_string(&mut names, value);
-        }
-        let mut version = String::new();
-        push_string(&mut version, &resource.version);
-        let status = format!(
-            r#"{{"conditions":[{},{}],"acceptedNames":{{{names}}},"storedVersions":[{version}]}}"#,
+        let condition = |kind: &str, reason: &str, message: &str| json!({"type": kind, "status": "True", "lastTransitionTime": since, "reason": reason, "message": message});
+        let conditions = [
             condition("NamesAccepted", "NoConflicts", "no conflicts found"),
             condition("Established", "InitialNamesAccepted", "the initial names have been accepted"),
-        );
+        ];
         let old = self.tables[self.crds()].get(key.as_str()).cloned().expect("the definition is stored");
         let mut draft = Draft::read(old.json()).expect("what is stored is JSON");
+        let spec = parse(draft.get("spec").unwrap_or_default().as_bytes()).expect("the spec was parsed before");
+        let status = json!({"conditions": conditions, "acceptedNames": spec["names"], "storedVersions": [storage]});
+        let status = status.to_string();
         draft.set("status", Some(&status));
         self.store(self.crds(), &draft);
     }
 
-    /// Applies the schema and subresources of an updated definition to later requests.
-    /// The version, kind and scope that it was created with stay.
-    pub(super) fn redefine(&mut self, definition: Definition, old: &StoredObject) {
-        let Some(at) = self.defined_by(old).filter(|_| !self.dry_run) else { return };
-        let table = &mut self.tables[at];
-        if (&table.shape.api_version, &table.shape.kind) == (&definition.shape.api_version, &definition.shape.kind) {
-            table.reshape(definition.shape, definition.status_subresource);
-        } else {
-            table.shape.other_versions = definition.shape.other_versions;
-            table.shape.other_versions.push(definition.resource.version.into());
+    /// Applies the versions, schemas and subresources of an updated definition to later requests.
+    pub(super) fn redefine(&mut self, new: &Draft<'_>, before: &Draft<'_>, old: &StoredObject) -> Result<(), Status> {
+        let (definition, previous) = (Definition::read(new)?, Definition::read(before)?);
+        self.warnings.extend(definition.warnings.iter().filter(|it| !previous.warnings.contains(it)).cloned());
+        let Some(at) = self.defined_by(old) else { return Ok(()) };
+        let (from, to) = (&self.tables[at].resource, &definition.versions[0].resource);
+        if (&from.kind, from.namespaced) != (&to.kind, to.namespaced) {
+            return Err(Status::bad_request(format!("the kind and scope of {from} cannot change")));
         }
+        if definition.has_webhook && from != to && !self.tables[at].objects().is_empty() {
+            return Err(Status::not_simulated(format_args!("webhook conversion of {from} to a new storage version")));
+        }
+        if !self.dry_run {
+            self.serve_versions(definition, Some(at));
+        }
+        Ok(())
     }
 
     /// Begins to delete a definition. Answers it as it is marked, also if it is gone by then.
@@ -252,7 +97,7 @@ impl Server {
         let is_it = |table: &Table| {
             !table.gone && table.shape.custom && table.resource.group == group && table.resource.plural == plural
         };
-        self.tables.iter().position(is_it)
+        self.tables.iter().position(|table| is_it(table) && table.view_of.is_none())
     }
 
     /// The definition of a table, if it waits until this is empty.
@@ -298,17 +143,7 @@ impl Server {
         for key in keys {
             self.commit(at, &key, None);
         }
-        let table = &mut self.tables[at];
-        table.gone = true;
-        let resource = table.resource.clone();
-        self.routes.remove(&super::route::of(&resource.group, &resource.version, &resource.plural));
-        let watches: Vec<_> = self.tables[at].watches.iter().copied().collect();
-        if watches.is_empty() {
-            self.tables[at].clear();
-        }
-        for id in watches {
-            self.end_watch(id, WatchEnd::Clean);
-        }
+        self.versions_of(at).into_iter().for_each(|table| self.drop_table(table));
     }
 
     /// The status of a definition with another condition `Terminating`.

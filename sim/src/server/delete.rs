@@ -192,6 +192,11 @@ impl Server {
         let options = DeleteOptions::parse(request)?;
         self.dry_run |= options.dry_run;
         let old = self.find(target)?;
+        if self.tables[target.table].shape.builtin_name() == "core.Namespace"
+            && matches!(&*target.name, "default" | "kube-public" | "kube-system")
+        {
+            return Err(Status::forbidden(&self.by_plural(target), "this namespace may not be deleted"));
+        }
         options.check(&old, &self.by_kind(target))?;
         let answers_object = answers_with_object(&self.tables[target.table].resource);
         let (status, text) = match self.delete_object(target.table, &old, &options) {
@@ -254,6 +259,9 @@ impl Server {
                 draft.deleted = now;
             }
             draft.grace = Some(0);
+            if self.tables[at].shape.builtin_name() == "core.Namespace" {
+                draft.set("status", Some(r#"{"phase":"Terminating"}"#));
+            }
         }
         let before = Draft::read(old.json()).expect("what is stored is JSON");
         let marked = if draft.same_object(&before) { Arc::clone(old) } else { self.store(at, &draft) };
@@ -331,7 +339,7 @@ impl Server {
         if at == self.crds() {
             self.retire(old);
         } else if self.tables[at].shape.custom {
-            self.clean_up(at);
+            self.clean_up(self.storage_of(at));
         }
     }
 

@@ -1,8 +1,9 @@
-//! Discovery (`/api`, `/apis`) and the OpenAPI documents that kubectl reads.
+//! Discovery (`/version`, `/api`, `/apis`) and the OpenAPI documents that kubectl reads.
 
 use super::{Answer, Server, patch};
 use crate::table::Table;
 use serde_json::{Value, json};
+use std::cmp::Reverse;
 
 /// An OpenAPI v2 document without types, as protobuf. kubectl insists on one before it applies a `List`.
 const OPENAPI_V2: &str = "\x0a\x032.0";
@@ -11,6 +12,11 @@ impl Server {
     /// The document at `path`, if it is a discovery path of something that is served.
     pub(super) fn discover(&self, path: &str) -> Option<Answer> {
         let document = match *path.trim_matches('/').split('/').collect::<Vec<_>>() {
+            ["version"] => json!({
+                "major": "1", "minor": "36", "emulationMajor": "1", "emulationMinor": "36",
+                "minCompatibilityMajor": "1", "minCompatibilityMinor": "35", "gitVersion": "v1.36.1", "gitCommit": "",
+                "gitTreeState": "", "buildDate": "1970-01-01T00:00:00Z", "goVersion": "", "compiler": "", "platform": "",
+            }),
             ["api"] => json!({"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []}),
             ["apis"] => {
                 let names = distinct(self.served().map(|table| &*table.resource.group).filter(|name| !name.is_empty()));
@@ -39,10 +45,6 @@ impl Server {
         Some(Answer::Json { status: 200, text: document.to_string() })
     }
 
-    pub(super) fn served(&self) -> impl Iterator<Item = &Table> {
-        self.tables.iter().filter(|table| !table.gone)
-    }
-
     fn served_in(&self, api_version: &str) -> Option<Vec<&Table>> {
         let tables: Vec<&Table> = self.served().filter(|table| table.shape.api_version == api_version).collect();
         (!tables.is_empty()).then_some(tables)
@@ -51,9 +53,22 @@ impl Server {
     fn group(&self, name: &str) -> Option<Value> {
         let version =
             |table: &Table| json!({"groupVersion": table.shape.api_version, "version": table.resource.version});
-        let versions = distinct(self.served().filter(|table| table.resource.group == name).map(version));
+        let mut tables: Vec<&Table> = self.served().filter(|table| table.resource.group == name).collect();
+        tables.sort_by_key(|table| (table.shape.needs_webhook, preference(&table.resource.version)));
+        let versions = distinct(tables.into_iter().map(version));
         Some(json!({"name": name, "versions": versions, "preferredVersion": versions.first()?}))
     }
+}
+
+/// Sorts versions as Kubernetes prefers them: v2, v1, v1beta2, v1beta1, v1alpha1, then other names alphabetically.
+fn preference(version: &str) -> impl Ord + use<> {
+    let rank = version.strip_prefix('v').and_then(|rest| {
+        let mut stages = ["alpha", "beta"].into_iter().enumerate();
+        let (stage, (major, minor)) =
+            stages.find_map(|(stage, name)| Some((stage, rest.split_once(name)?))).unwrap_or((2, (rest, "0")));
+        Some((stage, major.parse::<u64>().ok()?, minor.parse::<u64>().ok()?))
+    });
+    (Reverse(rank), version.to_owned())
 }
 
 fn resource_list(api_version: &str, tables: &[&Table]) -> Value {

@@ -27,13 +27,21 @@ impl Server {
     /// Objects whose owners are all gone are deleted, and foreground and orphan deletions are completed. Collection
     /// runs right after the write that causes it, so create owners before their dependents.
     pub fn enable_garbage_collection(&mut self) {
+        self.index_owners();
+        self.settle();
+    }
+
+    /// Starts a new collector that knows every object.
+    pub(super) fn index_owners(&mut self) {
         self.collector = Some(Collector::default());
         for at in 0..self.tables.len() {
+            if self.tables[at].view_of.is_some() {
+                continue;
+            }
             for object in Arc::clone(self.tables[at].objects()).values() {
                 self.track_owners(at, object.key(), Some(object));
             }
         }
-        self.settle();
     }
 
     /// Notes a write that is about to be committed, and queues the objects that it may affect.
@@ -148,7 +156,7 @@ impl Server {
             (true, namespace) => namespace,
             (false, _) => "",
         };
-        Some((at, Key::new(namespace, text(&reference["name"]))))
+        Some((self.storage_of(at), Key::new(namespace, text(&reference["name"]))))
     }
 }
 

@@ -18,13 +18,18 @@ impl Server {
     pub fn call(&mut self, request: &HttpRequest) -> Result<String, Status> {
         let answer = self.route(request);
         self.dry_run = false;
+        self.keep_warnings();
+        self.settle();
+        if let Answer::Json { text, .. } = answer? { Ok(text) } else { Err(Status::not_found()) }
+    }
+
+    /// Keeps the warnings of a write that has no HTTP response.
+    pub(super) fn keep_warnings(&mut self) {
         for warning in self.warnings.drain(..) {
             if self.call_warnings.len() < MAX_CALL_WARNINGS && !self.call_warnings.contains(&warning) {
                 self.call_warnings.push(warning);
             }
         }
-        self.settle();
-        if let Answer::Json { text, .. } = answer? { Ok(text) } else { Err(Status::not_found()) }
     }
 
     pub(crate) fn take_call_warnings(&mut self) -> Vec<String> {

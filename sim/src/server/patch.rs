@@ -1,9 +1,10 @@
 //! PATCH requests: merge patch, JSON patch, strategic merge patch and server-side apply.
 
-use super::prepare::{WriteOptions, parse, split_managed};
+use super::prepare::{WriteOptions, empty_object, parse, split_managed};
 use super::route::Target;
 use super::write::Replace;
 use super::{Answer, MAX_BODY, Server};
+use crate::definition;
 use crate::message::HttpRequest;
 use crate::object::dense;
 use crate::patch::fields::Changes;
@@ -51,8 +52,9 @@ impl Server {
         let (schema, now) = (self.tables[target.table].shape.schema(), self.now_text());
         let mut managers = Managers::decode(&managed);
         if managers.is_empty() {
+            let empty = if stored.is_some() { empty_object(schema) } else { json!({}) };
             let first = Manager { name: "before-first-apply".into(), ..options.manager(false) };
-            managers.update(first, Changes::between(&json!({}), &live, schema), &now);
+            managers.update(first, Changes::between(&empty, &live, schema), &now);
         }
         let mut merged = managers.apply(options.manager(true), &live, &config, schema, options.force, &now)?;
         options.applied = Some(managers);
@@ -88,6 +90,13 @@ impl Server {
         check(&pruned, None, table.shape.schema(), "", &mut causes);
         if let Some(why) = causes.iter().find_map(Cause::type_error) {
             return Err(untyped(&config, why));
+        }
+        if target.table == self.crds() {
+            let misfits = definition::fields::prune(&mut pruned);
+            let unknown = misfits.unknown.first().map(|path| format!(".{path}: field not declared in schema"));
+            if let Some(why) = misfits.mistyped.or(unknown) {
+                return Err(untyped(&config, &why));
+            }
         }
         self.read_draft(target, &pruned.to_string())?;
         if !config["metadata"].is_object() {

@@ -3,6 +3,7 @@
 
 use super::Server;
 use super::route::Target;
+use crate::definition;
 use crate::kinds;
 use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject};
@@ -10,7 +11,7 @@ use crate::patch::fields::Changes;
 use crate::patch::managers::{Manager, Managers};
 use crate::schema::check::check;
 use crate::schema::normalize::{fill_defaults, prune};
-use crate::schema::take;
+use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
 use informer_core::wire::query_pairs;
 use serde_json::{Value, json};
@@ -89,6 +90,13 @@ pub(super) fn parse(json: &[u8]) -> Result<Value, Status> {
     serde_json::from_slice(json).map_err(|error| Status::bad_request(format!("error decoding JSON: {error}")))
 }
 
+/// An object before its first write. No manager owns its fields.
+pub(super) fn empty_object(schema: Schema<'_>) -> Value {
+    let mut object = json!({});
+    kinds::status::fill_zeros(&mut object, schema);
+    object
+}
+
 impl Server {
     /// Returns the JSON to store in place of `draft`.
     pub(super) fn prepare(
@@ -114,7 +122,7 @@ impl Server {
             let mut managers = Managers::decode(if inherits { &old_managed } else { &sent_managed });
             // An object without managers is not tracked until it is first applied.
             if !managers.is_empty() || (old.is_none() && !anonymous) {
-                let mut changes = Changes::between(old.unwrap_or(&json!({})), &new, schema);
+                let mut changes = Changes::between(old.unwrap_or(&empty_object(schema)), &new, schema);
                 if table.status_subresource && !target.is_status() {
                     changes.written.retain(|path| path[0] != "f:status");
                 }
@@ -122,8 +130,10 @@ impl Server {
             }
             managers
         });
-        if shape.builtin_name() == "core.Service" {
-            kinds::allocate_address(&mut new, old, self.version + 1);
+        match shape.builtin_name() {
+            "core.Service" => kinds::allocate_address(&mut new, old, self.version + 1),
+            "core.Namespace" => kinds::complete_namespace(&mut new, old),
+            _ => {}
         }
         self.validate(target, &new, old)?;
 
@@ -162,6 +172,14 @@ impl Server {
             unknown
         };
         let mut unknown = normalize(new);
+        if target.table == self.crds() && !target.is_status() {
+            let misfits = definition::fields::prune(new);
+            if let Some(why) = misfits.mistyped {
+                return Err(self.undecodable(target, &why));
+            }
+            unknown.extend(misfits.unknown);
+            definition::set_defaults(new);
+        }
         if let Some(old) = old {
             // `Server::put` stores objects without defaults. Adding them later must not count as a change of the spec.
             let mut normal = old.clone();
@@ -196,7 +214,11 @@ impl Server {
             if let Some(why) = causes.iter().find_map(Cause::type_error) {
                 return Err(self.undecodable(target, why));
             }
-            causes = kinds::validate(shape.builtin_name(), new, old);
+            causes = if target.table == self.crds() && !target.is_status() {
+                definition::validate::all(new, old)
+            } else {
+                kinds::validate(shape.builtin_name(), new, old)
+            };
         }
         if causes.is_empty() { Ok(()) } else { Err(Status::invalid(&self.by_kind(target), causes)) }
     }

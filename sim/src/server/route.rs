@@ -56,13 +56,8 @@ impl Server {
             let text = format!("Request entity too large: limit is {MAX_BODY}");
             return Err(Status::new(413, "RequestEntityTooLarge", text));
         }
-        match request.path.as_str() {
-            "/healthz" | "/livez" | "/readyz" => return Ok(Answer::Text { status: 200, text: "ok" }),
-            "/version" => {
-                let text = r#"{"major":"1","minor":"36","gitVersion":"v1.36.1"}"#.into();
-                return Ok(Answer::Json { status: 200, text });
-            }
-            _ => {}
+        if matches!(request.path.as_str(), "/healthz" | "/livez" | "/readyz") {
+            return Ok(Answer::Text { status: 200, text: "ok" });
         }
         if let Some(document) = self.discover(&request.path) {
             return if request.method == "GET" { Ok(document) } else { Err(Status::method_not_allowed()) };
@@ -149,13 +144,13 @@ impl Server {
         }
         let [plural, rest @ ..] = rest else { return Err(Lost::Page) };
         let Some(&table) = self.routes.get(&of(group, version, plural)) else {
-            let mut same = self.served().filter(|it| it.resource.group == group && it.resource.plural == *plural);
-            if same.any(|table| table.shape.other_versions.iter().any(|other| other == version)) {
-                return Err(Lost::Refused(Status::not_simulated("a CRD version other than the first storage version")));
+            if crate::common::is_computed(group, plural) {
+                return Err(Lost::Refused(Status::not_simulated(format_args!("the resource {plural}"))));
             }
             let served = |table: &Table| !table.gone && !table.shape.custom && table.resource.group == group;
             return Err(if self.tables.iter().any(served) { Lost::Resource } else { Lost::Page });
         };
+        self.check_convertible(table).map_err(Lost::Refused)?;
         target.table = table;
         let table = &self.tables[table];
         match rest {
@@ -191,6 +186,7 @@ fn is_real_subresource(plural: &str, subresource: &str) -> bool {
         (plural, subresource),
         ("pods", "attach" | "binding" | "ephemeralcontainers" | "exec" | "log" | "portforward" | "resize")
             | ("pods" | "nodes" | "services", "proxy")
+            | ("certificatesigningrequests", "approval")
             | ("namespaces", "finalize")
             | ("replicationcontrollers", "scale")
             | ("serviceaccounts", "token")

@@ -1,14 +1,17 @@
 //! Creates and updates, from requests and from [`Server::put`].
 
-use super::prepare::WriteOptions;
+use super::prepare::{WriteOptions, parse};
 use super::route::Target;
-use super::{Answer, Server, crd};
+use super::{Answer, Server};
+use crate::definition::{self, Definition};
+use crate::kinds;
 use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject, dense};
 use crate::query::version_of_object;
 use crate::status::{Cause, Named, Status};
 use crate::validate::Rules;
 use informer_core::object::{Key, Resource};
+use informer_core::rng::Rng;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -117,10 +120,19 @@ impl Server {
         if table.shape.generations {
             draft.generation = None;
         }
-        let definition = (target.table == self.crds()).then(|| crd::new_status(draft.get("spec")));
+        let status = match table.shape.builtin_name() {
+            _ if target.table == self.crds() => Some(definition::initial_status()),
+            "" => None,
+            _ if !table.status_subresource => None,
+            kind => Some(kinds::status::initial(kind, &parse(text.as_bytes())?, &self.now_text())),
+        };
+        let status = status.map(|status| status.to_string());
         if table.status_subresource {
-            let pod = table.resource.group.is_empty() && table.resource.plural == "pods";
-            draft.set("status", if pod { Some(r#"{"phase":"Pending"}"#) } else { definition.as_deref() });
+            draft.set("status", status.as_deref());
+        }
+        // The name must be known before the defaults, because a Namespace has it as a label.
+        if draft.name.is_empty() && !draft.generate_name.is_empty() {
+            self.generate_name(target, &mut draft);
         }
         let text = self.prepare(target, &draft, None, options)?;
         let mut text = self.insert(target, self.read_draft(target, &text)?)?.json().to_owned();
@@ -149,18 +161,20 @@ impl Server {
             let why = "create not allowed while custom resource definition is terminating";
             return Err(Status::forbidden(&self.by_plural(target), why));
         }
-        let definition = if target.table == self.crds() { Some(crd::Definition::read(&draft)?) } else { None };
+        let definition = if target.table == self.crds() { Some(Definition::read(&draft)?) } else { None };
         if draft.uid.is_empty() {
-            draft.uid = self.new_uid();
+            draft.uid = new_uid(&mut self.rng);
         }
         if draft.created.is_empty() {
             draft.created = self.now_text();
         }
         let shape = &self.tables[target.table].shape;
-        if shape.generations && draft.generation.is_none() && (shape.custom || draft.get("spec").is_some()) {
+        let counts = shape.custom || shape.has_trait("generation") || draft.get("spec").is_some();
+        if shape.generations && draft.generation.is_none() && counts {
             draft.generation = Some(1);
         }
         let object = self.store(target.table, &draft);
+        self.warnings.extend(definition.iter().flat_map(|it| it.warnings.clone()));
         if let Some(definition) = definition.filter(|_| !self.dry_run) {
             self.establish(&key, definition);
         }
@@ -185,19 +199,6 @@ impl Server {
         }
     }
 
-    fn new_uid(&mut self) -> String {
-        // Version 4, variant 1.
-        let (high, low) = (self.rng.next() & !0xf000 | 0x4000, self.rng.next() & !(3 << 62) | 1 << 63);
-        format!(
-            "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
-            high >> 32,
-            high >> 16 & 0xffff,
-            high & 0xffff,
-            low >> 48,
-            low & 0xffff_ffff_ffff
-        )
-    }
-
     pub(super) fn update(
         &mut self,
         target: &Target,
@@ -205,9 +206,7 @@ impl Server {
         options: WriteOptions,
     ) -> Result<Answer, Status> {
         let text = self.body_text(target, &request.body)?;
-        let kind = self.tables[target.table].shape.builtin_name();
-        let creates =
-            matches!(kind, "coordination.Lease" | "core.Endpoints" | "core.Event" | "events.Event" | "core.Service");
+        let creates = self.tables[target.table].shape.has_trait("upsert");
         if !creates || target.is_status() || self.find(target).is_ok() {
             return self.replace(target, &text, Replace::ByPut, options);
         }
@@ -284,7 +283,7 @@ impl Server {
 
     fn rules(&self, target: &Target) -> Rules {
         let table = &self.tables[target.table];
-        Rules::of(&table.resource, table.shape.custom)
+        Rules::of(&table.resource, &table.shape)
     }
 
     /// Stores a new version of an object, unless nothing changed, or takes it away if it only waited for its finalizers and
@@ -303,8 +302,8 @@ impl Server {
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
         }
-        if target.table == self.crds() {
-            self.redefine(crd::Definition::read(&draft)?, old);
+        if target.table == self.crds() && !draft.same_spec(before) {
+            self.redefine(&draft, before, old)?;
         }
         let shape = &self.tables[target.table].shape;
         draft.created.clone_from(&before.created);
@@ -345,6 +344,7 @@ impl Server {
     /// and 409 if an object with the same name and another uid exists.
     pub fn put(&mut self, resource: &Resource, json: &str) -> Result<u64, Status> {
         let table = self.table_of(resource).ok_or_else(|| Status::unregistered(resource))?;
+        self.check_convertible(table)?;
         let mut target = Target { table, ..Target::default() };
         let text = self.body_text(&target, json.as_bytes())?;
         let mut draft = self.read_typed(&target, &text)?;
@@ -378,6 +378,7 @@ impl Server {
                 self.overwrite(&target, draft, &before, &old)?
             }
         };
+        self.keep_warnings();
         self.settle();
         let is_there = self.tables[table].get(key.as_str()).is_some();
         Ok(if is_there { object.version() } else { self.version })
@@ -398,4 +399,17 @@ fn check_name(target: &Target, draft: &Draft<'_>) -> Result<(), Status> {
         )));
     }
     Ok(())
+}
+
+pub(super) fn new_uid(rng: &mut Rng) -> String {
+    // Version 4, variant 1.
+    let (high, low) = (rng.next() & !0xf000 | 0x4000, rng.next() & !(3 << 62) | 1 << 63);
+    format!(
+        "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
+        high >> 32,
+        high >> 16 & 0xffff,
+        high & 0xffff,
+        low >> 48,
+        low & 0xffff_ffff_ffff
+    )
 }

@@ -101,7 +101,7 @@ fn a_crd_without_the_status_subresource_treats_status_as_a_plain_field() {
     let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"status": status}}});
     let crd = json!({"metadata": {"name": "gs.a.b"}, "spec": {
         "group": "a.b", "scope": "Cluster", "names": {"plural": "gs", "kind": "G"},
-        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}, {"name": "v2", "served": true}],
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
     }});
     world.send("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd.to_string());
     world.send("POST", "/apis/a.b/v1/gs", r#"{"kind": "G", "metadata": {"name": "g"}}"#);
@@ -109,7 +109,6 @@ fn a_crd_without_the_status_subresource_treats_status_as_a_plain_field() {
     let answer = world.send("PATCH", "/apis/a.b/v1/gs/g", r#"{"status": {"n": 2, "unknown": 3}}"#);
     assert_eq!((answer.meta("generation"), &answer.json()["status"]), (json!(2), &json!({"n": 2, "d": 1})));
     assert_eq!(world.send("PATCH", "/apis/a.b/v1/gs/g", r#"{"status": {"n": "x"}}"#).status, 422);
-    assert!(world.get("/apis/a.b/v2/gs").refusal().contains("other than the first storage version is not simulated"));
 }
 
 #[test]

@@ -297,7 +297,8 @@ fn direct_deletions_respect_finalizers_and_nothing_else() {
 fn a_definition_waits_for_its_objects_and_for_its_own_finalizers() {
     let mut world = World::new(Config::default());
     let definition = r#"{"metadata":{"name":"gadgets.example.com","finalizers":["example.com/hold"]},"spec":{"group":"example.com",
-        "scope":"Namespaced","names":{"plural":"gadgets","kind":"Gadget"},"versions":[{"name":"v1","served":true,"storage":true}]}}"#;
+        "scope":"Namespaced","names":{"plural":"gadgets","kind":"Gadget"},"versions":[{"name":"v1","served":true,"storage":true,
+        "schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}"#;
     let gadgets = "/apis/example.com/v1/namespaces/n/gadgets";
     let gadget = |name: &str, rest: &str| {
         format!(r#"{{"apiVersion":"example.com/v1","kind":"Gadget","metadata":{{"name":"{name}"{rest}}}}}"#)

@@ -1,6 +1,9 @@
 //! What clients see of the simulated API server: lists, watches and writes in virtual time, a model, and loopback HTTP.
 
 mod apply;
+mod builtins;
+mod cases;
+mod definitions;
 mod delete;
 mod faults;
 mod garbage;

@@ -1,6 +1,7 @@
 //! Requests that no client in its senses sends: each is answered, nothing that was stored is broken by it, and what is
 //! stored can be read by whoever lists it.
 
+use crate::cases;
 use crate::support::*;
 use informer_core::object::{ObjectMeta, Resource};
 use informer_sim::{Config, HttpRequest, Options};
@@ -62,7 +63,7 @@ fn object() -> impl Strategy<Value = Value> {
 fn definition() -> impl Strategy<Value = Value> {
     let version = members(&["name", "served", "storage", "subresources", "selectableFields"]);
     let version = (version, select(&["v1", "v1\"", "v1/x", "", "v2"][..])).prop_map(|(odd, name)| {
-        let mut version = json!({"name": name, "served": true, "storage": true});
+        let mut version = cases::version(name, true, json!({"type": "object"}));
         if odd["selectableFields"].is_string() {
             version["selectableFields"] = json!([{"jsonPath": odd["selectableFields"]}]);
         }
@@ -144,8 +145,9 @@ proptest! {
 }
 
 fn gadgets(plural: &str, group: &str, kind: &str, version: &str) -> String {
-    json!({"metadata": {"name": format!("{plural}.{group}")}, "spec": {"group": group, "scope": "Namespaced",
-        "names": {"plural": plural, "kind": kind}, "versions": [{"name": version, "served": true, "storage": true}]}})
+    let annotations = json!({"api-approved.kubernetes.io": "unapproved"});
+    json!({"metadata": {"name": format!("{plural}.{group}"), "annotations": annotations}, "spec": {"group": group, "scope": "Namespaced",
+        "names": {"plural": plural, "kind": kind}, "versions": [cases::version(version, true, json!({"type": "object"}))]}})
     .to_string()
 }
 
@@ -172,8 +174,10 @@ fn a_definition_may_not_name_what_cannot_stand_in_a_path_or_an_object() {
         let refused = world.send("PATCH", &target, &patch(spec));
         assert!(matches!(refused.status, 400 | 422), "{}", refused.text());
     }
-    // Another version is none that is served here, and what is served goes with the definition all the same.
-    let v2 = json!({"versions": [{"name": "v2", "served": true, "storage": true}]});
+    // The old storage version goes with the definition too.
+    let versions =
+        [("v1", false), ("v2", true)].map(|(name, storage)| cases::version(name, storage, json!({"type": "object"})));
+    let v2 = json!({"versions": versions});
     assert_eq!(world.send("PATCH", &target, &patch(v2)).status, 200);
     world.send("DELETE", &target, "");
     assert_eq!(world.get("/apis/example.com/v1/gadgets").status, 404);

@@ -342,7 +342,9 @@ fn direct_writes_are_checked_too() {
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const GADGETS: &str = r#"{"metadata":{"name":"gadgets.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
     "names":{"plural":"gadgets","kind":"Gadget"},
-    "versions":[{"name":"v1","served":true,"storage":true,"subresources":{"status":{}},"selectableFields":[{"jsonPath":".spec.color"}]}]}}"#;
+    "versions":[{"name":"v1","served":true,"storage":true,"subresources":{"status":{}},"selectableFields":[{"jsonPath":".spec.color"}],
+    "schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true,
+    "properties":{"spec":{"type":"object","properties":{"color":{"type":"string"}}}}}}}]}}"#;
 
 #[test]
 fn a_definition_serves_its_resource_until_it_is_deleted() {
@@ -392,8 +394,7 @@ fn a_bad_definition_is_refused() {
     let mut world = World::new(Config::default());
     let refusal = world.send("POST", CRDS, r#"{"metadata":{"name":"x.example.com"},"spec":{"group":"example.com"}}"#);
     assert_eq!(refusal.status, 422);
-    for field in ["spec.names.plural: Required value", "spec.scope: Unsupported value", "metadata.name: Invalid value"]
-    {
+    for field in ["spec.names.plural: Required value", "spec.scope: Required value", "metadata.name: Invalid value"] {
         assert!(refusal.refusal().contains(field), "{}", refusal.refusal());
     }
     assert_eq!(world.server.resources().count(), 4);

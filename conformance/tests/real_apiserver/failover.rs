@@ -231,8 +231,8 @@ fn read_own_writes_sees_an_eviction_and_a_collection_delete() {
         let (pods, count) = (cx.client().api::<Pod>(), cx.lister().len());
         sender.send(count)?;
         match count {
-            3 => _ = pods.evict(&key, DeleteOptions::default())?,
-            2 => _ = pods.delete_collection(key.namespace(), &ListOptions::default(), DeleteOptions::default())?,
+            3 => pods.evict(&key, DeleteOptions::default())?,
+            2 => pods.delete_collection(key.namespace(), &ListOptions::default(), DeleteOptions::default())?,
             _ => return Ok(Outcome::done()),
         }
         Ok(Outcome::requeue_after(Duration::ZERO))

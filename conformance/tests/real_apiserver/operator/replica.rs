@@ -52,7 +52,7 @@ fn child_process() {
     let (Ok(identity), Ok(kubeconfig)) = (env::var("REPLICA_IDENTITY"), env::var("REPLICA_KUBECONFIG")) else { return };
     let config = Config::from_kubeconfig(kubeconfig, None).unwrap();
     let namespace = config.namespace.clone();
-    let secrets = InformerSpec::<Secret>::new().namespace(&namespace);
+    let secrets = InformerSpec::<Secret>::new().namespace(&namespace).without_managed_fields();
     let election =
         LeaderElection::new("app-operator").identity(&identity).timing(LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD);
     let options =

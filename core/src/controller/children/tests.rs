@@ -62,7 +62,7 @@ fn metadata(json: &Value) -> ObjectMeta {
 #[test]
 fn marker_format_and_hash_are_stable() {
     let spec = json!({"spec": {"b": [1, true, "x", 0.5], "a": {}}});
-    assert_eq!(marker(&desired(child(spec.clone()))), "1 u HASH prune my operator");
+    assert_eq!(marker(&desired(child(spec.clone()))), "1 u a524d67dee023481 prune my operator");
     let copied = json!({"metadata": {"name": "c", "uid": "old"}, "spec": {"a": {}, "b": [1.0, true, "x", 0.5], "c": null}, "status": {}});
     assert_eq!(marker(&desired(child(copied))), marker(&desired(child(spec.clone()))));
     assert_eq!(marker(&desired(child(spec).create_only().keep())), "1 u 0000000000000000 keep my operator");

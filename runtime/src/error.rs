@@ -365,7 +365,7 @@ mod tests {
             Error::Context(_) => 15,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=14).collect());
+        assert_eq!(seen, (0..=15).collect());
         all
     }
 

@@ -26,6 +26,7 @@ pub(crate) struct Plugin {
     finished: Signal,
 }
 
+#[cfg_attr(shuttle, expect(clippy::large_enum_variant, reason = "only shuttle's mutex is large"))]
 pub(crate) enum Source {
     Exec(Exec),
     Oidc(Oidc),

@@ -3,6 +3,7 @@
 use crate::{Refusal, exit};
 use clap::Args;
 use informer_core::Resource;
+use informer_sim::__private::{is_registered, new_cluster};
 use informer_sim::fill::{Churn, Fill};
 use informer_sim::serve::Served;
 use informer_sim::{Config, Options as SimOptions};
@@ -79,12 +80,12 @@ fn kubeconfig(url: &str) -> String {
 }
 
 pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
-    let mut server = informer_sim::__private::new_cluster(Config { seed: options.seed, ..Config::default() });
+    let mut server = new_cluster(Config { seed: options.seed, ..Config::default() });
     if options.garbage_collect {
         server.enable_garbage_collection();
     }
     for resource in &options.customs {
-        if server.resources().any(|served| served == resource) {
+        if is_registered(&server, resource) {
             return Err(format!("--custom {resource} is already served").into());
         }
         server.register(resource.clone(), SimOptions { custom: true, status_subresource: true });

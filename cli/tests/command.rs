@@ -6,6 +6,8 @@ mod environment;
 #[path = "command/kubectl.rs"]
 mod kubectl;
 
+#[path = "command/serve.rs"]
+mod serve;
 #[path = "command/watch.rs"]
 mod watch;
 

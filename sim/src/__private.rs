@@ -9,6 +9,11 @@ pub fn new_cluster(config: Config) -> Server {
     Server::new_cluster(config)
 }
 
+/// True if [`Server::register`] would panic because it cannot replace this resource.
+pub fn is_registered(server: &Server, resource: &Resource) -> bool {
+    server.is_registered(resource)
+}
+
 /// Like [`Server::resources`], but with one version of each resource, so that each object is listed once.
 pub fn stored_resources(server: &Server) -> impl Iterator<Item = &Resource> {
     server.stored_resources()

@@ -61,7 +61,7 @@ impl Definition {
             let status_subresource = !version["subresources"]["status"].is_null();
             versions.push(Version { resource, shape, status_subresource, served: version["served"] == true });
         }
-        let advice = "test on a real API server (set KUBEBUILDER_ASSETS for informer-testkit)";
+        let advice = "test on a real API server (in informer-testkit, set INFORMER_TEST_SERVER=real)";
         let mut warnings = Vec::new();
         if used.iter().any(|version| has_cel_rules(&version["schema"]["openAPIV3Schema"])) {
             warnings.push(format!(

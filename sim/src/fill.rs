@@ -101,7 +101,7 @@ impl Fill {
             .or_else(|| server.resources().find(|resource| resource.plural == name.as_str()))
             .cloned()
             .ok_or_else(|| {
-                let served: Vec<String> = server.resources().map(ToString::to_string).collect();
+                let served: Vec<String> = server.stored_resources().map(ToString::to_string).collect();
                 FillError(format!("{name:?} is not served; served are {}", served.join(", ")))
             })?;
         let mut rng = Rng::derive(seed, name);

@@ -41,7 +41,7 @@
 //!
 //! A deleted object with finalizers is marked, and is removed by the update that removes the last of them.
 //! Metadata is checked as the real server checks it: names, labels,
-//! annotations, finalizers, owner references.
+//! annotations, finalizers, owner references. So are CRDs, but their CEL rules only cause a warning.
 //!
 //! Only the API server is simulated: there is no scheduler, kubelet, admission or authorization. Garbage collection is
 //! [optional](Server::enable_garbage_collection). Namespaces need not exist, and deleting one leaves its objects. A deleted Pod

@@ -235,6 +235,10 @@ impl Server {
         tables.into_iter()
     }
 
+    pub(crate) fn is_registered(&self, resource: &Resource) -> bool {
+        self.table_of(resource).is_some_and(|at| !self.replaceable.contains(&at))
+    }
+
     /// Whether a resource is served as a custom one.
     pub(crate) fn is_custom(&self, resource: &Resource) -> bool {
         self.table_of(resource).is_some_and(|table| self.tables[table].shape.custom)

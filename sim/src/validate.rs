@@ -54,8 +54,7 @@ impl Rules {
             ("rbac.authorization.k8s.io", _) => NameRule::PathSegment,
             ("apiregistration.k8s.io", "apiservices")
             | ("certificates.k8s.io", "certificatesigningrequests")
-            | ("networking.k8s.io", "ipaddresses")
-            | ("storage.k8s.io", "csidrivers") => NameRule::PathSegment,
+            | ("networking.k8s.io", "ipaddresses") => NameRule::PathSegment,
             ("", "namespaces" | "services") => NameRule::Label,
             _ => NameRule::Subdomain,
         };

@@ -16,7 +16,7 @@ pub(crate) type State = BTreeMap<String, Vec<Fields>>;
 
 /// The resources that count. Events and Leases are written in the background, and differ between correct runs.
 pub(crate) fn resources(server: &Server) -> impl Iterator<Item = &Resource> {
-    server.resources().filter(|resource| !informer_sim::is_background(resource))
+    informer_sim::__private::stored_resources(server).filter(|resource| !informer_sim::is_background(resource))
 }
 
 /// Stable replacements for the uids and generated names of existing objects.

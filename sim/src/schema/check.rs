@@ -90,6 +90,15 @@ fn check_alternatives(value: &Value, schema: Schema<'_>, path: &str, causes: &mu
 }
 
 fn check_number(number: f64, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
+    if let Some(step) = schema.0["multipleOf"].as_f64().filter(|&step| step > 0.0) {
+        // The tolerance accepts 0.3 as a multiple of 0.1.
+        if (number / step - (number / step).round()).abs() > 1e-6 {
+            causes.push(should(path, number, format!("be a multiple of {step}")));
+        }
+    }
+    if schema.text("format") == "int32" && schema.text("type") == "integer" && f64::from(number as i32) != number {
+        causes.push(should(path, number, "be of type integer with format int32".into()));
+    }
     for (keyword, exclusive, word, sign) in
         [("minimum", "exclusiveMinimum", "greater", 1.0), ("maximum", "exclusiveMaximum", "less", -1.0)]
     {

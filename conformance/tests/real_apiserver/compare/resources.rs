@@ -41,7 +41,7 @@ fn list(value: &Value) -> &[Value] {
 fn verdict(response: &Answer) -> Value {
     let body = response.json();
     let causes = list(&body["details"]["causes"]).iter().map(|it| format!("{} {}", it["field"], it["reason"]));
-    // A real server repeats errors about versions under these names.
+    // A real server repeats errors about the storage version under this name.
     let causes = causes.filter(|it| !it.starts_with(r#""status.storedVersions""#));
     json!([response.status, causes.collect::<BTreeSet<_>>()])
 }

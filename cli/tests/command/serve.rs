@@ -8,7 +8,7 @@ use std::time::SystemTime;
 fn serve_starts_with_a_default_namespace_created_now() {
     let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let before = now();
-    let mut served = Running::start(&["serve", "--custom", "controllerrevisions.v1.apps=ControllerRevision"]);
+    let mut served = Running::start(&["serve", "--custom", "resourceclaims.v1.resource.k8s.io=ResourceClaim"]);
     let url = served.line().replace("listening on ", "");
     let mut watch = Running::start(&["watch", "namespaces", "--server", &url, "--output", "json", "--objects"]);
     let add = std::iter::repeat_with(|| watch.json()).find(|line| line["type"] == "add" || line["type"] == "synced");
@@ -19,8 +19,8 @@ fn serve_starts_with_a_default_namespace_created_now() {
 }
 
 #[test]
-fn serve_refuses_a_custom_resource_in_place_of_a_common_one() {
-    let (code, _, error) = finished(&["serve", "--custom", "deployments.v1.apps=Other"]);
+fn serve_refuses_the_same_custom_resource_twice() {
+    let (code, _, error) = finished(&["serve", "--custom", "things.v1.a.b=Thing", "--custom", "things.v1.a.b=Other"]);
     assert_eq!(code, Some(2));
-    assert!(error.contains("--custom deployments.apps is already served"), "{error}");
+    assert!(error.contains("--custom things.a.b is already served"), "{error}");
 }

@@ -371,7 +371,7 @@ fn answers_with_object(resource: &Resource) -> bool {
                 | "serviceaccounts"
                 | "services"
         ),
-        "storage.k8s.io" | "resource.k8s.io" => true,
+        "storage.k8s.io" | "resource.k8s.io" => resource.plural != "csistoragecapacities",
         _ => false,
     }
 }

@@ -140,8 +140,14 @@ fn crd_versions_are_served_alike() {
 /// Each built-in resource that can be watched, with the path of its API version.
 fn stored_resources(server: &Endpoint) -> Vec<(String, Value)> {
     let groups = server.must("GET", "/apis", "");
-    let versions = list(&groups["groups"]).iter().flat_map(|group| list(&group["versions"]));
-    let versions = versions.map(|it| it["groupVersion"].as_str().unwrap()).filter(|it| !it.contains("example.com"));
+    let crds = server.must("GET", CRDS, "");
+    // The group of a CRD that another test has just deleted may still be listed.
+    let is_custom = |group: &Value| {
+        group["name"].as_str().unwrap().ends_with("example.com")
+            || list(&crds["items"]).iter().any(|crd| crd["spec"]["group"] == group["name"])
+    };
+    let builtin = list(&groups["groups"]).iter().filter(|group| !is_custom(group));
+    let versions = builtin.flat_map(|group| list(&group["versions"])).map(|it| it["groupVersion"].as_str().unwrap());
     let mut found = Vec::new();
     for path in versions.map(|it| format!("/apis/{it}")).chain(["/api/v1".into()]) {
         let all = server.must("GET", &path, "")["resources"].take();

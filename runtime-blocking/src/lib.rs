@@ -117,7 +117,7 @@ pub use client::{Api, Client, ContextExt, EventRecorder};
 pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
-pub use manager::Manager;
+pub use manager::{Manager, TaskContext};
 pub use runtime::informer::source::ListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -130,6 +130,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_blocking::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager};
+    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
     pub use informer_runtime::prelude::*;
 }

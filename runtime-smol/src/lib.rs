@@ -65,7 +65,7 @@ pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use items::ItemStream;
-pub use manager::Manager;
+pub use manager::{Manager, TaskContext};
 pub use runtime::informer::source::AsyncListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -77,6 +77,6 @@ pub use informer_runtime::exports::*;
 
 /// What a typical controller needs: `use informer_smol::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager};
+    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
     pub use informer_runtime::prelude::*;
 }

@@ -21,6 +21,7 @@ pub use crate::informer::source::{SourceError, SourceEvent};
 pub use crate::informer::{Health, InformerHealth};
 pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec, Namespaces};
 pub use crate::leader::LeaderElection;
+pub use crate::manager::RunWhen;
 pub use crate::manager::{ManagerError, ManagerHandle, ManagerOptions, StopReason};
 pub use crate::observe::ElectionEvent;
 pub use crate::observe::{Awaited, Gate, Observed, Observer};

@@ -56,9 +56,14 @@ pub(crate) fn refuse_held(level: Level, what: &'static str) -> Result<(), Error>
 /// The text of the panic.
 pub fn call<R>(work: impl FnOnce() -> R) -> Result<R, String> {
     let before = INSIDE.with(|inside| inside.replace(true));
-    let outcome = catch_unwind(AssertUnwindSafe(work));
+    let outcome = catch(work);
     INSIDE.with(|inside| inside.set(before));
-    outcome.map_err(|panic| {
+    outcome
+}
+
+/// Like [`call`], for user code that no factory waits for, and that may therefore wait for one.
+pub(crate) fn catch<R>(work: impl FnOnce() -> R) -> Result<R, String> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
         let text = text(&*panic);
         // What was thrown is the user's, too, and may throw when it is dropped. What that throws is forgotten, or it
         // would not end.

@@ -1,6 +1,7 @@
 //! Leader election over a Lease: its settings, and the driver of [`informer_core::leader`].
 
 mod elector;
+pub(crate) mod host;
 mod lease;
 mod options;
 

@@ -1,17 +1,20 @@
-//! The parts of a manager that are the same on every runtime: options, start and stop order, probes and metrics.
+//! The parts of a manager that are the same on every runtime: options, start and stop order, tasks, probes and metrics.
 
+mod checks;
 mod exit;
 mod handle;
 mod hooks;
 #[cfg(feature = "http-server")]
 mod http;
-pub(crate) mod lifecycle;
+mod lifecycle;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod options;
 #[cfg(feature = "metrics")]
 mod recorder;
 mod signals;
+pub(crate) mod task;
+mod tasks;
 
 pub use exit::{ManagerError, StopReason};
 pub use handle::ManagerHandle;
@@ -20,3 +23,4 @@ pub use hooks::Hooks;
 #[doc(hidden)]
 pub use lifecycle::{ManagerCore, ManagerStep};
 pub use options::ManagerOptions;
+pub use task::RunWhen;

@@ -7,6 +7,6 @@ pub use crate::exports::{
     Config, Context, DeleteOptions, DynamicObject, Error, FactoryOptions, InformerSpec, Key, LabelSelector, Lister,
     Lookup, Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
 };
-pub use crate::exports::{LeaderElection, ManagerOptions};
+pub use crate::exports::{LeaderElection, ManagerOptions, RunWhen};
 pub use crate::exports::{ShardBy, Sharding};
 pub use std::time::Duration;

@@ -20,6 +20,7 @@ mod items;
 mod manager;
 mod sharding;
 mod standalone;
+mod tasks;
 
 /// Expands to a `use` line for a doc example that names the adapter being compiled.
 #[doc(hidden)]

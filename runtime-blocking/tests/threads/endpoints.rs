@@ -243,3 +243,32 @@ fn status_page_renders_in_chromium() {
         }
     });
 }
+
+#[test]
+fn probes_name_failing_checks_and_the_status_page_lists_tasks() {
+    let served = serve(server());
+    let manager = Manager::new(client(&served.url()), options().status_page(true)).unwrap();
+    manager.add_readiness_check("passes", || Ok(()));
+    manager.add_readiness_check("data\nbase", || Err(CONTENT.into()));
+    manager.add_liveness_check("<loop>", || Err("stalled".into()));
+    manager.add_task("<once>", RunWhen::Leader, |_| Ok(()));
+    manager.add_task("server", RunWhen::BeforeSync, |cx| {
+        cx.stopped();
+        Ok(())
+    });
+    let handle = manager.handle();
+    assert!(get(&handle, "/status").1.contains("<td>server</td><td>before the caches sync</td><td>not started</td>"));
+    let run = thread::spawn(|| manager.run());
+    for (path, name) in [("/readyz", "data\\nbase"), ("/healthz", "<loop>")] {
+        eventually(path, || get(&handle, path) == (503, format!("[-]{name} failed: reason withheld\n")));
+    }
+    for row in [
+        "<td>server</td><td>before the caches sync</td><td>running</td>",
+        "<td>&lt;once&gt;</td><td>on the leader</td><td>finished</td>",
+        "<td>&lt;loop&gt;</td><td>liveness</td><td>stalled</td>",
+    ] {
+        eventually(row, || get(&handle, "/status").1.contains(row));
+    }
+    handle.stop();
+    run.join().unwrap().unwrap();
+}

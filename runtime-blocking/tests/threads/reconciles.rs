@@ -28,6 +28,11 @@ fn on_runtime(test: impl FnOnce()) {
     test();
 }
 
+/// Blocks until the test ends.
+fn ignore_stop(released: mpsc::Receiver<()>) {
+    _ = released.recv();
+}
+
 /// A source with one key, and what keeps it open.
 fn key_source(key: adapter::Key) -> (mpsc::Receiver<adapter::Key>, impl Sized) {
     let (sender, receiver) = mpsc::channel();

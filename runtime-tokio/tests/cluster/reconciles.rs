@@ -33,6 +33,10 @@ fn on_runtime(test: impl FnOnce()) {
     test();
 }
 
+async fn ignore_stop(_: std::sync::mpsc::Receiver<()>) {
+    std::future::pending().await
+}
+
 /// A stream with one key that never ends.
 fn key_source(key: adapter::Key) -> (impl futures_core::Stream<Item = adapter::Key>, impl Sized) {
     struct One(Option<adapter::Key>);
@@ -63,4 +67,26 @@ async fn abort_drops_a_pending_reconcile() {
     running.abort();
     running.wait(LONG).await.unwrap();
     assert_eq!(running.counts().failures, 1);
+}
+
+#[tokio::test]
+async fn dropping_run_stops_the_tasks_in_order_and_cancels_one_that_ignores_it() {
+    use adapter::prelude::*;
+
+    let (served, log) = (serve(), Log::default());
+    let options = ManagerOptions::new().handle_signals(false).shutdown_timeout(Duration::ZERO);
+    let manager = Manager::new(crate::support::client(&served), options).unwrap();
+    for (name, when) in [("leader", RunWhen::Leader), ("after", RunWhen::AfterSync), ("before", RunWhen::BeforeSync)] {
+        shared::tasks::add_logging_task(&manager, name, when, &log);
+    }
+    let (alive, is_alive) = tokio::sync::oneshot::channel::<()>();
+    manager.add_task("deaf", RunWhen::AfterSync, |_| async move {
+        let _alive = alive;
+        std::future::pending().await
+    });
+    let run = tokio::spawn(manager.run());
+    assert_eq!(log.until(3).await, ["before started", "after started", "leader started"]);
+    run.abort();
+    assert_eq!(log.until(8).await[3..], shared::tasks::STOPS);
+    is_alive.await.unwrap_err();
 }

@@ -1,5 +1,6 @@
 //! [`Elector`]: one election, shared by its request loop, its watch and the code that it guards.
 
+use super::host::Host;
 use super::lease::{LEASES, Lease, LeaseCall};
 use super::options::LeaderElection;
 use crate::clock::{Clock, random_seed, system_wall_clock};
@@ -97,6 +98,22 @@ impl Elector {
     /// What the request loop waits on.
     pub fn signal(&self) -> &Signal {
         &self.wake
+    }
+
+    /// Spawns the request loop, which ends with the election.
+    pub(crate) fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
+        let (elector, io) = (Arc::clone(self), Arc::clone(host));
+        let requests = async move {
+            while let Some(step) = elector.step() {
+                match step {
+                    ElectorStep::Wait(seen, until) => io.wait(&elector.wake, seen, until).await,
+                    ElectorStep::Call(call, timeout) => {
+                        elector.finish(io.call_lease(&elector.key, call, timeout).await)
+                    }
+                }
+            }
+        };
+        host.spawn("informer-election", Box::pin(requests));
     }
 
     /// Returns the next step of the request loop, or `None` once the election has ended.

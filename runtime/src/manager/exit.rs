@@ -2,8 +2,8 @@
 
 use crate::error::{Error, Lagging};
 use crate::leader::Elector;
-use informer_core::Key;
 use informer_core::leader::End;
+use informer_core::{Escaped, Key};
 use std::net::SocketAddr;
 use std::time::Duration;
 use std::{fmt, io};
@@ -58,6 +58,23 @@ pub enum ManagerError {
     /// After a Lease was acquired, these caches did not catch up with the server within the sync timeout. Nothing was
     /// reconciled under that Lease, and it was released.
     CachesBehind(Vec<Lagging>),
+    /// A task returned an error or panicked. The manager shut down gracefully.
+    #[non_exhaustive]
+    TaskFailed {
+        /// The name of the task.
+        task: String,
+        /// Its error, or the message of its panic.
+        cause: Box<dyn std::error::Error + Send + Sync>,
+    },
+    /// Tasks were still running after the shutdown timeout, and were cancelled. If one of them was a leader task, the
+    /// Lease was left to expire.
+    #[non_exhaustive]
+    TasksNotStopped {
+        /// The names of the tasks.
+        tasks: Vec<String>,
+        /// The shutdown timeout.
+        timeout: Duration,
+    },
 }
 
 impl ManagerError {
@@ -83,6 +100,16 @@ impl fmt::Display for ManagerError {
                 f.write_str("the caches did not catch up with the server in time")?;
                 informers.iter().try_for_each(|informer| write!(f, " | {informer}"))
             }
+            ManagerError::TaskFailed { task, cause } => {
+                write!(f, "the task \"{}\" failed: {}", Escaped(task), Escaped(&with_sources(&**cause)))
+            }
+            ManagerError::TasksNotStopped { tasks, timeout } => {
+                write!(
+                    f,
+                    "tasks were still running after the shutdown timeout of {timeout:?}: {}",
+                    Escaped(&tasks.join(", "))
+                )
+            }
             ManagerError::ShutdownTimeout(timeout) => {
                 write!(f, "reconciles or handlers were still running after the shutdown timeout of {timeout:?}")
             }
@@ -93,3 +120,13 @@ impl fmt::Display for ManagerError {
 informer_core::debug_is_display!(ManagerError);
 
 impl std::error::Error for ManagerError {}
+
+/// The message of a user's error, followed by those of its sources that it does not already contain.
+pub(super) fn with_sources(error: &(dyn std::error::Error + 'static)) -> String {
+    /// An error can be its own source.
+    const MAX_SOURCES: usize = 16;
+    let sources = std::iter::successors(error.source(), |error| error.source()).take(MAX_SOURCES);
+    sources.map(ToString::to_string).fold(error.to_string(), |message, source| {
+        if message.contains(&source) { message } else { format!("{message}: {source}") }
+    })
+}

@@ -1,7 +1,9 @@
 //! [`ManagerHandle`]: stops a manager and reads its state from other threads and tasks.
 
+use super::checks::Checks;
 use super::exit::{ManagerError, StopReason};
 use super::hooks::Hooks;
+use super::tasks::Tasks;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
 use crate::sharding::{ManagedFactory, ShardStatus};
@@ -10,7 +12,7 @@ use crate::sync::{Arc, Mutex, OnceLock};
 use std::fmt;
 use std::net::SocketAddr;
 
-/// Stops a manager and reads its state. It is cheap to clone, and no method waits.
+/// Stops a manager and reads its state. It is cheap to clone, and no method waits except for your own health checks.
 #[derive(Clone)]
 pub struct ManagerHandle(pub(super) Arc<Shared>);
 
@@ -21,7 +23,12 @@ pub(super) struct Shared {
     pub(super) shard_statuses: Mutex<Vec<ShardStatus>>,
     /// `run` returns an error.
     pub(super) failed: AtomicBool,
+    /// Readiness does not wait for the caches any more.
+    pub(super) ready_early: AtomicBool,
     pub(super) hooks: Arc<Hooks>,
+    pub(super) tasks: Arc<Tasks>,
+    pub(super) readiness: Checks,
+    pub(super) liveness: Checks,
     pub(super) stop: OnceLock<StopReason>,
     pub(super) address: OnceLock<SocketAddr>,
 }
@@ -46,18 +53,36 @@ impl ManagerHandle {
     }
 
     /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too.
+    ///
+    /// It also runs the readiness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_ready(&self) -> bool {
-        self.0.hooks.synced.load(Ordering::Acquire) && self.stop_reason().is_none() && self.is_healthy()
+        self.is_serving() && self.0.readiness.failing().is_empty()
     }
 
     /// Returns the result of `/healthz`: false once the manager has failed, for example because the Lease was lost.
+    ///
+    /// It also runs the liveness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_healthy(&self) -> bool {
-        !self.0.failed.load(Ordering::Acquire) && self.lease_lost().or_else(|| self.informer_died()).is_none()
+        !self.has_failed() && self.0.liveness.failing().is_empty()
     }
 
     /// Returns the address of the HTTP server, if there is one. Use it to find the port after listening on port 0.
     pub fn local_addr(&self) -> Option<SocketAddr> {
         self.0.address.get().copied()
+    }
+
+    /// Readiness without the user's checks.
+    pub(super) fn is_serving(&self) -> bool {
+        let has_started = self.has_synced() || self.0.ready_early.load(Ordering::Acquire);
+        has_started && self.stop_reason().is_none() && !self.has_failed()
+    }
+
+    pub(super) fn has_synced(&self) -> bool {
+        self.0.hooks.synced.load(Ordering::Acquire)
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.0.failed.load(Ordering::Acquire) || self.lease_lost().or_else(|| self.informer_died()).is_some()
     }
 
     pub(super) fn factory(&self) -> &FactoryCore {

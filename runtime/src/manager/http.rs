@@ -7,10 +7,12 @@ mod status_page;
 
 pub(super) use server::Server;
 
+use super::checks::Checks;
 use super::exit::ManagerError;
 use super::handle::ManagerHandle;
 use super::options::HttpOptions;
 use http::StatusCode;
+use informer_core::Escaped;
 use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 use server::Content;
@@ -34,8 +36,10 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let handle = manager.clone();
     let (scrapes, pages) = (Arc::new(()), Arc::new(()));
     let route = move |path: &str| match path.trim_end_matches('/') {
-        "/healthz" => probe(handle.is_healthy(), "the manager has failed; see the log"),
-        "/readyz" => probe(handle.is_ready(), "the caches have not synced, or the manager is stopping"),
+        "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
+        "/readyz" => {
+            probe(handle.is_serving(), "the caches have not synced, or the manager is stopping", &handle.0.readiness)
+        }
         "/metrics" => limited(&scrapes, || metrics(&registry)),
         "/status" if status_page => limited(&pages, || html(status_page::render(&handle))),
         path if status_page && path.starts_with("/status/") => {
@@ -52,8 +56,14 @@ fn html(page: String) -> Content {
     Content::ok("text/html; charset=utf-8", page)
 }
 
-fn probe(passes: bool, failure: &str) -> Content {
-    if passes { Content::text(StatusCode::OK, "ok") } else { Content::text(StatusCode::SERVICE_UNAVAILABLE, failure) }
+/// Names the failing checks in controller-runtime's format. Their errors are only logged, because anyone can read this.
+fn probe(passes: bool, failure: &str, checks: &Checks) -> Content {
+    let failing = checks.failing().into_iter().map(|name| format!("[-]{} failed: reason withheld", Escaped(&name)));
+    let lines: Vec<_> = (!passes).then(|| failure.to_string()).into_iter().chain(failing).collect();
+    match lines.is_empty() {
+        true => Content::text(StatusCode::OK, "ok"),
+        false => Content::text(StatusCode::SERVICE_UNAVAILABLE, &lines.join("\n")),
+    }
 }
 
 /// Each running call holds a clone of `running`, which a panic releases too.

@@ -1,26 +1,29 @@
 //! [`ManagerCore`]: the order in which a manager starts and stops.
 //!
 //! ```text
-//! New ─► Syncing ─► Running ─► Draining ─► Releasing ─► done
-//!           └──────────┼──────────▲│
-//!                  Lease lost      │ Lease lost, or shutdown timeout
-//!                      └───────────┴─► Aborting ─► done
+//! New ─► Starting ─► Syncing ─► Running ─► Stopping, in the stages of `shutdown`
+//!           └───────────┴─────────────────────▲
 //! ```
 
+mod shutdown;
+
+use super::checks::Checks;
 use super::exit::{ManagerError, StopReason};
 use super::handle::{ManagerHandle, Shared};
 use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
+use super::task::{BoxError, RunWhen, Task, TaskBody};
 use crate::controller::Barrier;
 use crate::error::Error;
 use crate::factory::FactoryOptions;
 use crate::informer::{InformerSpec, Round};
 use crate::leader::Elector;
-use crate::sharding::{ABORT_TIMEOUT, ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
+use crate::leader::host::Host;
+use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
-use informer_core::leader::Input;
+use shutdown::Shutdown;
 use std::mem;
 use std::time::{Duration, Instant};
 
@@ -30,6 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A manager without its thread or task. Dropping it aborts the controllers.
 pub struct ManagerCore {
     handle: ManagerHandle,
+    host: Arc<dyn Host>,
     phase: Phase,
     /// When `run` was called.
     started: Round,
@@ -40,21 +44,23 @@ pub struct ManagerCore {
     result: Result<StopReason, ManagerError>,
     sync_timeout: Duration,
     shutdown_timeout: Duration,
+    ready_before_sync: bool,
     handle_signals: bool,
     signals: Option<Subscription>,
     #[cfg(feature = "http-server")]
     _server: Option<super::http::Server>,
 }
 
-/// Each instant is the deadline of its phase.
 #[derive(Clone, Copy)]
 enum Phase {
     New,
+    /// The informers wait for the `BeforeSync` tasks to run.
+    Starting,
+    /// With its deadline.
     Syncing(Instant),
     Running,
-    Draining(Instant),
-    Releasing,
-    Aborting(Instant),
+    Stopping(Shutdown),
+    Stopped,
 }
 
 /// What `Manager::run` does next.
@@ -73,6 +79,7 @@ impl ManagerCore {
         options: ManagerOptions,
         hooks: Arc<Hooks>,
         factory: Box<dyn ManagedFactory>,
+        host: Arc<dyn Host>,
     ) -> Result<Self, ManagerError> {
         let factory_options = hooks.factory_options(&options);
         if let Some(election) = options.election {
@@ -87,7 +94,11 @@ impl ManagerCore {
             shards: Mutex::default(),
             shard_statuses: Mutex::default(),
             failed: AtomicBool::new(false),
+            ready_early: AtomicBool::new(false),
             hooks,
+            tasks: Arc::default(),
+            readiness: Checks::new("readiness"),
+            liveness: Checks::new("liveness"),
             stop: OnceLock::new(),
             address: OnceLock::new(),
         }));
@@ -95,6 +106,7 @@ impl ManagerCore {
             #[cfg(feature = "http-server")]
             _server: super::http::serve(options.http, &handle)?,
             handle,
+            host,
             phase: Phase::New,
             started: Round::now(),
             barrier: None,
@@ -103,6 +115,7 @@ impl ManagerCore {
             result: Ok(StopReason::Requested),
             sync_timeout: options.sync_timeout,
             shutdown_timeout: options.shutdown_timeout,
+            ready_before_sync: options.ready_before_sync,
             handle_signals: options.handle_signals,
             signals: None,
         })
@@ -113,6 +126,27 @@ impl ManagerCore {
         &self.handle
     }
 
+    /// Implements `Manager::add_task`.
+    pub fn add_task(&self, name: String, when: RunWhen, body: TaskBody) {
+        let task = Task::new(name, when, Arc::clone(&self.handle.0.hooks), Arc::clone(self.handle.factory().changed()));
+        self.handle.0.tasks.add(task, body);
+    }
+
+    /// Implements `Manager::add_readiness_check`.
+    pub fn add_readiness_check(&self, name: String, check: impl Fn() -> Result<(), BoxError> + Send + Sync + 'static) {
+        self.handle.0.readiness.add(name, Box::new(check));
+    }
+
+    /// Implements `Manager::add_liveness_check`.
+    pub fn add_liveness_check(&self, name: String, check: impl Fn() -> Result<(), BoxError> + Send + Sync + 'static) {
+        self.handle.0.liveness.add(name, Box::new(check));
+    }
+
+    /// The host that was passed to [`new`](Self::new).
+    pub fn host(&self) -> &Arc<dyn Host> {
+        &self.host
+    }
+
     /// Implements `Manager::sharded`.
     pub fn add_sharded<T>(
         &mut self,
@@ -121,7 +155,9 @@ impl ManagerCore {
         host: Box<dyn ShardHost>,
     ) -> Result<(), ManagerError> {
         let invalid = |reason| ManagerError::InvalidOptions(format!("sharding: {reason}"));
-        let group = ShardGroup::new(sharding, spec.codec.resource(), host, self.handle.factory()).map_err(invalid)?;
+        let group =
+            ShardGroup::new(sharding, spec.codec.resource(), host, Arc::clone(&self.host), self.handle.factory())
+                .map_err(invalid)?;
         if self.groups.iter().any(|other| other.key() == group.key()) {
             return Err(invalid(format!("two controllers use the name {:?}", group.key().name())));
         }
@@ -138,8 +174,24 @@ impl ManagerCore {
         }
     }
 
-    /// Advances as far as possible. The factory must have been started.
-    pub fn step(&mut self) -> ManagerStep {
+    /// Implements `Manager::run`. The host must be able to spawn.
+    pub async fn run(&mut self) -> Result<StopReason, ManagerError> {
+        // Without an election, informers that start after this need no second read.
+        self.started = Round::now();
+        loop {
+            match self.step() {
+                ManagerStep::Campaign(elector) => {
+                    elector.spawn(&self.host);
+                    self.host.watch_lease(elector);
+                }
+                ManagerStep::Wait(seen, until) => self.host.wait(self.handle.factory().changed(), seen, until).await,
+                ManagerStep::Done(result) => return result,
+            }
+        }
+    }
+
+    /// Advances as far as possible.
+    fn step(&mut self) -> ManagerStep {
         // Each round that returns no step moves to a later phase.
         loop {
             let factory = self.handle.factory();
@@ -147,14 +199,11 @@ impl ManagerCore {
             self.step_shards();
             let step = match self.phase {
                 Phase::New => self.start(now),
+                Phase::Starting => self.start_informers(seen, now),
                 Phase::Syncing(until) => self.sync(seen, now, until),
-                Phase::Running => self.run(seen, now),
-                Phase::Draining(until) => self.drain(seen, now, until),
-                Phase::Releasing => {
-                    let has_ended = self.handle.elector().is_none_or(|one| one.check().is_err());
-                    self.done_if(has_ended && self.groups.iter().all(ShardGroup::has_ended), seen, now)
-                }
-                Phase::Aborting(until) => self.done_if(self.is_idle() || now >= until, seen, now),
+                Phase::Running => self.supervise(seen, now),
+                Phase::Stopping(shutdown) => self.shut_down(shutdown, seen, now),
+                Phase::Stopped => Some(ManagerStep::Done(self.take_result())),
             };
             if let Some(step) = step {
                 *self.handle.0.shard_statuses.lock() = self.groups.iter().flat_map(ShardGroup::statuses).collect();
@@ -168,20 +217,13 @@ impl ManagerCore {
         for group in &mut self.groups {
             match self.phase {
                 Phase::Running if self.handle.stop_reason().is_none() => group.run(factory, self.shutdown_timeout),
-                Phase::New | Phase::Syncing(_) | Phase::Running => {}
-                Phase::Draining(_) | Phase::Releasing | Phase::Aborting(_) => {
-                    group.drain(factory.clock().now(), self.shutdown_timeout)
-                }
+                Phase::New | Phase::Starting | Phase::Syncing(_) | Phase::Running => {}
+                Phase::Stopping(_) | Phase::Stopped => group.drain(factory.clock().now(), self.shutdown_timeout),
             }
         }
         let running = self.groups.iter().flat_map(ShardGroup::factories).cloned().collect();
         let previous = mem::replace(&mut *self.handle.0.shards.lock(), running);
         drop(previous); // frees caches, so not under the lock
-    }
-
-    /// True if no thread or task of the factory or of a shard is left.
-    fn is_idle(&self) -> bool {
-        self.handle.factory().lives().count() == 0 && self.handle.0.shards.lock().is_empty()
     }
 
     /// A replica must not keep a shard that it cannot run. Returns true if the manager has begun to stop.
@@ -209,35 +251,58 @@ impl ManagerCore {
             Ok(signals) => self.signals = signals,
             Err(error) => return self.begin_drain(now, Err(ManagerError::Signals(error))),
         }
+        if self.stop_if_due(now) {
+            return None;
+        }
+        let tasks = &self.handle.0.tasks;
+        if !self.groups.is_empty() && self.handle.elector().is_none() && tasks.of(RunWhen::Leader).next().is_some() {
+            tracing::warn!("leader tasks run on every replica, because this sharded manager has no leader election");
+        }
+        tasks.start(RunWhen::BeforeSync, &self.host, now);
+        self.phase = Phase::Starting;
+        None
+    }
+
+    fn start_informers(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
+        let starting_until = self.handle.0.tasks.starting_until(now);
+        if self.stop_if_due(now) {
+            return None;
+        }
+        if starting_until.is_some() {
+            return Some(ManagerStep::Wait(seen, starting_until));
+        }
+        self.handle.0.factory.start();
+        self.handle.0.ready_early.store(self.ready_before_sync, Ordering::Release);
         self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
         None
     }
 
     /// The election starts after the sync, so that a replica that cannot work does not take the Lease.
     fn sync(&mut self, seen: u64, now: Instant, until: Instant) -> Option<ManagerStep> {
-        if let Some(result) = self.reason_to_drain() {
-            return self.begin_drain(now, result);
+        if self.stop_if_due(now) {
+            return None;
         }
         let lagging = self.handle.factory().lagging();
         if lagging.is_empty() {
             self.handle.0.hooks.synced.store(true, Ordering::Release);
+            self.handle.0.tasks.start(RunWhen::AfterSync, &self.host, now);
             self.phase = Phase::Running;
             self.handle.elector().cloned().map(ManagerStep::Campaign)
         } else if now >= until {
+            if !self.ready_before_sync && self.handle.0.tasks.is_running(RunWhen::BeforeSync) {
+                tracing::warn!(
+                    "the caches did not sync; if they need a webhook that this Pod serves behind a Service, set \
+                     ManagerOptions::ready_before_sync"
+                );
+            }
             self.begin_drain(now, Err(ManagerError::NotSynced(Error::NotSynced(lagging))))
         } else {
             Some(ManagerStep::Wait(seen, Some(until)))
         }
     }
 
-    fn run(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
-        if let Some(error) = self.handle.lease_lost() {
-            return self.begin_abort(now, error);
-        }
-        if let Some(result) = self.reason_to_drain() {
-            return self.begin_drain(now, result);
-        }
-        if self.supervise_shards(now) {
+    fn supervise(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
+        if self.stop_if_due(now) || self.supervise_shards(now) {
             return None;
         }
         let factory = self.handle.factory();
@@ -249,89 +314,27 @@ impl ManagerCore {
         if let Some(Err(behind)) = self.barrier.as_mut().map(|barrier| barrier.poll(factory, self.sync_timeout)) {
             return self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
         }
-        let is_catching_up = self.barrier.is_some() && !factory.is_fresh();
-        if is_catching_up || self.groups.iter().any(ShardGroup::needs_polling) {
+        let is_prepared = factory.is_fresh() && self.handle.0.tasks.starting_until(now).is_none();
+        if self.barrier.is_some() && is_prepared {
+            self.handle.0.tasks.start(RunWhen::Leader, &self.host, now);
+        }
+        if (self.barrier.is_some() && !is_prepared) || self.groups.iter().any(ShardGroup::needs_polling) {
             return Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
         }
         Some(ManagerStep::Wait(seen, self.handle.elector().and_then(|elector| elector.check().ok()?)))
     }
 
-    /// The caches stay current and the Lease is renewed until the last reconcile has returned.
-    fn drain(&mut self, seen: u64, now: Instant, until: Instant) -> Option<ManagerStep> {
+    /// Begins the shutdown if there is a reason to. Returns true if it did.
+    fn stop_if_due(&mut self, now: Instant) -> bool {
+        // Taken first: a task that failed because its write was fenced must not hide the loss of the Lease.
+        let failure = self.handle.0.tasks.take_failure();
         if let Some(error) = self.handle.lease_lost() {
-            return self.begin_abort(now, error);
+            self.begin_abort(now, error);
+        } else if let Some(error) = self.handle.informer_died().or(failure) {
+            self.begin_drain(now, Err(error));
+        } else if let Some(reason) = self.handle.stop_reason() {
+            self.begin_drain(now, Ok(reason));
         }
-        let factory = self.handle.factory();
-        let controllers = self.handle.gather(|factory| factory.controllers());
-        controllers.iter().for_each(|controller| controller.stop());
-        if !factory.is_stopping() && controllers.iter().all(|controller| controller.is_stopped()) {
-            self.handle.0.factory.request_stop();
-            // Informers need a moment to end, even if the shutdown timeout is zero or nearly over.
-            self.phase = Phase::Draining(until.max(now + ABORT_TIMEOUT));
-            return None;
-        }
-        if factory.is_stopping() && self.is_idle() {
-            self.close(Input::Release);
-            self.phase = Phase::Releasing;
-            None
-        } else if now >= until {
-            self.begin_abort(now, ManagerError::ShutdownTimeout(self.shutdown_timeout))
-        } else {
-            Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)))
-        }
-    }
-
-    fn done_if(&mut self, is_done: bool, seen: u64, now: Instant) -> Option<ManagerStep> {
-        Some(match is_done {
-            true => ManagerStep::Done(mem::replace(&mut self.result, Ok(StopReason::Requested))),
-            false => ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)),
-        })
-    }
-
-    fn reason_to_drain(&self) -> Option<Result<StopReason, ManagerError>> {
-        self.handle.informer_died().map(Err).or_else(|| self.handle.stop_reason().map(Ok))
-    }
-
-    fn begin_drain(&mut self, now: Instant, result: Result<StopReason, ManagerError>) -> Option<ManagerStep> {
-        self.handle.0.failed.store(result.is_err(), Ordering::Release);
-        self.result = result;
-        self.phase = Phase::Draining(deadline(now, self.shutdown_timeout));
-        None
-    }
-
-    fn begin_abort(&mut self, now: Instant, error: ManagerError) -> Option<ManagerStep> {
-        self.abort();
-        self.handle.0.failed.store(true, Ordering::Release);
-        if self.result.is_ok() {
-            self.result = Err(error);
-        }
-        self.phase = Phase::Aborting(now + ABORT_TIMEOUT);
-        None
-    }
-
-    /// The Lease is not released, because a cancelled reconcile may still be running or have a request in flight.
-    fn abort(&mut self) {
-        self.groups.iter_mut().for_each(ShardGroup::abort);
-        self.close(Input::Abandon);
-        self.handle.factory().abort();
-        self.handle.0.factory.request_stop();
-    }
-
-    fn close(&self, end_election: Input<'_>) {
-        self.handle.0.hooks.closed.store(true, Ordering::Release);
-        if let Some(elector) = self.handle.elector() {
-            elector.handle(end_election);
-        }
-    }
-}
-
-/// Marks the start of `Manager::run`. Without an election, informers that start after this need no second read.
-pub fn before_run(manager: &mut ManagerCore) {
-    manager.started = Round::now();
-}
-
-impl Drop for ManagerCore {
-    fn drop(&mut self) {
-        self.abort();
+        matches!(self.phase, Phase::Stopping(_))
     }
 }

@@ -16,6 +16,7 @@ pub struct ManagerOptions {
     pub(super) shutdown_timeout: Duration,
     pub(super) handle_signals: bool,
     pub(super) waits_for_fresh_caches: bool,
+    pub(super) ready_before_sync: bool,
     #[cfg(feature = "http-server")]
     pub(super) http: HttpOptions,
 }
@@ -38,6 +39,7 @@ impl ManagerOptions {
             shutdown_timeout: Duration::from_secs(30),
             handle_signals: true,
             waits_for_fresh_caches: true,
+            ready_before_sync: false,
             #[cfg(feature = "http-server")]
             http: HttpOptions::default(),
         }
@@ -71,7 +73,17 @@ impl ManagerOptions {
         self
     }
 
-    /// Sets how long a shutdown waits for running reconciles before it cancels them. The default is 30 s.
+    /// Sets whether `/readyz` passes before the caches have synced. The default is false.
+    ///
+    /// Turn it on if the API server needs this process's conversion webhook to list a cached resource. A Service sends
+    /// no request to a Pod that is not ready, so the first replica could never sync. Readiness then requires only that
+    /// the [`BeforeSync`](super::RunWhen::BeforeSync) tasks have started and that your readiness checks pass.
+    pub fn ready_before_sync(mut self, enabled: bool) -> Self {
+        self.ready_before_sync = enabled;
+        self
+    }
+
+    /// Sets how long a shutdown waits for running reconciles and tasks before it cancels them. The default is 30 s.
     #[doc(alias = "GracefulShutdownTimeout")]
     pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
         self.shutdown_timeout = timeout;

@@ -7,6 +7,7 @@ use crate::clock::Clock;
 use crate::error::Error;
 use crate::factory::FactoryCore;
 use crate::leader::Lease;
+use crate::leader::host::Host;
 use crate::observe::{ElectionEvent, Observed, Observer, tell};
 use crate::sync::{Arc, Mutex, Signal};
 use informer_core::leader::Timing;
@@ -87,6 +88,23 @@ impl LeasePoller {
     /// What the request loop waits on.
     pub fn signal(&self) -> &Signal {
         &self.wake
+    }
+
+    /// Spawns the request loop, which ends after a stop.
+    pub(super) fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
+        let (poller, io, timeout) = (Arc::clone(self), Arc::clone(host), self.timeout());
+        let requests = async move {
+            while let Some(step) = poller.step() {
+                match step {
+                    PollStep::Wait(seen, until) => io.wait(&poller.wake, seen, until).await,
+                    PollStep::List(options, sent) => {
+                        poller.listed(sent, io.list_leases(poller.namespace(), options, timeout).await);
+                    }
+                    PollStep::Delete(key) => poller.deleted(io.delete_lease(key, timeout).await),
+                }
+            }
+        };
+        host.spawn("informer-shards", Box::pin(requests));
     }
 
     /// Returns the next step of the request loop, or `None` after a stop.

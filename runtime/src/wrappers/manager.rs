@@ -14,13 +14,12 @@ macro_rules! manager {
             }
         }
 
-        fn spawn_election(factory: &Factory, elector: Arc<Elector>) {
-            factory.inner.spawn(None, || false, run_election(factory.client().clone(), elector));
+        fn spawn(factory: &Factory, _name: &str, job: Job<'static>) {
+            factory.inner.spawn(None, || false, job);
         }
 
-        fn spawn_poller(factory: &Factory, poller: Arc<LeasePoller>) {
-            factory.inner.spawn(None, || false, run_poller(factory.client().clone(), poller));
-        }
+        use std::convert::identity as finish;
+        $crate::__manager_tasks!(async);
     };
     (blocking) => {
         $crate::manager!(@define "# fn example() -> Result<(), Box<dyn std::error::Error>> {", "", "",);
@@ -29,27 +28,26 @@ macro_rules! manager {
             signal.wait_past(seen, until);
         }
 
-        fn spawn_election(factory: &Factory, elector: Arc<Elector>) {
-            let client = factory.client().clone();
-            factory.inner.spawn("informer-election", None, move || run_election(client, elector));
+        fn spawn(factory: &Factory, name: &str, job: Job<'static>) {
+            factory.inner.spawn(name, None, move || finish(job));
         }
 
-        fn spawn_poller(factory: &Factory, poller: Arc<LeasePoller>) {
-            let client = factory.client().clone();
-            factory.inner.spawn("informer-shards", None, move || run_poller(client, poller));
-        }
+        use $crate::__private::run_blocking as finish;
+        $crate::__manager_tasks!(blocking);
     };
     (@define $doc_fn:literal, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
-        use crate::{Client, DynamicObject, Factory, ManagerError, ManagerHandle, ManagerOptions, StopReason};
+        use crate::{Client, DeleteOptions, DynamicObject, Factory, Key, ListOptions, ObjectList};
+        use crate::{ManagerError, ManagerHandle, ManagerOptions, StopReason};
         use std::fmt;
         use std::time::{Duration, Instant};
+        use $crate::__private::{Host, Job, Pending};
         use $crate::factory::FactoryCore;
-        use $crate::leader::{Elector, ElectorStep, LEASES, LeaseCall};
-        use $crate::manager::{Hooks, ManagerCore, ManagerStep};
+        use $crate::leader::{Elector, LEASES, LeaseCall};
+        use $crate::manager::{Hooks, ManagerCore};
         use $crate::sharding::ManagedFactory;
         use $crate::sync::{Arc, Signal};
 
-        /// Runs an operator's informers, leader election and controllers until SIGTERM.
+        /// Runs an operator's informers, leader election, controllers and [tasks](Self::add_task) until SIGTERM.
         ///
         /// A controller belongs to the manager if the informer passed to `Controller::new` comes from
         /// [`factory`](Self::factory). It reconciles only during [`run`](Self::run), and only on the leader.
@@ -70,14 +68,15 @@ macro_rules! manager {
         /// # }
         /// ```
         ///
-        /// Dropping a manager cancels its reconciles and leaves its Lease to expire.
+        /// Dropping a manager, or the future of `run`, cancels its reconciles and leader tasks and leaves its Lease to expire.
+        /// Its other tasks are stopped in the background.
         #[must_use = "a manager does nothing until `run`"]
         pub struct Manager {
             core: ManagerCore,
             factory: Factory,
-            /// Runs the election, which must not be fenced or rate limited, and ends after `factory`.
-            election: Factory,
-            /// Each shard adds its own write fence to this client.
+            /// Runs the tasks, and the elections, which must not be fenced or rate limited. It ends after `factory`.
+            background: Factory,
+            /// Each shard and task adds its own write fence to this client.
             unfenced: Client,
         }
 
@@ -91,10 +90,11 @@ macro_rules! manager {
             pub fn new(client: Client, options: ManagerOptions) -> Result<Self, ManagerError> {
                 let hooks = Arc::new(Hooks::default());
                 let client = hooks.request_hook().map(|hook| client.with_request_hook(hook)).unwrap_or(client);
-                let [factory, election] = [client.with_write_fence(hooks.write_fence()), client.without_rate_limit()]
+                let [factory, background] = [client.with_write_fence(hooks.write_fence()), client.without_rate_limit()]
                     .map(|client| Factory::with_options(client, hooks.factory_options(&options)));
-                let core = ManagerCore::new(options, hooks, Box::new(Managed(factory.clone())))?;
-                Ok(Manager { core, factory, election, unfenced: client })
+                let host = Arc::new(Background(background.clone()));
+                let core = ManagerCore::new(options, hooks, Box::new(Managed(factory.clone())), host)?;
+                Ok(Manager { core, factory, background, unfenced: client })
             }
 
             /// Returns the factory for the operator's informers. They run on standbys too, as do their handlers.
@@ -112,38 +112,31 @@ macro_rules! manager {
             }
 
             /// Syncs the caches, acquires the Lease and runs the controllers until SIGTERM, SIGINT or
-            /// [`ManagerHandle::stop`]. Then waits for running reconciles, stops the informers and releases the Lease.
+            /// [`ManagerHandle::stop`]. Then waits for running reconciles and tasks, stops the informers and releases the Lease.
             ///
             /// No reconcile starts until the caches contain every write that was made before the Lease was acquired.
             ///
             /// # Errors
             ///
-            /// If the caches do not sync or catch up, the Lease is lost, an informer panics or the shutdown times out. Exit the
-            /// process then: a reconciler that ignores cancellation may still be running.
+            /// If the caches do not sync or catch up, the Lease is lost, a task fails, an informer panics or the shutdown times
+            /// out. Exit the process then: a reconciler that ignores cancellation may still be running.
             ///
             /// # Panics
             ///
             /// Where [`Factory::start`] does.
             #[doc(alias = "Start")]
             pub $($async)? fn run(mut self) -> Result<StopReason, ManagerError> {
-                $crate::__private::before_run(&mut self.core);
-                self.factory.start();
-                let result = loop {
-                    match self.core.step() {
-                        ManagerStep::Campaign(elector) => campaign(&self.election, elector),
-                        ManagerStep::Wait(seen, until) => wait(self.factory.inner.core.changed(), seen, until)$(.$await)?,
-                        ManagerStep::Done(result) => break result,
-                    }
-                };
-                // At most a request for the Lease is left, whose result no longer matters.
-                _ = self.election.stop(Duration::from_millis(500))$(.$await)?;
+                self.background.start();
+                let result = finish(self.core.run())$(.$await)?;
+                // At most cancelled tasks and a request for the Lease are left, whose results no longer matter.
+                _ = self.background.stop(Duration::from_millis(500))$(.$await)?;
                 // After a failure a reconcile may still be running, so the process should exit soon.
                 self.unfenced.finish_events(Duration::from_millis(if result.is_ok() { 5000 } else { 500 }))$(.$await)?;
                 result
             }
         }
 
-        $crate::manager_sharding!($($async $await)?);
+        $crate::manager_sharding!();
 
         impl fmt::Debug for Manager {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -158,30 +151,62 @@ macro_rules! manager {
                 &self.0.inner.core
             }
 
+            fn start(&self) {
+                self.0.start();
+            }
+
             fn request_stop(&self) {
                 self.0.request_stop();
             }
         }
 
-        fn campaign(factory: &Factory, elector: Arc<Elector>) {
-            spawn_election(factory, Arc::clone(&elector));
-            factory.informer_with(elector.watch_spec()).handle(move |notification| elector.watched(notification));
-            factory.start();
+        struct Background(Factory);
+
+        impl Background {
+            fn leases(&self, timeout: Duration) -> crate::Api<DynamicObject> {
+                self.0.client().clone().timeout(timeout).api_of(LEASES)
+            }
         }
 
-        $($async)? fn run_election(client: Client, elector: Arc<Elector>) {
-            while let Some(step) = elector.step() {
-                match step {
-                    ElectorStep::Wait(seen, until) => wait(elector.signal(), seen, until)$(.$await)?,
-                    ElectorStep::Call(call, timeout) => {
-                        let (leases, key) = (client.clone().timeout(timeout).api_of::<DynamicObject>(LEASES), elector.key());
-                        elector.finish(match call {
-                            LeaseCall::Get => leases.get(key)$(.$await)?,
-                            LeaseCall::Create(lease) => leases.create(key.namespace(), &lease)$(.$await)?,
-                            LeaseCall::Update(lease) => leases.update(key, &lease)$(.$await)?,
-                        });
+        impl Host for Background {
+            fn spawn(&self, name: &str, job: Job<'static>) {
+                spawn(&self.0, name, job);
+            }
+
+            fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a> {
+                Box::pin(async move { wait(signal, seen, until)$(.$await)? })
+            }
+
+            fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject> {
+                Box::pin(async move {
+                    match call {
+                        LeaseCall::Get => self.leases(timeout).get(key)$(.$await)?,
+                        LeaseCall::Create(lease) => self.leases(timeout).create(key.namespace(), &lease)$(.$await)?,
+                        LeaseCall::Update(lease) => self.leases(timeout).update(key, &lease)$(.$await)?,
                     }
-                }
+                })
+            }
+
+            fn list_leases<'a>(
+                &'a self,
+                namespace: &'a str,
+                options: ListOptions,
+                timeout: Duration,
+            ) -> Pending<'a, ObjectList<DynamicObject>> {
+                Box::pin(async move { self.leases(timeout).list(namespace, &options)$(.$await)? })
+            }
+
+            fn delete_lease(&self, key: Key, timeout: Duration) -> Pending<'_, ()> {
+                Box::pin(async move { self.leases(timeout).delete(&key, DeleteOptions::default())$(.$await)?.map(drop) })
+            }
+
+            fn watch_lease(&self, elector: Arc<Elector>) {
+                self.0.informer_with(elector.watch_spec()).handle(move |notification| elector.watched(notification));
+                self.0.start();
+            }
+
+            fn request_stop(&self) {
+                self.0.request_stop();
             }
         }
     };

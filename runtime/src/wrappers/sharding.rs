@@ -4,9 +4,9 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! manager_sharding {
-    ($($async:ident $await:ident)?) => {
-        use crate::{DeleteOptions, FactoryOptions, Informer, InformerSpec, Sharding};
-        use $crate::sharding::{LeasePoller, PollStep, ShardHost};
+    () => {
+        use crate::{FactoryOptions, Informer, InformerSpec, Sharding};
+        use $crate::sharding::ShardHost;
 
         impl Manager {
             /// Splits a controller into shards, and spreads them over the replicas that make the same call.
@@ -28,9 +28,8 @@ macro_rules! manager_sharding {
                 setup: impl Fn(Informer<T>, Client) + Send + Sync + 'static,
             ) -> Result<(), ManagerError> {
                 let sample = spec();
-                let host = Host {
+                let host = Shards {
                     client: self.unfenced.clone(),
-                    election: self.election.clone(),
                     options: self.core.shard_factory_options(),
                     setup: move |factory: &Factory, shard| {
                         setup(factory.informer_with(spec().in_shard(shard)), factory.client().clone());
@@ -40,48 +39,24 @@ macro_rules! manager_sharding {
             }
         }
 
-        struct Host<F> {
+        struct Shards<F> {
             client: Client,
-            election: Factory,
             options: FactoryOptions,
             setup: F,
         }
 
-        impl<F: Fn(&Factory, informer_core::selector::Shard) + Send + Sync> ShardHost for Host<F> {
-            fn spawn_election(&self, elector: Arc<Elector>) {
-                spawn_election(&self.election, elector);
-            }
-
-            fn spawn_poller(&self, poller: Arc<LeasePoller>) {
-                spawn_poller(&self.election, poller);
-                self.election.start();
-            }
-
+        impl<F: Fn(&Factory, informer_core::selector::Shard) + Send + Sync> ShardHost for Shards<F> {
             fn start_shard(
                 &self,
                 shard: informer_core::selector::Shard,
                 is_held: Arc<dyn Fn() -> bool + Send + Sync>,
             ) -> Arc<dyn ManagedFactory> {
-                let factory = Factory::with_options(self.client.with_write_fence(is_held.clone()), self.options.clone());
+                let factory =
+                    Factory::with_options(self.client.with_write_fence(is_held.clone()), self.options.clone());
                 factory.inner.core.set_run_condition(is_held);
                 (self.setup)(&factory, shard);
                 factory.start();
                 Arc::new(Managed(factory))
-            }
-        }
-
-        $($async)? fn run_poller(client: Client, poller: Arc<LeasePoller>) {
-            let leases = client.timeout(poller.timeout()).api_of::<DynamicObject>(LEASES);
-            while let Some(step) = poller.step() {
-                match step {
-                    PollStep::Wait(seen, until) => wait(poller.signal(), seen, until)$(.$await)?,
-                    PollStep::List(options, sent) => {
-                        poller.listed(sent, leases.list(poller.namespace(), &options)$(.$await)?);
-                    }
-                    PollStep::Delete(key) => {
-                        poller.deleted(leases.delete(&key, DeleteOptions::default())$(.$await)?.map(drop));
-                    }
-                }
             }
         }
     };

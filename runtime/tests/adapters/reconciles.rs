@@ -1,10 +1,12 @@
-//! Controller guarantees on every runtime. The including module defines `adapter`, `on_runtime` and `key_source`, and the
-//! macros `reconcile!` (the body of a reconciler), `wait!` (awaits a call) and `background!` (runs a body on a new thread).
+//! Controller guarantees on every runtime. The including module defines `adapter`, `on_runtime`, `key_source` and
+//! `ignore_stop`, and the macros `reconcile!` (the body of a reconciler), `wait!` (awaits a call) and `background!` (runs a body on a new thread).
 
 #[path = "reconciles/declarative.rs"]
 mod declarative;
 #[path = "reconciles/freshness.rs"]
 mod freshness;
+#[path = "reconciles/tasks.rs"]
+pub(super) mod tasks;
 
 use super::adapter::prelude::*;
 use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};

@@ -4,6 +4,7 @@ use crate::controller::{ControllerCore, ControllerStatus, KeyProblem};
 use crate::informer::InformerHealth;
 use crate::manager::handle::ManagerHandle;
 use crate::manager::metrics::errors;
+use crate::manager::task::{RunWhen, State, Task};
 use crate::sharding::ShardStatus;
 use informer_core::Key;
 use std::fmt::Display;
@@ -81,6 +82,14 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
             shards.into_iter().map(shard_row),
         );
     }
+    let tasks = manager.0.tasks.all();
+    if !tasks.is_empty() {
+        page.table("Tasks", ["Name", "Runs", "State"], tasks.iter().map(|task| task_row(task)));
+    }
+    let checks = [manager.0.readiness.statuses(), manager.0.liveness.statuses()].concat();
+    if !checks.is_empty() {
+        page.table("Health checks", ["Name", "Probe", "Last result"], checks);
+    }
     page.0
 }
 
@@ -122,9 +131,9 @@ fn summary(
     controllers: &[(&ControllerCore, ControllerStatus)],
     shards: &[ShardStatus],
 ) -> String {
-    if manager.stop_reason().is_some() || !manager.is_healthy() {
+    if manager.stop_reason().is_some() || manager.has_failed() {
         return "This replica is stopping and starts no more reconciles.".into();
-    } else if !manager.is_ready() {
+    } else if !manager.has_synced() {
         return "This replica does not reconcile until all informers have synced.".into();
     }
     let assigned: Vec<_> =
@@ -165,6 +174,23 @@ fn inactive_state(controller: &ControllerCore, status: &ControllerStatus) -> Opt
 fn shard_row(shard: ShardStatus) -> [String; 5] {
     let holder = shard.holder.unwrap_or_else(|| if shard.error.is_some() { "unknown" } else { "none" }.into());
     [shard.group.to_string(), shard.index.to_string(), holder, shard.state.into(), shard.error.unwrap_or_default()]
+}
+
+fn task_row(task: &Task) -> [String; 3] {
+    let when = match task.when {
+        RunWhen::BeforeSync => "before the caches sync",
+        RunWhen::AfterSync => "after the caches sync",
+        RunWhen::Leader => "on the leader",
+    };
+    let state = match task.state() {
+        State::NotStarted => "not started",
+        State::Starting(_) | State::Running if task.is_stopping() => "stopping",
+        State::Starting(_) | State::Running => "running",
+        State::Finished => "finished",
+        State::Failed => "failed; see the log",
+        State::Cancelled => "cancelled",
+    };
+    [task.name.clone(), when.into(), state.into()]
 }
 
 fn problem_row(controller: &str, problem: &KeyProblem) -> [String; 6] {

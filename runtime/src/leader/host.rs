@@ -1,0 +1,47 @@
+//! [`Host`]: what the background loops of a manager need from an adapter.
+//!
+//! The loops are written once, as futures. On threads every call of the host blocks, so they finish in one poll.
+
+use super::elector::Elector;
+use super::lease::LeaseCall;
+use crate::api::{ListOptions, ObjectList};
+use crate::controller::declarative::Pending;
+use crate::sync::{Arc, Signal};
+use informer_core::{DynamicObject, Key};
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
+
+/// A boxed future.
+pub type Job<'a, R = ()> = Pin<Box<dyn Future<Output = R> + Send + 'a>>;
+
+/// An adapter's threads or tasks, and its client without fences or a rate limit.
+pub trait Host: Send + Sync {
+    /// Runs `job` on a task, or on a thread with this name.
+    fn spawn(&self, name: &str, job: Job<'static>);
+    /// Waits past the generation `seen` of `signal`, or until the instant.
+    fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a>;
+    /// Reads or writes one Lease.
+    fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject>;
+    /// `Api::list` for Leases.
+    fn list_leases<'a>(
+        &'a self,
+        namespace: &'a str,
+        options: ListOptions,
+        timeout: Duration,
+    ) -> Pending<'a, ObjectList<DynamicObject>>;
+    /// `Api::delete` for a Lease.
+    fn delete_lease(&self, key: Key, timeout: Duration) -> Pending<'_, ()>;
+    /// Starts an informer of [`Elector::watch_spec`] that calls [`Elector::watched`].
+    fn watch_lease(&self, elector: Arc<Elector>);
+    /// Stops that informer. Jobs that were spawned continue.
+    fn request_stop(&self);
+}
+
+/// Runs a future whose host blocks.
+pub fn run_blocking<R>(job: impl Future<Output = R>) -> R {
+    match std::pin::pin!(job).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(result) => result,
+        Poll::Pending => unreachable!("a blocking host has nothing to await"),
+    }
+}

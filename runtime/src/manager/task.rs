@@ -1,0 +1,218 @@
+//! [`Task`]: one of the user's own tasks, from its start to its result.
+
+use super::hooks::Hooks;
+use crate::api::{RequestReport, RequestScope, with_scope};
+use crate::guard;
+use crate::leader::host::{Host, Job};
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Mutex, Signal, deadline};
+use crate::transport::send_gate::WriteFence;
+use std::fmt;
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::{Duration, Instant};
+
+/// The error of a task or a health check.
+pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Creates the future of a task. It calls no user code before the first poll.
+pub type TaskBody = Box<dyn FnOnce(Arc<Task>) -> Job<'static, Result<(), BoxError>> + Send>;
+
+/// When a manager starts a task. Tasks stop in the reverse order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(alias = "NeedLeaderElection")]
+pub enum RunWhen {
+    /// On every replica, before the informers start. It stops last. Use it for a webhook server.
+    BeforeSync,
+    /// On every replica, once the caches have synced. It stops after the controllers and before the informers.
+    AfterSync,
+    /// On the leader, once the caches contain the previous leader's writes. It starts and stops with the controllers,
+    /// and is cancelled if the Lease is lost. Without leader election it runs on every replica, even with shards.
+    Leader,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum State {
+    NotStarted,
+    /// Spawned at this instant, but not yet running.
+    Starting(Instant),
+    Running,
+    Finished,
+    Failed,
+    Cancelled,
+}
+
+/// What a task, its context and the manager share.
+pub struct Task {
+    pub(super) name: String,
+    pub(super) when: RunWhen,
+    hooks: Arc<Hooks>,
+    state: Mutex<State>,
+    /// Set before the state becomes `Failed`.
+    failure: Mutex<Option<BoxError>>,
+    stopping: AtomicBool,
+    cancelled: AtomicBool,
+    /// Notified on a stop and on a cancellation.
+    wake: Signal,
+    /// Wakes the manager.
+    changed: Arc<Signal>,
+}
+
+impl Task {
+    pub(super) fn new(name: String, when: RunWhen, hooks: Arc<Hooks>, changed: Arc<Signal>) -> Self {
+        Task {
+            name,
+            when,
+            hooks,
+            state: Mutex::new(State::NotStarted),
+            failure: Mutex::default(),
+            stopping: AtomicBool::new(false),
+            cancelled: AtomicBool::new(false),
+            wake: Signal::new(),
+            changed,
+        }
+    }
+
+    /// Implements `TaskContext::is_stopping`.
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Acquire) || self.is_cancelled()
+    }
+
+    /// Implements `TaskContext::is_cancelled`. For a leader task it compares the clock with the renew deadline.
+    pub fn is_cancelled(&self) -> bool {
+        self.cancelled.load(Ordering::Acquire) || (self.when == RunWhen::Leader && !self.hooks.may_reconcile())
+    }
+
+    /// The fence of `TaskContext::client`.
+    pub fn write_fence(self: &Arc<Self>) -> WriteFence {
+        let task = Arc::clone(self);
+        Arc::new(move || task.may_write())
+    }
+
+    /// Implements `TaskContext::stopped_within`.
+    pub async fn stopped_within(&self, host: &dyn Host, timeout: Duration, now: fn() -> Instant) -> bool {
+        let until = deadline(now(), timeout);
+        loop {
+            let seen = self.wake.generation();
+            if self.is_stopping() || now() >= until {
+                return self.is_stopping();
+            }
+            host.wait(&self.wake, seen, Some(until)).await;
+        }
+    }
+
+    /// Implements `TaskContext::stopped`.
+    pub async fn stopped(&self, host: &dyn Host) {
+        self.wait_until(host, Task::is_stopping).await;
+    }
+
+    /// Lets the manager start the next phase. A task that blocks has to call it, because its first poll is its last.
+    pub fn mark_running(&self) {
+        let mut state = self.state.lock();
+        if matches!(*state, State::Starting(_)) {
+            *state = State::Running;
+            drop(state);
+            self.changed.notify();
+        }
+    }
+
+    pub(super) fn state(&self) -> State {
+        *self.state.lock()
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        matches!(self.state(), State::Starting(_) | State::Running)
+    }
+
+    pub(super) fn take_failure(&self) -> Option<BoxError> {
+        self.failure.lock().take()
+    }
+
+    pub(super) fn stop(&self) {
+        if !self.stopping.swap(true, Ordering::AcqRel) {
+            self.wake.notify();
+        }
+    }
+
+    /// Refuses the task's writes, and drops its future.
+    pub(super) fn cancel(&self) {
+        if !self.cancelled.swap(true, Ordering::AcqRel) {
+            self.wake.notify();
+        }
+    }
+
+    pub(super) fn spawn(self: &Arc<Self>, body: TaskBody, host: &Arc<dyn Host>, now: Instant) {
+        *self.state.lock() = State::Starting(now);
+        let run = Run { body: Some(body(Arc::clone(self))), task: Arc::clone(self), result: None };
+        host.spawn(&format!("informer-task-{}", self.name), Box::pin(run.run(Arc::clone(host))));
+    }
+
+    async fn wait_until(&self, host: &dyn Host, condition: fn(&Task) -> bool) {
+        loop {
+            let seen = self.wake.generation();
+            if condition(self) {
+                return;
+            }
+            host.wait(&self.wake, seen, None).await;
+        }
+    }
+}
+
+impl RequestScope for Task {
+    fn may_write(&self) -> bool {
+        !self.is_cancelled()
+    }
+
+    fn report(&self, _: &RequestReport) {}
+}
+
+impl fmt::Debug for Task {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TaskContext").field("name", &self.name).field("when", &self.when).finish_non_exhaustive()
+    }
+}
+
+/// A spawned task. Dropping it records the end, so that a runtime that shuts down is noticed too.
+struct Run {
+    task: Arc<Task>,
+    body: Option<Job<'static, Result<(), BoxError>>>,
+    result: Option<Result<(), BoxError>>,
+}
+
+impl Run {
+    async fn run(mut self, host: Arc<dyn Host>) {
+        let task = Arc::clone(&self.task);
+        let (scope, span) = (Arc::clone(&task) as Arc<dyn RequestScope>, tracing::info_span!("task", name = task.name));
+        let mut cancelled = Box::pin(task.wait_until(&*host, Task::is_cancelled));
+        let result = poll_fn(|cx| {
+            let Some(body) = self.body.as_mut().filter(|_| !task.is_cancelled()) else { return Poll::Ready(None) };
+            match span.in_scope(|| with_scope(&scope, || guard::catch(|| body.as_mut().poll(cx)))) {
+                Ok(Poll::Ready(result)) => Poll::Ready(Some(result)),
+                Err(panic) => Poll::Ready(Some(Err(format!("panicked: {panic}").into()))),
+                Ok(Poll::Pending) => {
+                    task.mark_running();
+                    cancelled.as_mut().poll(cx).map(|()| None)
+                }
+            }
+        });
+        self.result = result.await;
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        // The task has ended only once what it holds is dropped.
+        guard::drop_quietly(self.body.take());
+        let task = &self.task;
+        let (state, failure) = match self.result.take() {
+            Some(Ok(())) => (State::Finished, None),
+            Some(Err(error)) => (State::Failed, Some(error)),
+            None if task.is_cancelled() => (State::Cancelled, None),
+            None => (State::Failed, Some("its async runtime shut down".into())),
+        };
+        *task.failure.lock() = failure;
+        *task.state.lock() = state;
+        task.changed.notify();
+    }
+}

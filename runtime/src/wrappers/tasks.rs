@@ -1,0 +1,179 @@
+//! The adapters' `Manager::add_task`, health checks and `TaskContext`.
+
+/// Adds tasks and health checks to the `Manager` of the enclosing module.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __manager_tasks {
+    (async) => {
+        $crate::__manager_tasks! {
+            @define async await;
+            /// It is spawned on the runtime and must not block. Cancelling it drops its future.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("Manager, RunWhen")]
+            /// # async fn back_up() -> std::io::Result<()> { Ok(()) }
+            /// # fn example(manager: Manager) {
+            /// manager.add_task("backup", RunWhen::Leader, |cx| async move {
+            ///     while !cx.stopped_within(std::time::Duration::from_secs(3_600)).await {
+            ///         back_up().await?;
+            ///     }
+            ///     Ok(())
+            /// });
+            /// # }
+            /// ```
+            pub fn add_task<F, Fut>(&self, name: impl Into<String>, when: RunWhen, task: F)
+            where
+                F: FnOnce(TaskContext) -> Fut + Send + 'static,
+                Fut: Future<Output = Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
+            {
+                self.add_task_body(name.into(), when, |cx| Box::pin(async move { task(cx).await }));
+            }
+        }
+
+        impl TaskContext {
+            /// Completes when the task should stop. The future borrows nothing, so it can be a server's shutdown signal.
+            pub fn stopped(&self) -> impl Future<Output = ()> + Send + use<> {
+                let cx = self.clone();
+                async move { cx.task.stopped(&*cx.host).await }
+            }
+        }
+
+        fn now() -> Instant {
+            crate::time::EXECUTOR.now()
+        }
+    };
+    (blocking) => {
+        $crate::__manager_tasks! {
+            @define;
+            /// It runs on its own thread, which cannot be interrupted: cancelling it only refuses its writes.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("Manager, RunWhen")]
+            /// # fn back_up() -> std::io::Result<()> { Ok(()) }
+            /// # fn example(manager: Manager) {
+            /// manager.add_task("backup", RunWhen::Leader, |cx| {
+            ///     while !cx.stopped_within(std::time::Duration::from_secs(3_600)) {
+            ///         back_up()?;
+            ///     }
+            ///     Ok(())
+            /// });
+            /// # }
+            /// ```
+            pub fn add_task<F>(&self, name: impl Into<String>, when: RunWhen, task: F)
+            where
+                F: FnOnce(TaskContext) -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
+            {
+                self.add_task_body(name.into(), when, |cx| {
+                    Box::pin(async move {
+                        cx.task.mark_running();
+                        task(cx)
+                    })
+                });
+            }
+        }
+
+        impl TaskContext {
+            /// Blocks until the task should stop.
+            pub fn stopped(&self) {
+                finish(self.task.stopped(&*self.host));
+            }
+        }
+
+        fn now() -> Instant {
+            Instant::now()
+        }
+    };
+    (@define $($async:ident $await:ident)?; $add_task:item) => {
+        use crate::RunWhen;
+        use $crate::__private::Task;
+
+        impl Manager {
+            /// Adds a task of your own, such as a server or a periodic job, which [`run`](Self::run) starts and stops.
+            ///
+            /// The task should return soon after [`TaskContext::stopped`]. It is cancelled after the shutdown timeout and, if
+            /// it is a [leader task](RunWhen::Leader), when the Lease is lost. If it returns `Ok`, the manager keeps running. If
+            /// it returns an error or panics, the manager shuts down with [`ManagerError::TaskFailed`].
+            ///
+            #[doc(alias = "Runnable", alias = "Add")]
+            $add_task
+
+            /// Makes `/readyz` and [`ManagerHandle::is_ready`] fail while `check` returns an error.
+            ///
+            /// Each probe calls it on a separate thread, outside any async runtime. A call that panics or takes more than a
+            /// second counts as failed, and no other starts until it has returned. The response names the check, and its
+            /// error is logged.
+            #[doc(alias = "AddReadyzCheck")]
+            pub fn add_readiness_check(
+                &self,
+                name: impl Into<String>,
+                check: impl Fn() -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + Sync + 'static,
+            ) {
+                self.core.add_readiness_check(name.into(), check);
+            }
+
+            /// Makes `/healthz` and [`ManagerHandle::is_healthy`] fail while `check` returns an error, so that Kubernetes
+            /// restarts the container. It is called like a [readiness check](Self::add_readiness_check).
+            ///
+            /// It must also pass on a standby and before the caches have synced.
+            #[doc(alias = "AddHealthzCheck")]
+            pub fn add_liveness_check(
+                &self,
+                name: impl Into<String>,
+                check: impl Fn() -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + Sync + 'static,
+            ) {
+                self.core.add_liveness_check(name.into(), check);
+            }
+
+            fn add_task_body(
+                &self,
+                name: String,
+                when: RunWhen,
+                body: impl FnOnce(TaskContext) -> Job<'static, Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
+            ) {
+                let (client, host) = (self.unfenced.clone(), Arc::clone(self.core.host()));
+                let start = move |task: Arc<Task>| body(TaskContext { client: client.with_write_fence(task.write_fence()), task, host });
+                self.core.add_task(name, when, Box::new(start));
+            }
+        }
+
+        /// What a [task](Manager::add_task) receives: the signal to stop, and a client. It is cheap to clone.
+        #[derive(Clone)]
+        pub struct TaskContext {
+            task: Arc<Task>,
+            host: Arc<dyn Host>,
+            client: Client,
+        }
+
+        impl TaskContext {
+            /// Waits until the task should stop, and returns true, or until `timeout`, and returns false. Use it for the
+            /// pause of a periodic job.
+            pub $($async)? fn stopped_within(&self, timeout: Duration) -> bool {
+                finish(self.task.stopped_within(&*self.host, timeout, now))$(.$await)?
+            }
+
+            /// Returns true once the task should stop. It may still finish its work, unless it [is cancelled](Self::is_cancelled).
+            pub fn is_stopping(&self) -> bool {
+                self.task.is_stopping()
+            }
+
+            /// Returns true once the shutdown has timed out or ended, or a leader task has lost its Lease. API writes fail from
+            /// then on. Check it before a call to another system that only the leader may make.
+            pub fn is_cancelled(&self) -> bool {
+                self.task.is_cancelled()
+            }
+
+            /// Returns a client whose writes fail, on any thread, once the task [is cancelled](Self::is_cancelled).
+            ///
+            /// Unlike the client of [`Manager::factory`], it lets a task that runs on every replica write on a standby.
+            pub fn client(&self) -> Client {
+                self.client.clone()
+            }
+        }
+
+        impl fmt::Debug for TaskContext {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                self.task.fmt(f)
+            }
+        }
+    };
+}

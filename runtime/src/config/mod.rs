@@ -172,6 +172,34 @@ impl Config {
         kubeconfig::Merged::read([path.as_ref()])?.config(context)
     }
 
+    /// Loads the named context, or the current one, from a kubeconfig in memory, such as the value of a Secret.
+    ///
+    /// The context may hold only inline data. Nothing is taken from this process: no service account, `KUBECONFIG` or
+    /// `HTTPS_PROXY`. Without a CA, the system roots are trusted. The text still chooses the server and the proxy, so check
+    /// [`server`](Self::server) and call [`without_proxy`](Self::without_proxy) if some addresses must not be reached.
+    ///
+    /// # Errors
+    ///
+    /// The text is invalid or larger than [`MAX_KUBECONFIG`], or the context names an exec plugin, an auth provider, a file or
+    /// a Unix socket. [`from_trusted_kubeconfig_str`](Self::from_trusted_kubeconfig_str) allows most of those.
+    #[doc(alias("RESTConfigFromKubeConfig", "from_yaml"))]
+    pub fn from_kubeconfig_str(text: &str, context: Option<&str>) -> Result<Self, ConfigError> {
+        kubeconfig::Merged::parse(text, kubeconfig::Trust::Inline)?.config(context)
+    }
+
+    /// Like [`from_kubeconfig_str`](Self::from_kubeconfig_str), but allows exec plugins, files and Unix sockets. Paths are
+    /// relative to the working directory.
+    ///
+    /// **The author of `text` can run any program, and send any file to their server**, including this Pod's token.
+    ///
+    /// # Errors
+    ///
+    /// The text is invalid or too large, a file cannot be read, or the context has an auth provider, which needs a
+    /// [file](Self::from_kubeconfig) to save its tokens in.
+    pub fn from_trusted_kubeconfig_str(text: &str, context: Option<&str>) -> Result<Self, ConfigError> {
+        kubeconfig::Merged::parse(text, kubeconfig::Trust::Local)?.config(context)
+    }
+
     /// Uses the service account of the Pod that this process runs in.
     ///
     /// The token file is read again at most every [`TOKEN_FILE_PERIOD`].
@@ -211,6 +239,7 @@ impl Config {
     /// rewrites the kubeconfig. Loading a kubeconfig does neither, so call this before creating a client.
     ///
     /// An untrusted kubeconfig can still name any server, and any local file as its `tokenFile`.
+    /// [`from_kubeconfig_str`](Self::from_kubeconfig_str) refuses files too.
     ///
     /// # Errors
     ///

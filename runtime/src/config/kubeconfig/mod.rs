@@ -3,12 +3,17 @@
 #[cfg(all(test, unix))]
 mod exec_tests;
 pub(crate) mod lock;
+#[cfg(test)]
+mod memory_tests;
 pub(crate) mod oidc_tokens;
 mod parse;
 mod resolve;
 mod schema;
 #[cfg(test)]
 mod tests;
+mod trust;
+
+pub(crate) use trust::Trust;
 
 use super::{Config, file};
 use crate::error::{ConfigError, ConfigErrorKind};
@@ -21,9 +26,14 @@ use std::path::{Path, PathBuf};
 /// How many names an error lists at most.
 const MAX_LISTED: usize = 10;
 
+/// What errors call a kubeconfig that is not in a file.
+const STRING: &str = "kubeconfig string";
+
 /// Several files as one; the first one that has a thing decides about it alone, as kubectl has it.
 pub(crate) struct Merged {
+    /// A string has one empty path.
     files: Vec<PathBuf>,
+    trust: Trust,
     /// A likely editing mistake in a file that parsed. It may explain a missing field.
     mistake: Option<String>,
     current: Option<String>,
@@ -38,32 +48,53 @@ type Table<T> = BTreeMap<String, (usize, T)>;
 impl Merged {
     /// Reads and merges the files; all of them must exist.
     pub(crate) fn read<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Result<Self, ConfigError> {
-        let mut merged = Merged {
+        let mut merged = Merged::empty(Trust::File);
+        for path in paths {
+            let bytes = file::read(path, file::MAX_KUBECONFIG).map_err(|error| error.at("kubeconfig"))?;
+            merged.add(path, bytes)?;
+        }
+        Ok(merged)
+    }
+
+    /// Parses a kubeconfig that is not in a file.
+    pub(crate) fn parse(text: &str, trust: Trust) -> Result<Self, ConfigError> {
+        if text.len() as u64 > file::MAX_KUBECONFIG {
+            let message = format!("is larger than {} bytes", file::MAX_KUBECONFIG);
+            return Err(ConfigError::new(ConfigErrorKind::Syntax, message).at(STRING));
+        }
+        let mut merged = Merged::empty(trust);
+        merged.add(Path::new(""), text.into())?;
+        Ok(merged)
+    }
+
+    fn empty(trust: Trust) -> Self {
+        Merged {
             files: Vec::new(),
+            trust,
             mistake: None,
             current: None,
             clusters: Table::new(),
             users: Table::new(),
             contexts: Table::new(),
-        };
-        for path in paths {
-            let number = merged.files.len();
-            merged.files.push(path.to_owned());
-            let bytes = file::read(path, file::MAX_KUBECONFIG).map_err(|error| error.at("kubeconfig"))?;
-            let place = merged.place(number);
-            let add = |error: ConfigError| error.at(&place);
-            let text = parse::decode(bytes).map_err(add)?;
-            let document = parse::parse(&text).map_err(add)?;
-            merged.mistake = merged.mistake.or_else(|| Some(format!("in {path:?}, {}", parse::likely_mistake(&text)?)));
-            merged.current = merged.current.or(given(document.current_context));
-            let clusters = document.clusters.into_iter().flatten().flatten().map(|entry| (entry.name, entry.cluster));
-            add_all(&mut merged.clusters, number, "cluster", clusters).map_err(add)?;
-            let users = document.users.into_iter().flatten().flatten().map(|entry| (entry.name, entry.user));
-            add_all(&mut merged.users, number, "user", users).map_err(add)?;
-            let contexts = document.contexts.into_iter().flatten().flatten().map(|entry| (entry.name, entry.context));
-            add_all(&mut merged.contexts, number, "context", contexts).map_err(add)?;
         }
-        Ok(merged)
+    }
+
+    fn add(&mut self, path: &Path, bytes: Vec<u8>) -> Result<(), ConfigError> {
+        let number = self.files.len();
+        self.files.push(path.to_owned());
+        let place = self.place(number);
+        let add = |error: ConfigError| error.at(&place);
+        let text = parse::decode(bytes).map_err(add)?;
+        let document = parse::parse(&text).map_err(add)?;
+        let within = if self.trust == Trust::File { format!("in {path:?}, ") } else { String::new() };
+        self.mistake = self.mistake.take().or_else(|| Some(within + &parse::likely_mistake(&text)?));
+        self.current = self.current.take().or(given(document.current_context));
+        let clusters = document.clusters.into_iter().flatten().flatten().map(|entry| (entry.name, entry.cluster));
+        add_all(&mut self.clusters, number, "cluster", clusters).map_err(add)?;
+        let users = document.users.into_iter().flatten().flatten().map(|entry| (entry.name, entry.user));
+        add_all(&mut self.users, number, "user", users).map_err(add)?;
+        let contexts = document.contexts.into_iter().flatten().flatten().map(|entry| (entry.name, entry.context));
+        add_all(&mut self.contexts, number, "context", contexts).map_err(add)
     }
 
     /// True if the files say nothing at all.
@@ -86,7 +117,7 @@ impl Merged {
     fn resolve(&mut self, wanted: Option<&str>) -> Result<Config, ConfigError> {
         let fail = |message: String| ConfigError::new(ConfigErrorKind::Field, message);
         let everywhere = match self.files.as_slice() {
-            [one] => format!("kubeconfig {one:?}"),
+            [_] => self.place(0),
             files => format!("kubeconfigs {files:?}"),
         };
         let Some(name) = wanted.map(str::to_owned).or_else(|| self.current.clone()) else {
@@ -127,8 +158,10 @@ impl Merged {
             Some((user, ..)) => format!("{place} (cluster {cluster_name:?}, user {user:?})"),
             None => format!("{place} (cluster {cluster_name:?}, no user)"),
         };
-        let mut config = cluster
-            .resolve(&self.files[cluster_file], origin)
+        let mut config = self
+            .trust
+            .check_cluster(&cluster)
+            .and_then(|()| cluster.resolve(&self.files[cluster_file], origin))
             .map_err(|error| error.at(format!("{}: cluster {cluster_name:?}", self.place(cluster_file))))?;
         config.namespace = given(context.namespace).unwrap_or(config.namespace);
         if let Some((user, number, entry)) = user {
@@ -136,15 +169,17 @@ impl Merged {
             if self.mistake.is_some() && entry == User::default() {
                 return Err(fail(format!("user {user:?} is empty")).at(self.place(number)));
             }
-            entry
-                .resolve(&user, &self.files[number], &cluster, &mut config)
+            self.trust
+                .check_user(&entry)
+                .and_then(|()| entry.resolve(&user, &self.files[number], &cluster, &mut config))
                 .map_err(|error| error.at(format!("{}: user {user:?}", self.place(number))))?;
         }
-        Ok(config)
+        let uses_own_proxy = cluster.proxy_url.is_some_and(|url| !url.is_empty());
+        Ok(if self.trust == Trust::File || uses_own_proxy { config } else { config.without_proxy() })
     }
 
     fn place(&self, number: usize) -> String {
-        format!("kubeconfig {:?}", self.files[number])
+        if self.trust == Trust::File { format!("kubeconfig {:?}", self.files[number]) } else { STRING.into() }
     }
 }
 

@@ -3,7 +3,7 @@ use crate::config::scratch::Scratch;
 use std::error::Error;
 
 /// A kubeconfig of one context "ctx" (cluster "cl", user "me") with these fields.
-fn single(cluster: &str, user: &str) -> String {
+pub(super) fn single(cluster: &str, user: &str) -> String {
     format!(
         "apiVersion: v1\nkind: Config\ncurrent-context: ctx\n\
          contexts:\n- name: ctx\n  context:\n    cluster: cl\n    user: me\n    namespace: web\n\
@@ -12,7 +12,7 @@ fn single(cluster: &str, user: &str) -> String {
     )
 }
 
-const HTTPS: &str = "server: 'https://10.0.0.1:6443'";
+pub(super) const HTTPS: &str = "server: 'https://10.0.0.1:6443'";
 
 fn load(text: &str) -> Result<Config, ConfigError> {
     load_context(text, None)

@@ -6,6 +6,7 @@ pub use crate::controller::declarative::{
     Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,
 };
 pub use crate::factory::catch_up::FactoryCatchUp;
+pub use crate::informer::condition::ConditionWait;
 pub use crate::leader::host::{Host, Job, run_blocking};
 pub use crate::manager::task::{Task, TaskBody};
 

@@ -2,6 +2,7 @@
 
 pub mod compact;
 pub mod indexer;
+pub(crate) mod key_watch;
 pub mod lister;
 pub mod mutation_detector;
 pub mod own_writes;

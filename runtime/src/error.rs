@@ -5,13 +5,14 @@ mod behind;
 mod call;
 mod config;
 mod feed;
+mod kind;
 
 pub use api::ApiError;
 pub use behind::{Behind, Wanted, Why};
 pub use config::{ConfigError, ConfigErrorKind};
 pub use feed::Refusal;
+pub use kind::ErrorKind;
 
-use informer_core::Escaped;
 use informer_core::factory::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
@@ -19,6 +20,7 @@ use informer_core::reflector::Failure;
 use informer_core::saved::SavedError;
 use informer_core::selector::SelectorError;
 use informer_core::store::IndexError;
+use informer_core::{Escaped, Key};
 use std::borrow::Cow;
 use std::fmt;
 
@@ -32,6 +34,18 @@ pub enum Error {
     NotSynced(Vec<Lagging>),
     /// A cache did not reach the awaited resource version, or its informer stopped first.
     Behind(Box<Behind>),
+    /// A cached object did not meet the condition of `wait_until`.
+    #[non_exhaustive]
+    ConditionNotMet {
+        /// What the informer reads.
+        subject: String,
+        /// The object.
+        key: Key,
+        /// Why the wait ended.
+        why: Why,
+        /// The last state of the object, and the informer's last failure.
+        details: String,
+    },
     /// The call would wait for something that cannot happen before it returns.
     WouldDeadlock {
         /// The call.
@@ -43,7 +57,8 @@ pub enum Error {
     Stopped,
     /// The stop took longer than allowed; this many threads, tasks or calls of user code still run.
     StillRunning(usize),
-    /// An informer of this type and scope exists with other options.
+    /// An informer of this type and scope exists with other options. This is a mistake in the program and not a 409
+    /// response, so [`is_conflict`](Self::is_conflict) is false and a retry cannot help.
     Conflict(Conflict),
     /// An index does not exist, already exists, or could not be built.
     Index(IndexError),
@@ -60,8 +75,7 @@ pub enum Error {
     },
     /// The API server returned an error response.
     Api(Box<ApiError>),
-    /// The request was not sent, or got no usable response. See [`Error::is_not_sent`] and
-    /// [`Error::is_outcome_unknown`].
+    /// The request was not sent, or got no usable response. [`Error::kind`] says which.
     Transport {
         /// The request, as in `GET /api/v1/pods`.
         request: String,
@@ -124,7 +138,8 @@ impl Error {
         matches!(self, Error::Api(refused) if refused.is_not_found())
     }
 
-    /// True for a 409 response: for example, the object has changed since it was read, or already exists.
+    /// True for a 409 response: for example, the object has changed since it was read, or already exists. False
+    /// for [`Error::Conflict`], which is about the options of an informer.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_conflict())
     }
@@ -146,6 +161,14 @@ impl fmt::Display for Error {
                 Ok(())
             }
             Error::Behind(behind) => behind.fmt(f),
+            Error::ConditionNotMet { subject, key, why, details } => Escaped::write(f, |f| {
+                let why = match why {
+                    Why::Late => "timed out",
+                    Why::NotStarted => "the informer is not started",
+                    Why::Stopped | Why::Unreachable(_) => "the informer was stopped",
+                };
+                write!(f, "{key} in {subject} has not met the condition: {why}; {details}")
+            }),
             Error::WouldDeadlock { what, place } => {
                 write!(f, "{what} was called inside {place}, and would wait for itself: call it from elsewhere")
             }
@@ -187,6 +210,7 @@ impl std::error::Error for Error {
             // The reason is the text of the source.
             Error::Transport { .. }
             | Error::NotSynced(_)
+            | Error::ConditionNotMet { .. }
             | Error::WouldDeadlock { .. }
             | Error::Stopped
             | Error::StillRunning(_)
@@ -330,6 +354,12 @@ mod tests {
             Error::NotSynced(Vec::new()),
             Error::Behind(Box::new(behind)),
             Error::WouldDeadlock { what: "stop", place: "a handler".into() },
+            Error::ConditionNotMet {
+                subject: "pods".into(),
+                key: Key::new("a", "b"),
+                why: Why::Late,
+                details: "".into(),
+            },
             Error::Stopped,
             Error::StillRunning(1),
             Error::Conflict(conflict),
@@ -350,6 +380,7 @@ mod tests {
             Error::Config(_) => 0,
             Error::NotSynced(_) => 1,
             Error::Behind(_) => 2,
+            Error::ConditionNotMet { .. } => 16,
             Error::WouldDeadlock { .. } => 3,
             Error::Stopped => 4,
             Error::StillRunning(_) => 5,
@@ -365,7 +396,7 @@ mod tests {
             Error::Context(_) => 15,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=14).collect());
+        assert_eq!(seen, (0..=16).collect());
         all
     }
 

@@ -12,6 +12,7 @@ pub use crate::cache::pages::{Page, PageToken, Pages};
 pub use crate::clock::WallClock;
 pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Impersonation, Pings, Secret, TokenSource};
 pub use crate::controller::{AppliedChild, Context, GATE_PATIENCE};
+pub use crate::error::ErrorKind;
 pub use crate::error::Refusal;
 pub use crate::events::acked::{Item, ItemOptions};
 pub use crate::factory::{FactoryOptions, Leased};

@@ -2,6 +2,7 @@
 
 mod adapter;
 mod any_cache;
+pub(crate) mod condition;
 mod context;
 pub(crate) mod decode_pool;
 mod defaults;

@@ -219,10 +219,10 @@ impl<R> Execution<R> {
         self.retry_delay.is_some()
     }
 
-    fn not_sent(&self, mut fault: Fault) -> Error {
+    fn not_sent(&self, fault: Fault) -> Error {
         if self.maybe_applied {
-            fault.text = format!("cannot retry after a server error: {}", fault.text);
-            return self.call.failed(fault);
+            let reason = format!("cannot retry after a server error: {}", fault.text);
+            return Error::outcome_unknown(self.call.request.describe(), reason, fault.source);
         }
         Error::not_sent(self.call.request.describe(), fault.text, fault.source)
     }

@@ -10,6 +10,7 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
+use super::key_watch::{KeyWatch, KeyWatches};
 use crate::cache::page_views::Views;
 use crate::clock::random_seed;
 use crate::error::Error;
@@ -36,6 +37,7 @@ pub struct SharedStore<T> {
     cluster_scoped: bool,
     store: RwLock<Store<T>>,
     pub(crate) views: Views<T>,
+    key_watches: Mutex<KeyWatches<T>>,
     /// Set before readers can see the first quarantined object, and never cleared.
     has_quarantined: AtomicBool,
     /// True while `on_first_read` is set, so that later reads do not take its lock.
@@ -78,6 +80,7 @@ impl<T> SharedStore<T> {
             cluster_scoped: false,
             store,
             views,
+            key_watches: Mutex::default(),
             has_quarantined: AtomicBool::new(false),
             unread: AtomicBool::new(false),
             on_first_read: Mutex::new(None),
@@ -206,6 +209,7 @@ impl<T> SharedStore<T> {
         });
         // An index may have come since the objects were decoded; from here on none can.
         commit.reindex(&indexers, &CatchUnwind);
+        let (watches, is_list) = (self.key_watches.lock(), commit.is_list());
         let apply = |store: &mut Store<T>| {
             let committed = store.commit(commit);
             if store.quarantined().next().is_some() {
@@ -213,14 +217,33 @@ impl<T> SharedStore<T> {
             }
             committed
         };
+        // After readers can see the change, so that a lister is never behind the result of a wait.
+        let publish = move |mut committed| {
+            if !watches.is_empty() {
+                self.inspect(|store| watches.publish(store, &mut committed, is_list));
+            }
+            committed
+        };
         if !many {
-            return apply(&mut self.store.write());
+            let committed = apply(&mut self.store.write());
+            return publish(committed);
         }
         let mut aside = self.read(Store::clone);
         let committed = apply(&mut aside);
         std::mem::swap(&mut *self.store.write(), &mut aside);
+        let committed = publish(committed);
         drop(aside); // the old root, under no lock that readers take
         committed
+    }
+
+    /// Records the current state of `key` in `watch`, and then every change until [`unwatch_key`](Self::unwatch_key).
+    pub(crate) fn watch_key(&self, key: &Key, watch: &Arc<KeyWatch<T>>) {
+        let mut watches = self.key_watches.lock();
+        self.inspect(|store| watches.add(key.as_str(), watch, store));
+    }
+
+    pub(crate) fn unwatch_key(&self, key: &Key, watch: &Arc<KeyWatch<T>>) {
+        self.key_watches.lock().remove(key.as_str(), watch);
     }
 
     /// Changes a store that has no informer, under the write lock. Return removed values, so that they drop outside it.

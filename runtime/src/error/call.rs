@@ -1,9 +1,10 @@
 //! Classifies the [`Error`] of a failed API call.
 //!
-//! `Error::Transport` cannot gain a field, and callers downcast its `source`. So the constructors here record the class
-//! as a fixed prefix of `reason`. Text from a server or user never comes first in a reason.
+//! `Error::Transport` is released with three fields, and callers match on it and downcast its `source`. So neither a field, a
+//! variant nor a wrapped source can carry the kind. The constructors here store it as a fixed start of `reason`, and only
+//! [`transport_kind`] reads it.
 
-use super::Error;
+use super::{Error, ErrorKind};
 use informer_core::object::DecodeError;
 use std::fmt;
 use std::time::Duration;
@@ -20,18 +21,17 @@ impl Error {
 
     /// True if the request was not sent, and so had no effect: for example, it was invalid, or no connection could be made.
     pub fn is_not_sent(&self) -> bool {
-        matches!(self, Error::Transport { reason, .. } if reason.starts_with(NOT_SENT))
+        self.kind() == ErrorKind::NotSent
     }
 
     /// True if the request may or may not have taken effect: it timed out, its connection broke, or the status was 5xx.
     pub fn is_outcome_unknown(&self) -> bool {
-        matches!(self, Error::Api(refused) if refused.status.code >= 500)
-            || matches!(self, Error::Transport { .. } if !self.is_not_sent() && !self.is_response_undecodable())
+        self.kind() == ErrorKind::OutcomeUnknown
     }
 
     /// True if the request succeeded, so that a write was applied, but the response does not fit the expected type.
     pub fn is_response_undecodable(&self) -> bool {
-        matches!(self, Error::Transport { reason, .. } if reason.starts_with(UNDECODABLE))
+        self.kind() == ErrorKind::ResponseUndecodable
     }
 
     /// How long the server asked the client to wait, in a `Retry-After` header or in its Status. It is not capped.
@@ -54,7 +54,31 @@ impl Error {
         Error::Transport { request, reason, source }
     }
 
+    /// An error for a request that may have reached the server, whatever `reason` says.
+    pub(crate) fn outcome_unknown(
+        request: String,
+        reason: String,
+        source: Option<Box<dyn std::error::Error + Send + Sync>>,
+    ) -> Self {
+        let is_misleading = transport_kind(&reason) != ErrorKind::OutcomeUnknown;
+        Error::Transport {
+            request,
+            reason: if is_misleading { format!("no response: {reason}") } else { reason },
+            source,
+        }
+    }
+
     pub(crate) fn undecodable_response(request: String, error: DecodeError) -> Self {
         Error::Transport { request, reason: format!("{UNDECODABLE}: {error}"), source: Some(error.into()) }
+    }
+}
+
+pub(super) fn transport_kind(reason: &str) -> ErrorKind {
+    if reason.starts_with(NOT_SENT) {
+        ErrorKind::NotSent
+    } else if reason.starts_with(UNDECODABLE) {
+        ErrorKind::ResponseUndecodable
+    } else {
+        ErrorKind::OutcomeUnknown
     }
 }

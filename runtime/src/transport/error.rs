@@ -27,17 +27,19 @@ pub struct Fault {
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
     /// The failure reason, if the network is not the cause.
     pub(super) reason: Option<&'static str>,
+    /// It was converted from an error that [was not sent](Error::is_not_sent).
+    pub(super) is_not_sent: bool,
 }
 
 impl Fault {
     /// No connection came about.
     pub fn refused(text: impl fmt::Display) -> Self {
-        Fault { refused: true, text: text.to_string(), source: None, reason: None }
+        Fault { refused: true, text: text.to_string(), source: None, reason: None, is_not_sent: false }
     }
 
     /// The connection or its stream broke, or was never any good.
     pub fn broken(text: impl fmt::Display) -> Self {
-        Fault { refused: false, text: text.to_string(), source: None, reason: None }
+        Fault { refused: false, text: text.to_string(), source: None, reason: None, is_not_sent: false }
     }
 
     /// The peer closed the connection before the response was complete.
@@ -80,7 +82,10 @@ impl Fault {
 
     /// As a caller takes it, who asked `request` (`GET /api/v1/pods`).
     pub fn into_error(self, request: String) -> Error {
-        Error::Transport { request, reason: self.text, source: self.source }
+        match self.is_not_sent {
+            true => Error::not_sent(request, self.text, self.source),
+            false => Error::outcome_unknown(request, self.text, self.source),
+        }
     }
 }
 
@@ -93,8 +98,9 @@ impl fmt::Display for Fault {
 /// Which request it was about, its informer or its caller says.
 impl From<Error> for Fault {
     fn from(error: Error) -> Self {
+        let is_not_sent = error.is_not_sent();
         if let Error::Transport { reason, source, .. } = error {
-            Fault { refused: false, text: reason, source, reason: None }
+            Fault { refused: false, text: reason, source, reason: None, is_not_sent }
         } else if let Error::Config(error) = error {
             Fault::credentials(error)
         } else {

@@ -413,7 +413,7 @@ impl fmt::Debug for Exchange {
 
 /// The same fault for each who asks; its source is the first one's.
 fn told(why: &mut Fault) -> Fault {
-    Fault { refused: why.refused, reason: why.reason, text: why.text.clone(), source: why.source.take() }
+    Fault { text: why.text.clone(), source: why.source.take(), ..*why }
 }
 
 fn no_http(why: impl fmt::Display) -> Fault {

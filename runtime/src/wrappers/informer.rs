@@ -271,6 +271,37 @@ macro_rules! async_informer {
                 self.factory.executor.wait_for_version(self.handle.catch_up_with(key, version), within).await
             }
 
+            /// Waits until `condition` is true for the object at `key`, and returns that state. `None` means that the object does
+            /// not exist, or is outside the informer's selectors or shard.
+            ///
+            /// The condition sees the cached state once the cache has synced, and then each later one in order; it can miss one only
+            /// in a relist, or when it is 1,024 states behind. A new uid counts as a deletion followed by a creation. An object that
+            /// cannot be decoded is skipped. The cache may lag behind your own write, so compare the generation or uid after one.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!("DynamicObject, Error, Informer, Key")]
+            ///
+            /// # async fn example(pods: Informer<DynamicObject>, key: Key) -> Result<(), Error> {
+            /// pods.wait_until(&key, |pod| pod.is_none(), std::time::Duration::from_secs(60)).await?;
+            /// # Ok(())
+            /// # }
+            /// ```
+            ///
+            /// # Errors
+            ///
+            /// - [`Error::ConditionNotMet`], with the object's last state, after `timeout` or if the informer is not running.
+            /// - [`Error::InvalidSpec`] if the informer is limited to another namespace than that of `key`.
+            #[doc(alias = "await_condition")]
+            pub async fn wait_until(
+                &self,
+                key: &Key,
+                condition: impl FnMut(Option<&Obj<T>>) -> bool,
+                timeout: Duration,
+            ) -> Result<Option<Obj<T>>, Error> {
+                let timer = self.factory.executor.sleep(timeout);
+                $crate::__private::ConditionWait::new(&self.handle, key, condition)?.wait_with(timer).await
+            }
+
             /// Stops only this informer, and waits until its driver, request and handler calls have ended.
             ///
             /// # Errors

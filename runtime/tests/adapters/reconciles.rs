@@ -7,6 +7,8 @@ mod declarative;
 mod freshness;
 #[path = "reconciles/tasks.rs"]
 pub(super) mod tasks;
+#[path = "reconciles/wait_until.rs"]
+mod wait_until;
 
 use super::adapter::prelude::*;
 use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};

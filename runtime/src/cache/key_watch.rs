@@ -1,0 +1,118 @@
+//! [`KeyWatch`]: records every state that a cache holds for one key.
+//!
+//! Unlike a handler, it needs no replay of the whole cache, and it sees objects that cannot be decoded.
+
+use crate::sync::{Arc, Mutex};
+use informer_core::Obj;
+use informer_core::listener::Notification;
+use informer_core::store::{Committed, Lookup, Store};
+use std::collections::{BTreeMap, VecDeque};
+
+/// How many states a watch keeps for a reader that has fallen behind. Each further one replaces the newest.
+const MAX_STATES: usize = 1_024;
+
+/// One state of a key.
+pub(crate) enum KeyState<T> {
+    Present(Obj<T>),
+    Gone,
+    Undecodable { uid: String, error: String },
+}
+
+pub(crate) struct KeyWatch<T> {
+    /// True while the cache has a complete list for the key, so that its absence means a deletion.
+    is_synced: Box<dyn Fn() -> bool + Send + Sync>,
+    states: Mutex<VecDeque<KeyState<T>>>,
+}
+
+/// The watches of one cache, by key. A commit holds its lock, so that a watch begins between two commits.
+pub(super) struct KeyWatches<T>(BTreeMap<String, Vec<Arc<KeyWatch<T>>>>);
+
+impl<T> From<Lookup<T>> for KeyState<T> {
+    fn from(lookup: Lookup<T>) -> Self {
+        match lookup {
+            Lookup::Present(object) => KeyState::Present(object),
+            Lookup::Gone => KeyState::Gone,
+            Lookup::Undecodable(object) => {
+                KeyState::Undecodable { uid: object.metadata().uid.to_string(), error: object.error().into() }
+            }
+        }
+    }
+}
+
+impl<T> KeyWatch<T> {
+    pub(crate) fn new(is_synced: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        KeyWatch { is_synced: Box::new(is_synced), states: Mutex::default() }
+    }
+
+    pub(crate) fn is_synced(&self) -> bool {
+        (self.is_synced)()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.states.lock().len()
+    }
+
+    /// Takes the oldest state, unless the cache is not synced.
+    pub(crate) fn next(&self) -> Option<KeyState<T>> {
+        let mut states = self.states.lock();
+        self.is_synced().then(|| states.pop_front())?
+    }
+
+    /// Until the cache is synced, only the newest state counts. Displaced objects go to `dropped`, because their
+    /// destructors are user code.
+    fn push(&self, state: KeyState<T>, dropped: &mut Vec<Obj<T>>) {
+        let mut states = self.states.lock();
+        let kept = if self.is_synced() { states.len().min(MAX_STATES - 1) } else { 0 };
+        dropped.extend(
+            states.drain(kept..).filter_map(|old| if let KeyState::Present(old) = old { Some(old) } else { None }),
+        );
+        states.push_back(state);
+    }
+}
+
+impl<T> Default for KeyWatches<T> {
+    fn default() -> Self {
+        KeyWatches(BTreeMap::new())
+    }
+}
+
+impl<T> KeyWatches<T> {
+    pub(super) fn add(&mut self, key: &str, watch: &Arc<KeyWatch<T>>, store: &Store<T>) {
+        watch.states.lock().push_back(store.lookup(key).into());
+        self.0.entry(key.into()).or_default().push(Arc::clone(watch));
+    }
+
+    pub(super) fn remove(&mut self, key: &str, watch: &Arc<KeyWatch<T>>) {
+        let Some(watches) = self.0.get_mut(key) else { return };
+        watches.retain(|other| !Arc::ptr_eq(other, watch));
+        if watches.is_empty() {
+            self.0.remove(key);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Records a commit, which `store` already contains.
+    pub(super) fn publish(&self, store: &Store<T>, committed: &mut Committed<T>, is_list: bool) {
+        let mut dropped = Vec::new();
+        let mut push = |key: &str, state: &dyn Fn() -> KeyState<T>| {
+            self.0.get(key).into_iter().flatten().for_each(|watch| watch.push(state(), &mut dropped));
+        };
+        if is_list {
+            // A first list has no notifications.
+            self.0.keys().for_each(|key| push(key, &|| store.lookup(key.as_str()).into()));
+        } else {
+            for event in &committed.notifications {
+                let is_deletion = matches!(event, Notification::Deleted { .. });
+                let state = || if is_deletion { KeyState::Gone } else { KeyState::Present(event.object().clone()) };
+                push(event.key().as_str(), &state);
+            }
+            for change in committed.quarantine_changes() {
+                push(change.key().as_str(), &|| store.lookup(change.key().as_str()).into());
+            }
+        }
+        committed.dropped.append(&mut dropped);
+    }
+}

@@ -1,0 +1,131 @@
+//! [`ErrorKind`]: the category of an [`Error`].
+
+use super::{Error, Why};
+
+/// The category of an [`Error`], for a `match`. A later release may move some errors to a new, more specific kind.
+///
+/// An API call whose error is neither [`OutcomeUnknown`](Self::OutcomeUnknown) nor
+/// [`ResponseUndecodable`](Self::ResponseUndecodable) was not applied by its last attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The request was not sent: it was invalid, no connection could be made, or writes are fenced.
+    NotSent,
+    /// The server reports that the named object does not exist. Any other 404 is [`Rejected`](Self::Rejected).
+    NotFound,
+    /// A create failed because the name is taken. [`Error::is_conflict`] is true for it too.
+    AlreadyExists,
+    /// Any other 409: an old resource version, a failed precondition, or a field of another manager.
+    Conflict,
+    /// 401: the server does not accept the credentials.
+    Unauthorized,
+    /// 403: RBAC, a quota or an admission plugin forbids the request.
+    Forbidden,
+    /// 400 or 422: the request or the object is invalid.
+    Invalid,
+    /// 429, after the client's own retries. See [`Error::retry_after`].
+    TooManyRequests,
+    /// Any other error response below 500.
+    Rejected,
+    /// The request may or may not have taken effect: it timed out, its connection broke, or the status was 5xx.
+    OutcomeUnknown,
+    /// The request succeeded, but its response does not fit the expected type.
+    ResponseUndecodable,
+    /// The kubeconfig, a certificate or the environment is invalid.
+    Config,
+    /// A cache has not synced, or has not reached a resource version.
+    NotSynced,
+    /// The timeout expired before an object met a condition, or before a stop was complete.
+    TimedOut,
+    /// The factory or the informer was stopped.
+    Stopped,
+    /// This library refused the call: an argument or setting is invalid, or the call is not allowed at this point.
+    Refused,
+}
+
+impl Error {
+    /// Returns the category of this error.
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Error::Api(error) => match error.status.code {
+                _ if error.is_not_found() => ErrorKind::NotFound,
+                _ if error.is_already_exists() => ErrorKind::AlreadyExists,
+                400 | 422 => ErrorKind::Invalid,
+                401 => ErrorKind::Unauthorized,
+                403 => ErrorKind::Forbidden,
+                409 => ErrorKind::Conflict,
+                429 => ErrorKind::TooManyRequests,
+                500.. => ErrorKind::OutcomeUnknown,
+                _ => ErrorKind::Rejected,
+            },
+            Error::Transport { reason, .. } => super::call::transport_kind(reason),
+            Error::Config(_) => ErrorKind::Config,
+            Error::Behind(behind) if behind.why == Why::Stopped => ErrorKind::Stopped,
+            Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
+            Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,
+            Error::NotSynced(_) | Error::Behind(_) | Error::ConditionNotMet { .. } => ErrorKind::NotSynced,
+            Error::WouldDeadlock { .. }
+            | Error::Conflict(_)
+            | Error::Index(_)
+            | Error::Unreadable(_)
+            | Error::Offline(_)
+            | Error::NotFed { .. }
+            | Error::ScopedSource(_)
+            | Error::InvalidSpec(_)
+            | Error::Context(_) => ErrorKind::Refused,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::{ApiError, ApiRequest};
+    use crate::transport::error::Fault;
+    use informer_core::{DynamicObject, Key, Resource};
+    use std::io;
+
+    fn get() -> ApiRequest {
+        ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n")).unwrap()
+    }
+
+    #[test]
+    fn kind_of_a_response_follows_its_status() {
+        for (code, reason, name, expected) in [
+            (400, "BadRequest", "n", ErrorKind::Invalid),
+            (401, "Unauthorized", "n", ErrorKind::Unauthorized),
+            (403, "Forbidden", "n", ErrorKind::Forbidden),
+            (404, "NotFound", "n", ErrorKind::NotFound),
+            (404, "NotFound", "", ErrorKind::Rejected),
+            (409, "AlreadyExists", "n", ErrorKind::AlreadyExists),
+            (409, "Conflict", "n", ErrorKind::Conflict),
+            (410, "Expired", "n", ErrorKind::Rejected),
+            (422, "Invalid", "n", ErrorKind::Invalid),
+            (429, "TooManyRequests", "n", ErrorKind::TooManyRequests),
+            (500, "InternalError", "n", ErrorKind::OutcomeUnknown),
+            (504, "Timeout", "n", ErrorKind::OutcomeUnknown),
+        ] {
+            let status = serde_json::json!({
+                "kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "reason": reason,
+                "message": "nothing was sent", "details": {"name": name, "kind": "nodes"},
+            });
+            let error = Error::from(ApiError::from_response(&get(), code, status.to_string().as_bytes()));
+            assert_eq!(error.kind(), expected, "{error}");
+        }
+    }
+
+    #[test]
+    fn kind_of_a_transport_error_does_not_depend_on_text_from_a_peer() {
+        let broken = || io::Error::other("nothing was sent");
+        assert_eq!(Fault::from(broken()).into_error("GET /".into()).kind(), ErrorKind::OutcomeUnknown);
+        assert_eq!(
+            get().read_object::<DynamicObject>(200, b"nothing was sent").unwrap_err().kind(),
+            ErrorKind::OutcomeUnknown
+        );
+        assert_eq!(get().read_object::<DynamicObject>(200, b"7").unwrap_err().kind(), ErrorKind::ResponseUndecodable);
+
+        let unsent = Error::not_sent("GET /".into(), "refused", Some(broken().into()));
+        assert_eq!(unsent.kind(), ErrorKind::NotSent);
+        assert!(matches!(unsent, Error::Transport { source: Some(source), .. } if source.is::<io::Error>()));
+    }
+}

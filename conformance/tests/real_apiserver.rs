@@ -42,6 +42,8 @@ mod kinds;
 mod kubectl;
 #[path = "real_apiserver/late_watches.rs"]
 mod late_watches;
+#[path = "real_apiserver/leader_task.rs"]
+mod leader_task;
 #[path = "real_apiserver/namespaces.rs"]
 mod namespaces;
 #[path = "real_apiserver/network.rs"]

@@ -20,6 +20,7 @@ page!(workqueue, "workqueue.md");
 page!(informers, "informers.md");
 page!(metrics, "metrics.md");
 page!(operator, "operator.md");
+page!(tasks, "tasks.md");
 page!(testing, "testing.md");
 page!(large_clusters, "large-clusters.md");
 page!(sharding, "sharding.md");

@@ -1,6 +1,7 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
 pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason, Evidence, HoldReason, KeyEvent};
+pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::children::{ChildStep, Desired, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::status::{StatusStep, StatusUpdate};

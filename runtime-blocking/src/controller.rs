@@ -7,6 +7,7 @@ use informer_core::{Key, Object};
 use informer_runtime::Error;
 use informer_runtime::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use informer_runtime::guard::{self, Quiet};
+use informer_runtime::handler::HandlerLoop;
 use informer_runtime::informer::InformerHandle;
 use informer_runtime::sync::Arc;
 use informer_runtime::sync::Lives;
@@ -105,6 +106,7 @@ impl<T: Object> Controller<T> {
             run_handler(&factory, "source", source);
         }
         let lives = Arc::new(Lives::default());
+        core.set_adapter(&factory, &lives);
         let reconcile = Arc::new(Quiet::new(reconcile));
         for number in 1..=core.workers() {
             let (core, handle, reconcile) = (Arc::clone(&core), handle.clone(), Arc::clone(&reconcile));
@@ -192,6 +194,12 @@ struct Workers {
     core: Arc<ControllerCore>,
     lives: Arc<Lives>,
     factory: Arc<Inner>,
+}
+
+impl Workers {
+    fn spawn_source(&self, source: Box<dyn HandlerLoop>) {
+        run_handler(&self.factory, "source", source);
+    }
 }
 
 impl RunningController {

@@ -1,6 +1,7 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
+pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, with_context_client};
 pub use crate::controller::declarative::{
     Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,

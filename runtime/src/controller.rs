@@ -4,6 +4,7 @@
 //! notification ─► predicates ─► mapper ─► queue ─► admission ─► reconciler ─► done, requeue or retry
 //! ```
 
+mod added;
 mod barrier;
 mod builder;
 mod caches;
@@ -24,6 +25,7 @@ mod testing;
 mod watchdog;
 
 pub use crate::observe::Awaited;
+pub use added::SourceHandle;
 pub(crate) use barrier::Barrier;
 #[doc(hidden)]
 pub use builder::ControllerBuilder;

@@ -76,6 +76,8 @@ pub enum Error {
     InvalidSpec(String),
     /// A reconciler's context refused a child, a status or a tracked read, for this reason.
     Context(String),
+    /// A child or tracked read needs this [optional](crate::informer::InformerSpec::optional) resource, which is not installed.
+    NotInstalled(String),
 }
 
 /// One informer that is not synced, and why.
@@ -124,6 +126,13 @@ impl Error {
         matches!(self, Error::Api(refused) if refused.is_not_found())
     }
 
+    /// True if `apply_child` or a tracked read failed because its [optional](crate::informer::InformerSpec::optional) resource is
+    /// not installed. The reconciler can continue without it, and runs again when the resource appears.
+    #[doc(alias = "IsNoMatchError")]
+    pub fn is_not_installed(&self) -> bool {
+        matches!(self, Error::NotInstalled(_))
+    }
+
     /// True for a 409 response: for example, the object has changed since it was read, or already exists.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_conflict())
@@ -155,6 +164,7 @@ impl fmt::Display for Error {
             }
             Error::Conflict(conflict) => conflict.fmt(f),
             Error::Context(message) => write!(f, "{}", informer_core::Escaped(message)),
+            Error::NotInstalled(resource) => write!(f, "the resource {resource} is not installed"),
             Error::InvalidSpec(message) => f.write_str(message),
             Error::Index(error) => error.fmt(f),
             Error::Unreadable(error) => error.fmt(f),
@@ -193,6 +203,7 @@ impl std::error::Error for Error {
             | Error::Offline(_)
             | Error::InvalidSpec(_)
             | Error::Context(_)
+            | Error::NotInstalled(_)
             | Error::ScopedSource(_)
             | Error::NotFed { .. } => None,
         }
@@ -341,6 +352,7 @@ mod tests {
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
             Error::Context("cannot apply Secret web/a: its parent is being deleted".into()),
+            Error::NotInstalled("widgets.example.com".into()),
             Error::NotFed { informer: "pods".into(), why: Refusal::NoList },
             ApiError::from_response(&get, 404, b"404 page not found").into(),
             get.read_object::<DynamicObject>(200, b"7").unwrap_err(),
@@ -363,9 +375,10 @@ mod tests {
             Error::ScopedSource(_) => 13,
             Error::InvalidSpec(_) => 14,
             Error::Context(_) => 15,
+            Error::NotInstalled(_) => 16,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=14).collect());
+        assert_eq!(seen, (0..=16).collect());
         all
     }
 

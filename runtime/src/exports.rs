@@ -11,6 +11,7 @@ pub use crate::cache::own_writes::OwnWrites;
 pub use crate::cache::pages::{Page, PageToken, Pages};
 pub use crate::clock::WallClock;
 pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Impersonation, Pings, Secret, TokenSource};
+pub use crate::controller::SourceHandle;
 pub use crate::controller::{AppliedChild, Context, GATE_PATIENCE};
 pub use crate::error::Refusal;
 pub use crate::events::acked::{Item, ItemOptions};

@@ -42,7 +42,7 @@ impl Probe {
     /// The reply, once the driver has given it or has stopped.
     pub fn result(&self) -> Option<Progress> {
         if self.status.stopped.load(Ordering::Acquire) {
-            return Some(Progress { resource: None, version: String::new(), delivered: false });
+            return Some(Progress { resource: None, version: String::new(), delivered: false, installed: None });
         }
         self.reply.get().cloned()
     }

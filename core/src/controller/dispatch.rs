@@ -40,8 +40,9 @@ use super::outcome::Verdict;
 use super::overdue::{CUT_PATIENCE, Overdue, Underway, WAY_OUT};
 use crate::escape::Escaped;
 use crate::object::Key;
-use crate::queue::{KeyState, Limiter, Priority, QueueConfig, Ticket, WorkQueue};
+use crate::queue::{KeyState, Limiter, Place, Priority, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Clock, Deadline, Duration, Time};
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use core::fmt;
 
@@ -58,6 +59,8 @@ pub struct ControllerConfig {
     /// The driver cuts runs [short](Controller::cut_short) at their deadline. So one that is still there is
     /// [overdue](Controller::overdue) only a second later.
     pub cuts_short: bool,
+    /// How long a key waits after its first event, so that a burst causes one run. Later events do not extend the wait.
+    pub debounce: Duration,
 }
 
 impl ControllerConfig {
@@ -72,6 +75,7 @@ impl ControllerConfig {
             queue: QueueConfig::new(seed),
             reconcile_deadline: None,
             cuts_short: false,
+            debounce: Duration::ZERO,
         }
     }
 
@@ -257,6 +261,9 @@ pub struct Controller {
     phase: Phase,
     counts: Counts,
     underway: Underway,
+    debounce: Duration,
+    /// The keys that wait for it, with the source of their first event.
+    debounced: BTreeMap<Key, u16>,
 }
 
 impl Controller {
@@ -270,6 +277,8 @@ impl Controller {
             workers: config.workers.max(1),
             phase: Phase::Gated,
             counts: Counts::default(),
+            debounce: config.debounce,
+            debounced: BTreeMap::new(),
         }
     }
 
@@ -281,15 +290,36 @@ impl Controller {
         }
     }
 
-    /// A notification is about this key: it runs as soon as a worker is free, after those that came before. The limiter
-    /// has no part in it (B149), and a wait for a retry does not hold it back (B147).
+    /// A notification is about this key: it runs as soon as a worker is free, after those that came before and after the
+    /// [debounce](ControllerConfig::debounce). The limiter has no part in it (B149), and a wait for a retry does not hold it back (B147).
     ///
     /// False if the controller is ending; then nothing has changed.
     pub fn enqueue(&mut self, now: Time, key: Key) -> bool {
-        self.enqueue_from(now, key, Priority::Normal, 0)
+        self.enqueue_event(now, key, Priority::Normal, 0)
     }
 
-    /// Like [`enqueue`](Self::enqueue), with a priority and a number that [`Run::source`] returns.
+    /// Like [`enqueue`](Self::enqueue), with a priority and a number that [`Run::source`] returns. A backlog, which has low
+    /// priority, is not debounced.
+    #[doc(hidden)]
+    pub fn enqueue_event(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
+        if self.debounce.is_zero() || priority == Priority::Low {
+            return self.enqueue_from(now, key, priority, source);
+        }
+        let now = self.clock.advance(now);
+        self.queue.advance(now);
+        // A run that has not started yet will see this event too.
+        if self.queue.state(&key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain)) {
+            return self.enqueue_from(now, key, priority, source);
+        }
+        let added = self.queue.add_after(now, key.clone(), self.debounce);
+        if added {
+            self.debounced.entry(key).or_insert(source);
+        }
+        self.check_step();
+        added
+    }
+
+    /// Like [`enqueue_event`](Self::enqueue_event), without the debounce.
     #[doc(hidden)]
     pub fn enqueue_from(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
         let added = self.queue.add_from(self.clock.advance(now), key, priority, source);
@@ -316,6 +346,7 @@ impl Controller {
         let (key, ticket, source, queued_at) = loop {
             let (key, ticket) = self.queue.get(now)?;
             let (source, queued_at) = self.queue.origin(&ticket);
+            let source = self.debounced.remove(&key).unwrap_or(source);
             if may_run(&key, source) {
                 break (key, ticket, source, queued_at);
             }

@@ -147,6 +147,11 @@ pub enum Notice {
     },
     /// A long list is still arriving. Reported at most once a second.
     Progress(ListProgress),
+    /// An [optional](crate::reflector::ReflectorConfig::optional) resource is not installed. It precedes the commit that
+    /// empties the store, and `Synced`.
+    NotInstalled,
+    /// A resource that was not installed has been listed, and that list is in the store.
+    Installed,
 }
 
 /// A line for a log.
@@ -157,6 +162,8 @@ impl fmt::Display for Notice {
             Notice::Failure(failure) => write!(f, "{failure}"),
             Notice::Progress(progress) => write!(f, "{progress}"),
             Notice::Synced => f.write_str("synced"),
+            Notice::NotInstalled => f.write_str("not installed"),
+            Notice::Installed => f.write_str("installed"),
             Notice::ResyncRaised { handler: HandlerId(id), asked } => {
                 write!(f, "handler {id} asked for a resync every {asked:?}, which was raised to the minimum period")
             }

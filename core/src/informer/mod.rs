@@ -115,6 +115,7 @@ enum Work<T> {
     Fed(Fed<T>),
     Decode(Ticket, RawBatch),
     Finish { attempt: u64, phase: Phase, version: Version, set_back: bool },
+    NotInstalled { attempt: u64, version: Version, clear: bool },
     Bookmark(Version),
     CaughtUp(u64),
 }
@@ -162,6 +163,8 @@ pub struct Informer<T> {
     /// A list was fed.
     begun: bool,
     populated: bool,
+    /// The last attempt that found the resource not installed, until a later list is in the store.
+    absent: Option<u64>,
     /// Objects to be handed out as [`Output::Unwanted`].
     unwanted: Vec<Obj<T>>,
     outputs: VecDeque<Output<T>>,
@@ -217,6 +220,7 @@ impl<T> Informer<T> {
             fed: config.fed,
             begun: false,
             populated: false,
+            absent: None,
             unwanted: Vec::new(),
             outputs: VecDeque::new(),
             stats: Stats::default(),
@@ -445,6 +449,9 @@ impl<T> Informer<T> {
             Effect::Finish { attempt, phase, version, set_back } => {
                 self.work.push_back(Work::Finish { attempt, phase, version, set_back });
             }
+            Effect::NotInstalled { attempt, version, clear } => {
+                self.work.push_back(Work::NotInstalled { attempt, version, clear });
+            }
             Effect::Discard { attempt } => self.discard(attempt),
             Effect::Bookmark(version) => match self.work.back_mut() {
                 // Bookmarks are no bytes, so nothing else bounds how many wait.
@@ -501,7 +508,7 @@ impl<T> Informer<T> {
                 false
             }
             Work::Finish { attempt: finished, .. } => *finished != attempt,
-            Work::Decode(..) | Work::Bookmark(_) | Work::CaughtUp(_) | Work::Fed(_) => true,
+            Work::Decode(..) | Work::NotInstalled { .. } | Work::Bookmark(_) | Work::CaughtUp(_) | Work::Fed(_) => true,
         });
     }
 
@@ -557,6 +564,10 @@ impl<T> Informer<T> {
                 }
                 true
             }
+            Some(Work::NotInstalled { attempt, version, clear }) => {
+                self.not_installed(attempt, version, clear);
+                true
+            }
             Some(Work::Bookmark(version)) => {
                 self.queue.bookmark(version);
                 true
@@ -575,6 +586,21 @@ impl<T> Informer<T> {
                 }
                 true
             }
+        }
+    }
+
+    fn not_installed(&mut self, attempt: u64, version: Version, clear: bool) {
+        if self.absent.replace(attempt).is_none() {
+            self.outputs.push_back(Output::Notice(Notice::NotInstalled));
+        }
+        if clear || !(self.populated || self.preloaded) {
+            self.finished = Some((attempt, Phase::Listing));
+            self.queue.replace(Staged::default().complete(false), version);
+            return;
+        }
+        self.reflector.absence_applied(attempt);
+        if !self.populated {
+            self.mark_synced();
         }
     }
 
@@ -634,6 +660,9 @@ impl<T> Informer<T> {
         self.stats.lists += 1;
         self.refresh = self.refresh.filter(|from| attempt < *from);
         self.reflector.applied(now, attempt);
+        if self.absent.take_if(|absent| *absent < attempt).is_some() {
+            self.outputs.push_back(Output::Notice(Notice::Installed));
+        }
         if !self.populated {
             assert!(
                 !(receipt.first_list && self.preloaded),

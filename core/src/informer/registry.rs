@@ -128,6 +128,7 @@ impl Fingerprint {
             min_watch_timeout,
             limits,
             tuning,
+            optional,
         } = reflector;
         Fingerprint::default()
             .with("source", if *fed { "fed by hand" } else { "a server" })
@@ -140,6 +141,7 @@ impl Fingerprint {
             .with("limits", format_args!("{limits:?}"))
             .with("bytes in flight", in_flight_bytes)
             .with("least resync", format_args!("{min_resync:?}"))
+            .with("optional", optional)
             .with("shard", format_args!("{shard:?}"))
             .with("tuning", format_args!("{tuning:?}"))
     }

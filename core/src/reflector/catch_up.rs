@@ -74,6 +74,13 @@ impl CatchUp {
         }
     }
 
+    /// There is nothing to watch, so a round that has not sent a list starts again.
+    pub(super) fn require_list(&mut self) {
+        if matches!(self.step, Step::Probing | Step::Watching { .. }) {
+            self.step = Step::Idle;
+        }
+    }
+
     pub(super) fn probed(&mut self, now: Time, newest: &Version) {
         if matches!(self.step, Step::Probing) && newest.is_decimal() && !newest.is_unset() {
             self.step = Step::Watching { target: newest.clone(), from: None, until: now };
@@ -123,6 +130,7 @@ impl Reflector {
             | State::Listing(_)
             | State::Streaming(_)
             | State::Probing(_)
+            | State::Checking(_)
             | State::Backoff(_)
             | State::Stopped => {}
         }

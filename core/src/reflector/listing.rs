@@ -240,6 +240,7 @@ impl Reflector {
             return;
         }
         self.memory.catch_up.bytes = listing.meter.bytes();
+        self.memory.presence.listed(listing.meter.objects());
         self.memory.echoed = matches!(&listing.ask, Ask::NotOlder(asked) if *asked == version);
         if set_back {
             self.memory.set_back = Some(listing.attempt);
@@ -300,7 +301,7 @@ impl Reflector {
         let (phase, is_replaced) = match &self.state {
             State::Idle | State::Stopped => return,
             State::Listing(listing) => (Phase::Listing, listing.attempt != attempt),
-            State::Streaming(_) => (Phase::Streaming, true),
+            State::Streaming(_) | State::Checking(_) => (Phase::Streaming, true),
             State::Backoff(state) => (Phase::Streaming, state.next == Next::List),
             // Its stream went on, or was opened again from its version.
             State::Opening(_) | State::Watching(_) | State::Probing(_) => (Phase::Streaming, false),
@@ -342,6 +343,11 @@ impl Reflector {
 
     /// The server said no.
     fn listing_refused(&mut self, now: Time, listing: &Listing, status: &Status, wait: Wait) {
+        if self.may_be_absent(status) {
+            self.discard();
+            self.begin_check(now);
+            return;
+        }
         let fault = Fault::status(status);
         if !status.is_expired() && !status.is_too_large_version() {
             self.listing_failed(now, fault, wait);

@@ -25,6 +25,7 @@
 //!   └──────────────────────────┘
 //!
 //!   Listing ── cannot be watched ──► Polling ──► Listing
+//!   an optional resource ── 404 ──► Checking ── not installed ──► Polling
 //!   any state ── stop ──► Stopped
 //! ```
 //!
@@ -38,8 +39,10 @@
 //! - At most one request is in flight.
 //! - The version to resume from never comes from an ERROR event, an object of another kind, or one without a version.
 
+mod absence;
 mod backoff;
 mod catch_up;
+mod checking;
 mod exchange;
 pub(crate) mod failure;
 mod health;
@@ -71,6 +74,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use backoff::{BackingOff, Backoff, Next, Wait};
 use catch_up::CatchUp;
+use checking::{Checking, Presence};
 use core::fmt;
 use exchange::Exchange;
 use failure::{Fault, Repeats};
@@ -123,6 +127,8 @@ pub struct ReflectorConfig {
     pub limits: Limits,
     /// Timeouts, delays and retry counts.
     pub tuning: Tuning,
+    /// The resource may not be installed. While discovery confirms that, the informer is synced and healthy.
+    pub optional: bool,
 }
 
 impl ReflectorConfig {
@@ -139,6 +145,7 @@ impl ReflectorConfig {
             min_watch_timeout: Duration::from_secs(300),
             limits: Limits::default(),
             tuning: Tuning::default(),
+            optional: false,
         }
     }
 }
@@ -163,6 +170,7 @@ pub enum Phase {
     /// Stopped permanently.
     Stopped,
     /// The resource cannot be watched. The cache is synced, and the next list follows after [`Tuning::poll_interval`].
+    /// Also the phase between two lists of an optional resource that is not installed.
     Polling,
 }
 
@@ -222,6 +230,12 @@ pub(crate) enum Effect {
     Discard {
         attempt: u64,
     },
+    /// The resource is not installed, which stands in for the list of `attempt`. `clear`: its objects were deleted.
+    NotInstalled {
+        attempt: u64,
+        version: Version,
+        clear: bool,
+    },
     /// Everything up to this version was sent.
     Bookmark(Version),
     /// Everything that this round of catching up needs was sent.
@@ -240,6 +254,7 @@ enum State {
     Opening(Opening),
     Watching(Watching),
     Probing(Probing),
+    Checking(Checking),
     Backoff(BackingOff),
     Stopped,
 }
@@ -285,6 +300,7 @@ struct Memory {
     repeats: Repeats,
     record: Record,
     catch_up: CatchUp,
+    presence: Presence,
 }
 
 /// The machine.
@@ -329,6 +345,7 @@ impl Reflector {
                 repeats: Repeats::default(),
                 record: Record::default(),
                 catch_up: CatchUp::default(),
+                presence: Presence::default(),
             },
             accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
@@ -346,6 +363,7 @@ impl Reflector {
     /// number the server might refuse for ever; then the newest state is asked for, for a cache of the server's that is
     /// older than ours would make deletions up.
     pub(crate) fn preloaded(&mut self, version: Version) {
+        self.memory.presence.listed(1);
         if version.is_decimal() {
             self.memory.version = version;
         } else {
@@ -397,6 +415,7 @@ impl Reflector {
             | State::Opening(_)
             | State::Watching(_)
             | State::Probing(_)
+            | State::Checking(_)
             | State::Backoff(_) => {
                 self.abandon();
                 self.memory.latest = true;
@@ -423,6 +442,7 @@ impl Reflector {
             State::Streaming(state) => self.streaming_head(now, state, head),
             State::Opening(state) => self.opening_head(now, state, head),
             State::Probing(state) => self.probing_head(now, state, head),
+            State::Checking(state) => self.checking_head(now, state, head),
             state @ (State::Watching(_) | State::Idle | State::Backoff(_) | State::Stopped) => self.state = state,
         }
         self.check(now);
@@ -442,6 +462,7 @@ impl Reflector {
             State::Streaming(state) => self.streaming_body(now, state, bytes),
             State::Watching(state) => self.watching_body(now, state, bytes),
             State::Probing(state) => self.probing_body(now, state, bytes),
+            State::Checking(state) => self.checking_body(now, state, bytes),
             state @ (State::Opening(_) | State::Idle | State::Backoff(_) | State::Stopped) => {
                 self.state = state;
                 false
@@ -461,6 +482,7 @@ impl Reflector {
             State::Opening(state) => self.opening_end(now, state, end),
             State::Watching(state) => self.watching_end(now, state, end),
             State::Probing(state) => self.probing_end(now, state, end),
+            State::Checking(state) => self.checking_end(now, state, end),
             state @ (State::Idle | State::Backoff(_) | State::Stopped) => self.state = state,
         }
         self.check(now);
@@ -479,6 +501,7 @@ impl Reflector {
             State::Opening(state) => self.opening_late(now, state),
             State::Watching(state) => self.watching_late(now, state, due.at),
             State::Probing(state) => self.probing_late(now, state),
+            State::Checking(state) => self.checking_late(now, &state),
             State::Backoff(state) => self.go_on(now, now, state.next),
             state @ (State::Idle | State::Stopped) => self.state = state,
         }
@@ -499,14 +522,16 @@ impl Reflector {
             State::Opening(state) => state.deadline(tuning),
             State::Watching(state) => state.deadline(tuning, &self.memory),
             State::Probing(state) => Some(state.deadline(tuning)),
+            State::Checking(state) => state.deadline(tuning),
             State::Backoff(state) => Some(state.deadline()),
         }
     }
 
     /// The request whose body is being read. Only that can be paused: until the head is there nothing is held back.
     pub(crate) fn reading(&self) -> Option<RequestId> {
-        // Nothing of a probe waits to be decoded.
-        let exchange = if matches!(self.state, State::Probing(_)) { None } else { self.exchange() };
+        // Nothing of a probe or check waits to be decoded.
+        let exchange =
+            if matches!(self.state, State::Probing(_) | State::Checking(_)) { None } else { self.exchange() };
         exchange.filter(|exchange| exchange.is_open()).map(|exchange| exchange.id)
     }
 
@@ -540,6 +565,7 @@ impl Reflector {
             | State::Streaming(_)
             | State::Opening(_)
             | State::Probing(_)
+            | State::Checking(_)
             | State::Backoff(_)
             | State::Stopped) => {
                 self.state = state;
@@ -556,6 +582,7 @@ impl Reflector {
             State::Opening(state) => Some(&state.exchange),
             State::Watching(state) => Some(&state.exchange),
             State::Probing(state) => Some(&state.exchange),
+            State::Checking(state) => Some(&state.exchange),
             State::Idle | State::Backoff(_) | State::Stopped => None,
         }
     }
@@ -567,6 +594,7 @@ impl Reflector {
             State::Opening(state) => Some(&mut state.exchange),
             State::Watching(state) => Some(&mut state.exchange),
             State::Probing(state) => Some(&mut state.exchange),
+            State::Checking(state) => Some(&mut state.exchange),
             State::Idle | State::Backoff(_) | State::Stopped => None,
         };
         exchange.filter(|exchange| exchange.id == id)
@@ -631,6 +659,10 @@ impl Reflector {
     }
 
     fn send_without_selectors(&mut self, now: Time, verb: Verb, query: Vec<(&'static str, String)>) -> RequestId {
+        self.send_to(now, verb, self.config.resource.path(self.config.namespace.as_deref()), query)
+    }
+
+    fn send_to(&mut self, now: Time, verb: Verb, path: String, query: Vec<(&'static str, String)>) -> RequestId {
         self.requests += 1;
         self.memory.last_sent = now;
         let id = RequestId(self.requests);
@@ -638,9 +670,9 @@ impl Reflector {
         self.effects.push_back(Effect::Send(Request {
             id,
             verb,
-            path: config.resource.path(config.namespace.as_deref()),
+            path,
             query,
-            accept: self.accept.header(verb),
+            accept: if verb == Verb::Get { "application/json" } else { self.accept.header(verb) },
             // A gzip layer would hold back a watch's events; on a list it saves most of the bytes.
             accept_encoding: if verb == Verb::List { "gzip" } else { "identity" },
             fresh_connection: core::mem::take(&mut self.memory.fresh_connection),
@@ -699,6 +731,7 @@ impl Reflector {
     fn watch_opened(&mut self) {
         self.memory.record.opened();
         self.memory.rejected_watches = 0;
+        self.memory.presence.watch_opened();
         self.backoff.watch_opened(&self.config.tuning);
     }
 
@@ -742,9 +775,12 @@ impl Reflector {
         let resting = match &self.state {
             State::Idle | State::Stopped => true,
             State::Listing(state) => state.is_finished(),
-            State::Streaming(_) | State::Opening(_) | State::Watching(_) | State::Probing(_) | State::Backoff(_) => {
-                false
-            }
+            State::Streaming(_)
+            | State::Opening(_)
+            | State::Watching(_)
+            | State::Probing(_)
+            | State::Checking(_)
+            | State::Backoff(_) => false,
         };
         resting || self.exchange().is_some_and(Exchange::is_paused)
     }
@@ -766,6 +802,7 @@ impl Reflector {
             State::Opening(_) => "opening",
             State::Watching(_) => "watching",
             State::Probing(_) => "probing",
+            State::Checking(_) => "checking",
             State::Backoff(_) => "backoff",
             State::Stopped => "stopped",
         }

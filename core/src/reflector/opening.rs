@@ -109,6 +109,10 @@ impl Reflector {
 
     /// The server said no to a watch, with a status code or inside the stream: the decision table of C18.
     pub(super) fn watch_refused(&mut self, now: Time, status: &Status, asked: Option<Duration>) {
+        if self.may_be_absent(status) {
+            self.begin_check(now);
+            return;
+        }
         self.backoff.watch_rejected();
         if status.code == 405 {
             if self.memory.rejected_watches >= REPORTED_REJECTIONS {

@@ -50,6 +50,10 @@ impl Meter {
         })
     }
 
+    pub(super) fn objects(&self) -> u64 {
+        self.progress.objects
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.progress.bytes
     }

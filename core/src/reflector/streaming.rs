@@ -68,7 +68,9 @@ impl Reflector {
     /// True if the next list is a streaming one.
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
-            ListStrategy::Auto => !self.memory.streaming_refused && !self.memory.unversioned,
+            ListStrategy::Auto => {
+                !self.memory.streaming_refused && !self.memory.unversioned && !self.memory.presence.is_absent()
+            }
             ListStrategy::Streaming => true,
             ListStrategy::Paged => false,
         }
@@ -180,6 +182,7 @@ impl Reflector {
             return None;
         }
         self.memory.catch_up.bytes = streaming.meter.bytes();
+        self.memory.presence.listed(streaming.meter.objects());
         self.memory.echoed = matches!(&streaming.ask, Ask::NotOlder(asked) if *asked == version);
         self.memory.heard(now);
         self.memory.repeats.forget(Phase::Streaming);
@@ -253,6 +256,15 @@ impl Reflector {
     }
 
     fn streaming_refused(&mut self, now: Time, streaming: &Streaming, status: &Status, wait: Wait) {
+        if self.may_be_absent(status) {
+            self.discard();
+            if streaming.may_fall_back {
+                self.begin_pages(now)
+            } else {
+                self.begin_check(now)
+            }
+            return;
+        }
         let fault = Fault::status(status);
         if status.is_expired() || status.is_too_large_version() {
             let tried_latest = streaming.ask == Ask::Latest || self.memory.version.is_unset();

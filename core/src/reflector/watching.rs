@@ -117,6 +117,7 @@ impl Reflector {
             }
             taken += 1;
             self.memory.catch_up.count(&item);
+            self.memory.presence.count(item.kind);
             // An object without a version does not move the cursor.
             if !item.version.is_empty() {
                 let version = VersionRef::of(item.version);

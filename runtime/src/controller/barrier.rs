@@ -47,9 +47,9 @@ impl Barrier {
     /// An informer that was added to a running manager and cannot list holds no outdated objects. Only the controllers that
     /// have it as a source wait for it.
     fn lag(&self, cache: &Arc<dyn AnyCache>) -> Option<Lagging> {
-        cache.poll_catch_up(self.round).filter(|lag| {
-            let is_refused = lag.failure.as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404));
-            cache.status().synced.load(Ordering::Acquire) || (lag.started && !is_refused)
-        })
+        let status = cache.status();
+        cache
+            .poll_catch_up(self.round)
+            .filter(|lag| status.synced.load(Ordering::Acquire) || (lag.started && !status.cannot_sync()))
     }
 }

@@ -2,7 +2,6 @@
 
 use super::caches::SourceCaches;
 use super::declarative::{ChildKind, Declarative, ReadSource, child_kind};
-use super::inferred_owner::InferredOwner;
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
@@ -13,10 +12,10 @@ use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
-use crate::sync::{Arc, Mutex, Signal};
+use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::Admission;
-use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, controller_of};
+use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
 use informer_core::{Key, Object};
@@ -52,6 +51,7 @@ pub struct ControllerBuilder<T> {
     workers: usize,
     limiter: RateLimiter<Key>,
     deadline: Option<Duration>,
+    debounce: Duration,
     own_writes_timeout: Option<Duration>,
     reconcile_undecodable: bool,
     cuts_short: bool,
@@ -71,6 +71,7 @@ impl<T: Object> ControllerBuilder<T> {
             workers: ControllerConfig::WORKERS,
             limiter: RateLimiter::default(),
             deadline: None,
+            debounce: Duration::ZERO,
             own_writes_timeout: None,
             reconcile_undecodable: false,
             cuts_short: false,
@@ -103,14 +104,8 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     fn owned_source<U: Object>(mut self, informer: &InformerHandle<U>, predicates: Predicates<U>) -> Self {
-        let (owner, owners) = (self.primary.resource().clone(), self.primary.lister());
-        self.sources.push(plan(informer, move |informer, sink| {
-            if owner.kind.is_empty() {
-                source::secondary(informer, sink, predicates, InferredOwner::new(owner, owners))
-            } else {
-                source::secondary(informer, sink, predicates, controller_of(&owner))
-            }
-        }));
+        let owners = Arc::clone(&self.primary.0);
+        self.sources.push(plan(informer, |informer, sink| source::owned(informer, sink, predicates, owners)));
         self
     }
 
@@ -175,6 +170,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Delays a key after its first event.
+    pub fn debounce(mut self, delay: Duration) -> Self {
+        self.debounce = delay;
+        self
+    }
+
     /// Reconciles keys whose object cannot be decoded.
     pub fn reconcile_undecodable(mut self) -> Self {
         self.reconcile_undecodable = true;
@@ -200,9 +201,12 @@ impl<T: Object> ControllerBuilder<T> {
         }
         let declarative = self.take_declarative(factory);
         let mut config = ControllerConfig::new(random_seed()).workers(self.workers).limiter(self.limiter.bucket_only());
-        (config.reconcile_deadline, config.cuts_short) = (self.deadline, self.cuts_short);
+        (config.reconcile_deadline, config.cuts_short, config.debounce) =
+            (self.deadline, self.cuts_short, self.debounce);
+        let predicates = Arc::new(self.predicates);
+        let selection = source::selection(&self.primary, &predicates, self.reconcile_undecodable);
         let primary = plan(&self.primary, move |informer, sink| {
-            source::primary(informer, sink, self.predicates, self.reconcile_undecodable)
+            source::primary(informer, sink, predicates, self.reconcile_undecodable)
         });
         let (source_names, caches, attach): (Vec<_>, Vec<_>, Vec<_>) =
             [primary].into_iter().chain(self.sources).collect();
@@ -219,6 +223,9 @@ impl<T: Object> ControllerBuilder<T> {
             // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
+            selection,
+            debounces: !self.debounce.is_zero(),
+            adapter: OnceLock::new(),
             limiter: Quiet::new(self.limiter),
             scope: Arc::new(ControllerScope {
                 controller: controller.clone(),
@@ -238,7 +245,7 @@ impl<T: Object> ControllerBuilder<T> {
             deadline: self.deadline,
             watch: Signal::new(),
         });
-        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger });
+        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger, added: None });
         let (sources, loops): (Vec<_>, Vec<_>) =
             attach.into_iter().zip(sinks).map(|(attach, sink)| attach(sink)).unzip();
         for source in &sources {

@@ -1,10 +1,11 @@
 //! [`Context`]: what a reconciler receives with its key.
 
+use super::running::ControllerCore;
 use super::scope::ReconcileScope;
 use crate::api::adapter::ClientSettings;
 use crate::cache::lister::Lister;
 use crate::factory::AnyClient;
-use crate::sync::Arc;
+use crate::sync::{Arc, Lives};
 use informer_core::store::Lookup;
 use informer_core::{Key, Obj};
 use std::any::Any;
@@ -147,6 +148,15 @@ pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -
         }
     }
     Some(client)
+}
+
+/// Implements `ContextExt::controller`: returns the controller, the wait group of its workers, and the adapter's factory.
+pub fn context_controller<T, F: Any + Send + Sync>(
+    cx: &Context<T>,
+) -> Option<(Arc<ControllerCore>, Arc<Lives>, Arc<F>)> {
+    let core = cx.scope.as_ref()?.shared.controller.upgrade()?;
+    let (factory, lives) = core.adapter.get()?.clone();
+    Some((core, lives, factory.upgrade()?.downcast().ok()?))
 }
 
 /// Implements `ContextExt::with_client`.

@@ -21,6 +21,7 @@ pub use session::{Pending, SendRequest, finish_blocking};
 pub use set_status::set_status;
 
 use crate::informer::AnyCache;
+use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, Weak};
 use informer_core::Key;
 use informer_core::controller::{Finished, Verdict};
@@ -40,6 +41,11 @@ pub(super) struct Declarative {
 }
 
 impl Declarative {
+    /// Grows whenever a kind of children is installed or removed.
+    pub(super) fn install_changes(&self) -> u64 {
+        self.kinds.iter().map(|kind| kind.cache().status().install_changes.load(Ordering::SeqCst)).sum()
+    }
+
     /// Call it before the key can run again.
     pub(super) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
         let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));

@@ -76,6 +76,7 @@ impl ExpectedWrite {
             || self.absence.as_ref().is_some_and(|uid| !cache.has_object(&self.key, uid.as_ref()))
             || self.round.is_some_and(|round| cache.has_caught_up(round) && is_ready())
             || !cache.covers(namespace)
+            || cache.status().cannot_sync()
             || cache.status().leaving.load(Ordering::Acquire)
     }
 

@@ -75,6 +75,7 @@ impl ControllerCore {
             key: run.key().clone(),
             retry_after: Mutex::default(),
             progress: Mutex::default(),
+            install_changes: self.scope.declarative.upgrade().map_or(0, |state| state.install_changes()),
         });
         let context = Context {
             attempt: run.attempt(),

@@ -5,6 +5,7 @@ use super::declarative::Declarative;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
 use super::scope::ControllerScope;
+use super::source::Selection;
 use super::startup::{Ended, Gate, Look};
 use super::watchdog::SLOW_RECONCILE;
 use crate::clock::Clock;
@@ -16,15 +17,16 @@ use crate::informer::AnyCache;
 use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::{Observed, Observer, tell};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Lives, Mutex, Signal, Weak};
+use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::{Admission, Conditions, HoldReason, KeyEvent};
+use informer_core::__private::{Admission, Conditions, EarlyRuns, HoldReason, KeyEvent};
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
 use informer_core::queue::{Limiter, Priority};
 use informer_core::selector::Shard;
 use informer_core::store::BadItem;
 use informer_core::time::{Duration, Time};
+use std::any::Any;
 use std::time::Instant;
 
 /// The trigger of a retry or requeue.
@@ -33,6 +35,8 @@ pub(super) const TIMER: u16 = 0;
 const EXTERNAL: u16 = 1;
 /// The trigger of the primary informer. The other sources follow in order.
 pub(super) const PRIMARY: u16 = 2;
+/// The trigger of every source that was added to the running controller.
+pub(super) const ADDED: u16 = u16::MAX;
 
 /// A running controller, without its workers.
 pub struct ControllerCore {
@@ -45,6 +49,10 @@ pub struct ControllerCore {
     pub(super) observer: Option<Observer>,
     pub(super) name: Arc<str>,
     pub(super) source_names: Vec<String>,
+    pub(super) selection: Selection,
+    pub(super) debounces: bool,
+    /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
+    pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
     pub(super) limiter: Quiet<RateLimiter<Key>>,
     pub(super) scope: Arc<ControllerScope>,
     /// The factory's caches have caught up since the Lease was acquired.
@@ -69,6 +77,7 @@ pub(super) struct State {
     /// It keeps caches alive, so it is dropped when the last reconcile after a stop has ended.
     declarative: Option<Arc<Declarative>>,
     pub(super) failing: Failures,
+    pub(super) early_runs: EarlyRuns,
     pub(super) running: Vec<Running>,
     pub(super) started: bool,
     /// A worker was sent to wait, and the signal has not been notified for it.
@@ -98,8 +107,8 @@ impl State {
         caches: SourceCaches,
         declarative: Option<Arc<Declarative>>,
     ) -> Self {
-        let (failing, running) = Default::default();
-        State { machine, admission, caches, declarative, failing, running, started: false, parked: false }
+        let (failing, early_runs, running) = Default::default();
+        State { machine, admission, caches, declarative, failing, early_runs, running, started: false, parked: false }
     }
 
     fn next(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> Option<Run> {
@@ -108,6 +117,7 @@ impl State {
         let run = admission.next(now, machine, conditions, caches);
         let _namespaces = std::mem::take(&mut caches.guards);
         if let Some(run) = &run {
+            self.early_runs.run_started(run.key());
             self.running.push(Running {
                 key: run.key().clone(),
                 since: now,
@@ -172,6 +182,7 @@ impl ControllerCore {
         match trigger {
             TIMER => "requeue",
             EXTERNAL => "external",
+            ADDED => "added source",
             source => &self.source_names[usize::from(source - PRIMARY)],
         }
     }
@@ -185,19 +196,41 @@ impl ControllerCore {
         self.enqueue_from([key], Priority::Normal, EXTERNAL);
     }
 
+    /// Enqueues every key of the primary cache.
+    pub fn enqueue_all(&self) {
+        self.enqueue_from(self.primary().map(|primary| primary.keys()).unwrap_or_default(), Priority::Low, EXTERNAL);
+    }
+
+    /// Enqueues the primary objects that pass the predicates.
+    pub(super) fn enqueue_selected(&self, trigger: u16) {
+        self.enqueue_from((self.selection)(), Priority::Low, trigger);
+    }
+
+    /// `None` after a stop.
+    pub(super) fn primary(&self) -> Option<Arc<dyn AnyCache>> {
+        self.state.lock().caches.all.first().cloned()
+    }
+
+    /// Makes `ContextExt::controller` work. Call it before the workers start.
+    pub fn set_adapter<F: Any + Send + Sync>(&self, factory: &Arc<F>, workers: &Arc<Lives>) {
+        _ = self.adapter.set((Arc::<F>::downgrade(factory), Arc::clone(workers)));
+    }
+
     pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
         let now = self.clock.now();
         self.update(|state| {
+            let timer = |state: &State| state.machine.queue().next_deadline().map(|deadline| deadline.at);
+            let before = self.debounces.then(|| timer(state));
             for key in keys {
                 // With a namespace, a cluster-scoped object would have two keys and could be reconciled twice at once.
                 let key =
                     if self.cluster_scoped && !key.namespace().is_empty() { Key::new("", key.name()) } else { key };
                 // Admission would drop the keys of other shards too, but only after they have filled the queue.
                 if self.shard.and_then(|shard| shard.contains(key.namespace(), key.name(), None)) != Some(false) {
-                    state.machine.enqueue_from(now, key, priority, trigger);
+                    state.machine.enqueue_event(now, key, priority, trigger);
                 }
             }
-            !state.machine.queue().is_empty()
+            !state.machine.queue().is_empty() || before.is_some_and(|before| before != timer(state))
         });
     }
 
@@ -210,7 +243,8 @@ impl ControllerCore {
 
     /// Adds the caches of the sources, unless they are there. A source may belong to another factory.
     pub(super) fn add_source_caches(&self, caches: &mut Vec<Arc<dyn AnyCache>>) {
-        for source in &self.state.lock().caches.all {
+        let added = self.gate.lock().added_caches();
+        for source in self.state.lock().caches.all.iter().chain(&added) {
             if !caches.iter().any(|known| Arc::ptr_eq(known, source)) {
                 caches.push(Arc::clone(source));
             }
@@ -296,6 +330,13 @@ impl ControllerCore {
             Look::Waits(sources) => {
                 let controller = &self.name;
                 self.observe(&Observed::ControllerWaits { controller, sources: &sources });
+            }
+            Look::Late(source) => {
+                self.observe(&Observed::Ignored(&format!(
+                    "controller {} runs without an added source: {source}",
+                    self.name
+                )));
+                return Some(now);
             }
             Look::Ended(source) => self.lose(&source),
         }
@@ -384,6 +425,8 @@ impl ControllerCore {
         // A removal drops what waits, which may be code of the user's: under no lock.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);
+        let added = std::mem::take(&mut self.gate.lock().added);
+        drop(added);
         self.signal.notify();
         self.watch.notify();
     }

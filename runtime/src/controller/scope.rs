@@ -42,6 +42,8 @@ pub(super) struct ReconcileScope {
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
     pub(super) progress: Mutex<Progress>,
+    /// [`Declarative::install_changes`] when the reconcile began.
+    pub(super) install_changes: u64,
 }
 
 // No user code runs while it is being changed.

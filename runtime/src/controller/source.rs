@@ -1,12 +1,13 @@
 //! A controller's sources: handlers that turn an informer's notifications into keys.
 
+use super::inferred_owner::InferredOwner;
 use super::running::{ControllerCore, PRIMARY};
-use crate::guard::Quiet;
+use crate::guard::{self, Quiet};
 use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
-use crate::informer::{ForAdapters, InformerHandle};
+use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::sync::{Arc, Signal};
-use informer_core::controller::{Keys, Mapper, Predicate, Vote, itself};
+use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
@@ -27,6 +28,8 @@ pub(super) struct Sink {
     pub(super) core: Arc<ControllerCore>,
     /// The source's index in the controller's triggers.
     pub(super) trigger: u16,
+    /// Its number, if it was added to the running controller.
+    pub(super) added: Option<u64>,
 }
 
 impl Sink {
@@ -39,12 +42,11 @@ impl Sink {
 pub(super) fn primary<T: Object>(
     informer: &InformerHandle<T>,
     sink: Sink,
-    predicates: Predicates<T>,
+    predicates: Arc<Predicates<T>>,
     reconcile_undecodable: bool,
 ) -> Attached {
     let built_in = predicates.iter().all(|predicate| predicate.only_filters_updates());
-    let mut options = options(informer);
-    let predicates = Arc::new(predicates);
+    let mut options = options(informer, &sink);
     if reconcile_undecodable {
         let (sink, store, predicates) = (sink.clone(), Arc::clone(&informer.0.store), Arc::clone(&predicates));
         options.on_synced = Some(Arc::new(move || {
@@ -67,6 +69,42 @@ pub(super) fn primary<T: Object>(
     attach(informer, options, sink, predicates, itself(), !built_in)
 }
 
+/// Returns the keys that the controller would reconcile if it started now.
+pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
+
+pub(super) fn selection<T: Object>(
+    informer: &InformerHandle<T>,
+    predicates: &Arc<Predicates<T>>,
+    reconcile_undecodable: bool,
+) -> Selection {
+    let (store, predicates) = (Arc::downgrade(&informer.0.store), Arc::downgrade(predicates));
+    Box::new(move || {
+        let (Some(store), Some(predicates)) = (store.upgrade(), predicates.upgrade()) else { return Vec::new() };
+        let (objects, undecodable) = (store.snapshot(), store.undecodable());
+        let selected = objects.iter().filter(|object| {
+            let event = Notification::Added { object: (*object).clone(), initial: true, cause: Cause::List };
+            guard::call(|| predicates.iter().all(|predicate| predicate.passes(&event))).unwrap_or(false)
+        });
+        let undecodable =
+            undecodable.iter().filter(|bad| reconcile_undecodable && selects(&predicates, bad.metadata()));
+        selected.map(|object| object.key().to_key()).chain(undecodable.map(|bad| bad.key().clone())).collect()
+    })
+}
+
+/// Attaches an informer of objects that those in `owners` own.
+pub(super) fn owned<T: Object>(
+    informer: &InformerHandle<T>,
+    sink: Sink,
+    predicates: Predicates<T>,
+    owners: Arc<dyn AnyCache>,
+) -> Attached {
+    if owners.scope().resource.kind.is_empty() {
+        secondary(informer, sink, predicates, InferredOwner::new(owners))
+    } else {
+        secondary(informer, sink, predicates, controller_of(&owners.scope().resource))
+    }
+}
+
 /// Attaches an informer of related objects.
 pub(super) fn secondary<T: Object>(
     informer: &InformerHandle<T>,
@@ -77,7 +115,7 @@ pub(super) fn secondary<T: Object>(
     let built_in = predicates.iter().all(|predicate| predicate.only_filters_updates());
     let owner_of = mapper.as_owner_of().filter(|_| built_in).cloned();
     let may_block = owner_of.is_none();
-    let mut options = options(informer);
+    let mut options = options(informer, &sink);
     options.on_quarantine = on_quarantine(&sink, move |sink, change| {
         let Some(owner_of) = &owner_of else { return };
         let mut keys = Keys::default();
@@ -95,10 +133,18 @@ fn selects<T: Object>(predicates: &Predicates<T>, metadata: &ObjectMeta) -> bool
 }
 
 /// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
-pub(super) fn options<T: Object>(informer: &InformerHandle<T>) -> HandlerOptions {
+pub(super) fn options<T: Object>(informer: &InformerHandle<T>, sink: &Sink) -> HandlerOptions {
     let limit = if informer.0.status.fed { FED_LIMIT } else { DEFAULT_LIMIT };
-    HandlerOptions::named(&format!("controller source {}", informer.resource()))
-        .with_overflow(Overflow::Pause { limit })
+    let mut options = HandlerOptions::named(&format!("controller source {}", informer.resource()))
+        .with_overflow(Overflow::Pause { limit });
+    let Sink { core, trigger, added } = sink.clone();
+    if let Some(id) = added {
+        let core = Arc::clone(&core);
+        options.on_synced = Some(Arc::new(move || core.added_source_synced(id)));
+    }
+    // No event says which keys would have used a resource that was not installed.
+    options.on_install_change = Some(Arc::new(move || _ = guard::call(|| core.enqueue_selected(trigger))));
+    options
 }
 
 pub(super) fn on_quarantine(
@@ -133,7 +179,9 @@ fn attach<T: Object>(
             let is_backlog = matches!(event.cause(), Cause::List | Cause::Resync | Cause::NamespaceAdded);
             // Keys in a removed namespace are held until it is back. Any other key would find a live object missing.
             let is_removal = event.cause() == Cause::NamespaceRemoved;
-            let is_held = |key: &Key| !sink.core.cluster_scoped && key.namespace() == event.key().namespace();
+            let is_held = |key: &Key| {
+                sink.added.is_none() && !sink.core.cluster_scoped && key.namespace() == event.key().namespace()
+            };
             let keys = keys.into_iter().filter(|key| !is_removal || is_held(key));
             sink.enqueue(keys, if is_backlog { Priority::Low } else { Priority::Normal });
         }

@@ -7,12 +7,14 @@
 //! either ── a source has ended ──► ended
 //! ```
 
+use super::added::AddedSource;
 use crate::handler::Registration;
-use crate::informer::{InformerHandle, Status};
+use crate::informer::{AnyCache, InformerHandle, Status};
 use crate::observe::Awaited;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
 use informer_core::time::{Duration, Time};
+use std::collections::BTreeMap;
 
 /// How long a controller waits for a source before it reports that. The time counts while another source is ready, or
 /// while the source is not started or fed.
@@ -22,6 +24,7 @@ pub const GATE_PATIENCE: Duration = Duration::from_secs(10);
 pub(super) struct Source {
     registration: Registration,
     status: Arc<Status>,
+    cache: Weak<dyn AnyCache>,
     factory_is_stopping: Box<dyn Fn() -> bool + Send>,
 }
 
@@ -40,6 +43,8 @@ pub(super) enum Look {
     Opens,
     /// These are not, and it takes too long. Found once.
     Waits(Vec<Awaited>),
+    /// This added source is not ready, and it takes too long. Found once for each.
+    Late(Awaited),
     /// A source has ended. Found each time.
     Ended(Ended),
 }
@@ -48,6 +53,8 @@ pub(super) enum Look {
 #[derive(Default)]
 pub(super) struct Gate {
     sources: Vec<Source>,
+    /// They do not delay the start.
+    pub(super) added: BTreeMap<u64, AddedSource>,
     opened: bool,
     told: bool,
     /// Since when it [is held up](Gate::is_held_up), as far as was seen.
@@ -55,10 +62,11 @@ pub(super) struct Gate {
 }
 
 impl Source {
-    pub(super) fn new<T: 'static>(informer: &InformerHandle<T>, registration: Registration) -> Self {
+    pub(super) fn new<T: Send + Sync + 'static>(informer: &InformerHandle<T>, registration: Registration) -> Self {
         let owner = Weak::clone(&informer.0.owner);
         let factory_is_stopping = Box::new(move || owner.upgrade().is_none_or(|owner| owner.is_stopping()));
-        Source { registration, status: Arc::clone(&informer.0.status), factory_is_stopping }
+        let cache = Arc::downgrade(&(Arc::clone(&informer.0) as Arc<dyn AnyCache>));
+        Source { registration, status: Arc::clone(&informer.0.status), cache, factory_is_stopping }
     }
 
     pub(super) fn registration(&self) -> &Registration {
@@ -94,12 +102,16 @@ impl Gate {
         self.sources.iter().map(|source| source.registration.clone()).collect()
     }
 
+    pub(super) fn added_caches(&self) -> Vec<Arc<dyn AnyCache>> {
+        self.added.values().filter_map(|added| added.source.cache.upgrade()).collect()
+    }
+
     pub(super) fn look(&mut self, now: Time) -> Look {
         if let Some(ended) = self.ended() {
             return Look::Ended(ended);
         }
         if self.opened {
-            return Look::Nothing(None);
+            return self.look_at_added(now);
         }
         let awaited: Vec<_> = self.sources.iter().filter_map(Source::awaited).collect();
         if awaited.is_empty() {
@@ -107,6 +119,18 @@ impl Gate {
             return Look::Opens;
         }
         self.wait(now, awaited)
+    }
+
+    fn look_at_added(&mut self, now: Time) -> Look {
+        for added in self.added.values_mut() {
+            let is_over = |since: &mut Time| added.source.registration.has_synced() || now >= *since + GATE_PATIENCE;
+            if let Some(awaited) = added.waiting_since.take_if(is_over).and_then(|_| added.source.awaited()) {
+                return Look::Late(awaited);
+            }
+        }
+        Look::Nothing(
+            self.added.values().filter_map(|added| added.waiting_since).min().map(|since| since + GATE_PATIENCE),
+        )
     }
 
     /// The same while nothing of the controller runs before its factory is started: nothing more to do once that was done.
@@ -125,7 +149,8 @@ impl Gate {
 
     /// One that was stopped alone leaves a cache that stands still: nobody must act on it.
     fn ended(&self) -> Option<Ended> {
-        self.sources.iter().find(|source| source.has_ended()).map(Source::ended)
+        let added = self.added.values().map(|added| &added.source);
+        self.sources.iter().chain(added).find(|source| source.has_ended()).map(Source::ended)
     }
 
     fn wait(&mut self, now: Time, awaited: Vec<Awaited>) -> Look {
@@ -183,7 +208,9 @@ mod tests {
         let seconds = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let again = |look| match look {
             Look::Nothing(Some(at)) => at,
-            Look::Nothing(None) | Look::Opens | Look::Waits(_) | Look::Ended(_) => panic!("it is to look again"),
+            Look::Nothing(None) | Look::Opens | Look::Waits(_) | Look::Late(_) | Look::Ended(_) => {
+                panic!("it is to look again")
+            }
         };
         assert_eq!(again(gate.look(Time::ZERO)), seconds(10), "not started");
         let _drives = factory.take_unstarted();

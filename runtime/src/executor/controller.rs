@@ -4,6 +4,7 @@ use super::shared::AsyncFactory;
 use super::task::Executor;
 use crate::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use crate::guard::{self, Quiet};
+use crate::handler::HandlerLoop;
 use crate::informer::InformerHandle;
 use crate::sync::Arc;
 use crate::sync::Lives;
@@ -24,7 +25,8 @@ pub struct Workers {
     pub core: Arc<ControllerCore>,
     /// Counts the tasks.
     pub lives: Arc<Lives>,
-    factory: Arc<AsyncFactory>,
+    /// Spawns the tasks.
+    pub factory: Arc<AsyncFactory>,
 }
 
 impl Workers {
@@ -56,12 +58,19 @@ impl Workers {
         }
         let reconcile = Arc::new(Quiet::new(reconcile));
         let lives = Arc::new(Lives::default());
+        core.set_adapter(&factory, &lives);
         for _ in 0..core.workers() {
             let work = work(executor, Arc::clone(&core), primary.clone(), Arc::clone(&reconcile));
             factory.spawn(Some(lives.enter()), is_over(), work);
         }
         factory.spawn(Some(lives.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
         Workers { core, lives, factory }
+    }
+
+    /// Spawns the task of an added source.
+    pub fn spawn_source(&self, source: Box<dyn HandlerLoop>) {
+        let core = Arc::clone(&self.core);
+        self.factory.spawn_handler(move || core.is_stopped(), source);
     }
 
     /// Stops starting reconciles, without waiting for those that are running.

@@ -28,6 +28,12 @@ impl<T: Send + Sync + 'static> Leasable for Inner<T> {
 }
 
 impl Lease {
+    /// Counts one more reference.
+    pub(crate) fn new<T: Send + Sync + 'static>(handle: &InformerHandle<T>) -> Self {
+        Arc::clone(&handle.0).add();
+        Lease::counted(handle)
+    }
+
     /// For a lease that the registry has counted.
     pub(crate) fn counted<T: Send + Sync + 'static>(handle: &InformerHandle<T>) -> Self {
         Lease(Arc::clone(&handle.0) as Arc<dyn Leasable + Send + Sync>)

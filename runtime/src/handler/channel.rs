@@ -1,6 +1,6 @@
 //! [`Channel`]: a handler's ring buffer behind its lock.
 
-use super::options::{HandlerOptions, OnQuarantine, OnSynced};
+use super::options::{HandlerOptions, OnInstallChange, OnQuarantine, OnSynced};
 use crate::guard::{self, drop_each};
 use crate::observe::{HandlerCall, Observed};
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -46,6 +46,7 @@ pub(super) struct Buffer<T> {
     by_hand: Option<usize>,
     /// Dropped on close, because it may own the registration of this channel.
     on_quarantine: Option<OnQuarantine>,
+    on_install_change: Option<OnInstallChange>,
 }
 
 /// After how many notifications of a burst a handler that waits is woken, even if its driver has more for it at once: one
@@ -97,6 +98,7 @@ impl<T> Channel<T> {
                 unheard: 0,
                 by_hand: None,
                 on_quarantine: options.on_quarantine.clone(),
+                on_install_change: options.on_install_change.clone(),
             }),
             place: AtomicUsize::new(NOTHING_LENT),
             claim: (limit / CLAIM_OF_LIMIT).clamp(1, CLAIM),
@@ -175,6 +177,11 @@ impl<T> Channel<T> {
     pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange]) {
         let Some(on_quarantine) = self.buffer.lock().on_quarantine.clone().map(guard::Quiet::new) else { return };
         changes.iter().for_each(&**on_quarantine);
+    }
+
+    pub(crate) fn install_changed(&self) {
+        let Some(on_change) = self.buffer.lock().on_install_change.clone().map(guard::Quiet::new) else { return };
+        on_change();
     }
 
     /// True if the handler has finished with everything and has asked for more.
@@ -261,9 +268,9 @@ impl<T> Channel<T> {
         self.recall(&mut buffer.ring);
         let left = buffer.ring.take();
         let nothing_runs = buffer.by_hand == Some(0);
-        let on_quarantine = buffer.on_quarantine.take();
+        let callbacks = (buffer.on_quarantine.take(), buffer.on_install_change.take());
         drop(buffer);
-        crate::guard::drop_quietly(on_quarantine);
+        crate::guard::drop_quietly(callbacks);
         self.signal.notify();
         // Who waits for a sync need not wait for the call that runs: nothing of the initial state follows it any more.
         self.shared.changed.notify();

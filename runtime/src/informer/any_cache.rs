@@ -11,7 +11,7 @@ use informer_core::selector::Shard;
 use informer_core::store::{BadItem, Goal};
 use informer_core::{Key, Uid, Version};
 
-/// These methods run no user code, so they can be called under a controller's lock.
+/// Except for `keys`, these methods run no user code, so they can be called under a controller's lock.
 pub(crate) trait AnyCache: Send + Sync {
     fn status(&self) -> &Status;
     fn shared(&self) -> &Shared;
@@ -23,6 +23,8 @@ pub(crate) trait AnyCache: Send + Sync {
     fn undecodable(&self, key: &Key) -> Option<BadItem>;
     /// Up to `limit` objects that do not decode.
     fn all_undecodable(&self, limit: usize) -> Vec<BadItem>;
+    /// The keys of all objects, including those that do not decode.
+    fn keys(&self) -> Vec<Key>;
     /// True if the key has an undecodable object, or one that has `uid` if that is given.
     fn has_object(&self, key: &Key, uid: Option<&Uid>) -> bool;
     /// True if the cache is known to have every change to the object up to `version`.
@@ -83,6 +85,15 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
 
     fn all_undecodable(&self, limit: usize) -> Vec<BadItem> {
         self.store.inspect(|store| store.quarantined().take(limit).cloned().collect())
+    }
+
+    fn keys(&self) -> Vec<Key> {
+        let (objects, undecodable) = (self.store.snapshot(), self.store.undecodable());
+        objects
+            .iter()
+            .map(|object| object.key().to_key())
+            .chain(undecodable.iter().map(|bad| bad.key().clone()))
+            .collect()
     }
 
     fn has_object(&self, key: &Key, uid: Option<&Uid>) -> bool {

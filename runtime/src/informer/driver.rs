@@ -164,12 +164,14 @@ pub(crate) struct InformerDriver<T> {
     unseen: Option<(Commit<T>, usize)>,
     /// The last round of catching up that was passed to the machine.
     round: u64,
+    is_optional: bool,
     life: Option<Life>,
     pub(crate) source: Option<Source>,
 }
 
 impl<T: Send + Sync + 'static> InformerDriver<T> {
     pub(crate) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>, shared: Arc<crate::informer::Shared>) -> Self {
+        let is_optional = spec.config.reflector.optional;
         let machine =
             Machine::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed), inner.namespaces.clone());
         let (waiting, attached) = (Vec::new(), Vec::new());
@@ -191,6 +193,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             detector,
             unseen: None,
             round: 0,
+            is_optional,
             life: Some(life),
             source: None,
         }
@@ -295,7 +298,14 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                     *status.failure.lock() = None;
                 }
             }
-            Notice::Failure(failure) => *status.failure.lock() = Some(failure.clone()),
+            Notice::Failure(failure) => {
+                *status.failure.lock() = Some(failure.clone());
+                status.freshness.notify();
+            }
+            Notice::NotInstalled | Notice::Installed => {
+                status.install_changes.fetch_add(1, Ordering::SeqCst);
+                self.attached.iter().for_each(|channel| channel.install_changed());
+            }
             Notice::Synced => status.synced.store(true, Ordering::Release),
             // Observers are told; the state that users ask for does not change.
             _ => {}
@@ -349,6 +359,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         _ = reply.set(Progress {
             resource: from_server.then(|| resource.clone()),
             version: store.read(|store| store.version().to_string()),
+            installed: self.is_optional.then(|| !status.is_absent()),
             delivered: self.machine.has_synced() && all_attached && self.attached.iter().all(|it| it.is_drained()),
         });
     }

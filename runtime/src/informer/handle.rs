@@ -122,6 +122,12 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         self.0.status.synced.load(Ordering::Acquire)
     }
 
+    /// False while an [optional](super::InformerSpec::optional) resource is not installed, and before the informer has synced.
+    /// During an outage it keeps its last value.
+    pub fn is_installed(&self) -> bool {
+        self.has_synced() && !self.0.status.is_absent()
+    }
+
     /// What the informer is doing, such as listing, watching or backing off.
     pub fn phase(&self) -> Phase {
         *self.0.status.phase.lock()

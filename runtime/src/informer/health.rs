@@ -40,6 +40,8 @@ pub struct InformerHealth {
     pub phase: Phase,
     /// True once the first list is in the cache.
     pub synced: bool,
+    /// True while an [optional](super::InformerSpec::optional) resource is not installed. That is healthy.
+    pub not_installed: bool,
     /// The time of the first failure since a watch was last open. The cache may be out of date from then on.
     pub degraded_since: Option<Instant>,
     /// When the server last sent anything.
@@ -66,6 +68,7 @@ impl InformerHealth {
 impl fmt::Display for InformerHealth {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = match &self.failure {
+            _ if self.is_healthy() && self.not_installed => "not installed",
             _ if self.is_healthy() => "healthy",
             _ if self.phase == Phase::Stopped => "stopped",
             _ if self.phase == Phase::Idle => "not started",
@@ -86,6 +89,7 @@ impl Status {
             subject: self.subject.to_string(),
             phase,
             synced: self.synced.load(Ordering::Acquire),
+            not_installed: self.is_absent(),
             degraded_since: instant(&self.health.degraded_since, clock),
             last_contact: instant(&self.health.last_contact, clock),
             failure,

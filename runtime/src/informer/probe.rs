@@ -16,6 +16,8 @@ pub struct Progress {
     pub version: String,
     /// The informer has synced, and every handler has finished with everything up to that version.
     pub delivered: bool,
+    /// For an optional resource, whether the informer takes it to be installed.
+    pub installed: Option<bool>,
 }
 
 pub(crate) type Reply = Arc<OnceLock<Progress>>;

@@ -127,6 +127,7 @@ impl<T: 'static> InformerSpec<T> {
         require(&mut own.label_selector, new.label_selector.as_deref());
         require(&mut own.field_selector, new.field_selector.as_deref());
         set_if_changed(&mut own.shard, new.shard, &default.shard);
+        own.optional |= new.optional;
         set_if_changed(&mut own.limits, new.limits, &default.limits);
         self.explicit.strategy |= set_if_changed(&mut own.strategy, new.strategy, &default.strategy);
         self.explicit.page_size |= set_if_changed(&mut own.page_size, new.page_size, &default.page_size);
@@ -220,6 +221,18 @@ impl<T: 'static> InformerSpec<T> {
     /// Fails the whole list if one object cannot be decoded, as client-go does.
     pub fn strict(mut self) -> Self {
         self.config.strict_decode = true;
+        self
+    }
+
+    /// Allows the resource not to be installed, as with the CRD of another project.
+    ///
+    /// While discovery confirms that it is not, the informer is synced, empty and healthy, and
+    /// [`is_installed`](super::InformerHandle::is_installed) is false. It notices within about 4 s when the resource appears,
+    /// and controllers that have it as a source then reconcile their objects again. Any other failure, including a 403, is
+    /// still a failure.
+    #[doc(alias = "NewDelayedInformer")]
+    pub fn optional(mut self) -> Self {
+        self.config.reflector.optional = true;
         self
     }
 

@@ -22,6 +22,8 @@ pub(crate) struct Status {
     pub(crate) health: SharedHealth,
     /// Completed lists.
     pub(crate) lists: AtomicU64,
+    /// How often an optional resource has disappeared or appeared. It is odd while the resource is not installed.
+    pub(crate) install_changes: AtomicU64,
     pub(super) sizes: OnceLock<Sizes>,
     /// Handlers that the machine waits for, in the order in which they became full.
     pub(super) full: Mutex<Vec<(HandlerId, String)>>,
@@ -80,6 +82,7 @@ impl Status {
             failure: Mutex::new(None),
             health: SharedHealth::default(),
             lists: AtomicU64::new(0),
+            install_changes: AtomicU64::new(0),
             sizes: OnceLock::new(),
             full: Mutex::default(),
             leaving: AtomicBool::new(false),
@@ -89,6 +92,17 @@ impl Status {
             probes: Probes::default(),
             freshness: Freshness::default(),
         }
+    }
+
+    /// True while an optional resource is known not to be installed.
+    pub(crate) fn is_absent(&self) -> bool {
+        self.install_changes.load(Ordering::SeqCst) % 2 == 1
+    }
+
+    /// True if it has never listed because of a 403 or 404. It then holds no outdated objects.
+    pub(crate) fn cannot_sync(&self) -> bool {
+        !self.synced.load(Ordering::Acquire)
+            && self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
     }
 
     /// The store has changed.

@@ -96,7 +96,7 @@ impl Span {
             self.0.in_scope(|| match notice {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
                 Notice::Progress(progress) => tracing::debug!(target: TARGET, "{progress}"),
-                Notice::Synced => tracing::info!(target: TARGET, "synced"),
+                Notice::Synced | Notice::NotInstalled | Notice::Installed => tracing::info!(target: TARGET, "{notice}"),
                 Notice::Failure(Failure { code, reason, message, repeats, retry_in, .. }) => {
                     let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
                     tracing::warn!(target: TARGET, code, reason, message, repeats, ?retry_in, "failure");

@@ -39,6 +39,10 @@ macro_rules! __context_ext {
                 #[must_use]
                 fn with_client(self, client: Client) -> Self;
 
+                /// Returns the controller of this reconcile, for example to add a source. It is `None` for a context from
+                /// [`Context::new`], and may be after the controller has ended.
+                fn controller(&self) -> Option<crate::RunningController>;
+
                 /// Makes a child of `parent` exist as given, with an owner reference. It sends nothing if the child is up to date.
                 ///
                 /// `parent` is the object that is being reconciled. Declare the child's kind with
@@ -48,7 +52,8 @@ macro_rules! __context_ext {
                 /// # Errors
                 ///
                 /// If a request fails, the child is invalid or outside its informer's scope, an object of its name is not this
-                /// controller's or is being deleted, or a write is needed while `parent` is being deleted.
+                /// controller's or is being deleted, or a write is needed while `parent` is being deleted. If its optional kind
+                /// [is not installed](Error::is_not_installed), the other kinds can still be pruned.
                 #[doc(alias = "CreateOrUpdate")]
                 fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?);
 
@@ -96,6 +101,10 @@ macro_rules! __context_ext {
                 fn client(&self) -> Client {
                     __private::context_client(self, |client: &mut Client| &mut client.settings)
                         .unwrap_or_else(Client::offline)
+                }
+
+                fn controller(&self) -> Option<crate::RunningController> {
+                    crate::RunningController::of(self)
                 }
 
                 fn with_client(self, client: Client) -> Self {

@@ -7,9 +7,9 @@
 macro_rules! controller_methods {
     () => {
         mod common {
-            use super::{Controller, RunningController};
+            use super::{Controller, RunningController, Workers};
+            use crate::{Context, Error, RateLimiter, SourceHandle, mapped};
             use crate::{Counts, Informer, Key, Limiter, Mapper, Notification, Obj, Object, Overdue, Predicate};
-            use crate::{RateLimiter, mapped};
             use std::time::Duration;
             use $crate::controller::ControllerBuilder;
 
@@ -166,6 +166,14 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Waits for `delay` after a key's first event, so that a burst of events causes one reconcile. Later events do
+                /// not extend the wait. Initial lists, resyncs, retries and requeues are not delayed. The default is zero.
+                #[must_use]
+                pub fn debounce(mut self, delay: Duration) -> Self {
+                    self.builder = self.builder.debounce(delay);
+                    self
+                }
+
                 /// Replaces the retry delays. The default is exponential, from 5 ms to 1,000 s.
                 #[must_use]
                 pub fn rate_limiter(mut self, limiter: RateLimiter<Key>) -> Self {
@@ -201,6 +209,62 @@ macro_rules! controller_methods {
                     self.workers.core.enqueue(key);
                 }
 
+                /// Enqueues every key of the primary cache, whatever the predicates say. In a shard, that is the shard's keys.
+                /// Like a resync, they yield to live changes.
+                #[doc(alias = "reconcile_all_on")]
+                pub fn enqueue_all(&self) {
+                    self.workers.core.enqueue_all();
+                }
+
+                /// Adds a source as [`Controller::owns`] does. See [`watches`](Self::watches) for the rules.
+                ///
+                /// # Errors
+                ///
+                /// As `watches`.
+                pub fn owns<U: Object>(&self, informer: &Informer<U>) -> Result<SourceHandle, Error> {
+                    let (handle, source) = self.workers.core.add_owned(informer)?;
+                    self.workers.spawn_source(source);
+                    Ok(handle)
+                }
+
+                /// Adds a source as [`Controller::watches`] does. Every call adds another one, and none waits.
+                ///
+                /// Call `factory.start()` after requesting a new informer. The controller does not pause for it, so check
+                /// [`has_synced`](crate::InformerHandle::has_synced) before you rely on its cache. When it has synced, the keys
+                /// that ran in the meantime run again. The source keeps a leased informer running until it is removed.
+                ///
+                /// # Errors
+                ///
+                /// If the controller or the informer has stopped, or the controller already has 1,024 added sources.
+                #[doc(alias = "Watch")]
+                pub fn watches<U: Object>(
+                    &self,
+                    informer: &Informer<U>,
+                    mapper: impl Mapper<U>,
+                ) -> Result<SourceHandle, Error> {
+                    let (handle, source) = self.workers.core.add_watched(informer, mapper)?;
+                    self.workers.spawn_source(source);
+                    Ok(handle)
+                }
+
+                /// Adds a source as [`Controller::watches_fn`] does. See [`watches`](Self::watches) for the rules.
+                ///
+                /// # Errors
+                ///
+                /// As `watches`.
+                pub fn watches_fn<U: Object, K: IntoIterator<Item = Key>>(
+                    &self,
+                    informer: &Informer<U>,
+                    map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
+                ) -> Result<SourceHandle, Error> {
+                    self.watches(informer, mapped(map))
+                }
+
+                pub(crate) fn of<T>(cx: &Context<T>) -> Option<Self> {
+                    let (core, lives, factory) = $crate::__private::context_controller(cx)?;
+                    Some(RunningController { workers: Workers { core, lives, factory } })
+                }
+
                 /// Stops the controller and cancels its running reconciles, without waiting.
                 ///
                 /// Async reconciles are dropped at their next `await`; on threads,
@@ -222,7 +286,7 @@ macro_rules! controller_methods {
                     self.workers.core.stuck()
                 }
 
-                /// Returns true if no reconcile is running or ready to run. Delayed keys do not count.
+                /// Returns true if no reconcile is running or ready to run. Delayed and debounced keys do not count.
                 ///
                 /// It is false until all of the controller's informers have synced and their initial keys are enqueued, so a
                 /// test can poll it to wait for the initial reconciles. After a stop, it is true once nothing is running.

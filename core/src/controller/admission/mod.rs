@@ -9,10 +9,12 @@
 //! While the whole controller is paused, keys stay in the queue. A key that is held on its own leaves the queue, keeps its
 //! backoff and occupies no worker.
 
+mod early_runs;
 #[cfg(test)]
 mod model;
 mod writes;
 
+pub use early_runs::{EarlyRuns, Rerun};
 pub use writes::Evidence;
 
 use super::dispatch::{Controller, Run};

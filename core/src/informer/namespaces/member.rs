@@ -102,6 +102,14 @@ impl<T> Member<T> {
         self.machine.caught_up().max(self.skipped)
     }
 
+    pub(super) fn is_listed(&self) -> bool {
+        self.machine.has_synced() && self.machine.absent.is_none()
+    }
+
+    pub(super) fn awaits_install(&self) -> bool {
+        self.machine.absent.is_some() && !self.forbidden
+    }
+
     fn is_behind(&self) -> bool {
         self.machine.caught_up() < self.skipped
     }

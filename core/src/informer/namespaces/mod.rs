@@ -52,6 +52,8 @@ pub struct MultiNamespace<T> {
     /// The highest `Input::CatchUp`, and the highest that is complete.
     requested: u64,
     caught_up: u64,
+    /// `Notice::NotInstalled` was reported, and `Notice::Installed` not since.
+    is_absent: bool,
     changes: VecDeque<(Arc<str>, NamespaceStatus)>,
 }
 
@@ -72,6 +74,7 @@ impl<T> MultiNamespace<T> {
             phase: Phase::Idle,
             requested: 0,
             caught_up: 0,
+            is_absent: false,
             changes: VecDeque::new(),
         }
     }
@@ -193,6 +196,11 @@ impl<T> MultiNamespace<T> {
                 if let Some(output) = self.poll_member(*id) {
                     return output;
                 }
+            } else if self.is_absent && self.share_polling(now) {
+                continue;
+            } else if self.is_absent && self.is_installed() {
+                self.is_absent = false;
+                return Output::Notice(Notice::Installed);
             } else if !self.has_synced() && self.may_sync(now) {
                 self.handlers.mark_synced();
             } else {
@@ -228,12 +236,15 @@ impl<T> MultiNamespace<T> {
                 self.waiting = Some(id);
                 Some(Output::Commit(commit.in_namespace(&member.namespace)))
             }
-            Output::Notice(Notice::Phase(_) | Notice::Synced)
+            Output::Notice(Notice::Phase(_) | Notice::Synced | Notice::Installed)
             | Output::Attach(_)
             | Output::Begin(_)
             | Output::Complete(_)
             | Output::Detach(_)
             | Output::Resync(_) => None,
+            output @ Output::Notice(Notice::NotInstalled) => {
+                (!core::mem::replace(&mut self.is_absent, true)).then_some(output)
+            }
             Output::Notice(Notice::Failure(failure)) => {
                 member.record_failure(&failure);
                 Some(Output::Notice(Notice::Failure(failure)))
@@ -257,6 +268,25 @@ impl<T> MultiNamespace<T> {
     /// Returns the next namespace whose status has changed. Drain it after each [`poll_output`](Self::poll_output).
     pub fn poll_change(&mut self) -> Option<(Arc<str>, NamespaceStatus)> {
         self.changes.pop_front()
+    }
+
+    /// Has one namespace look for a resource that is not installed, and wakes the others when it is found. Returns true if a
+    /// member has outputs.
+    fn share_polling(&mut self, now: Time) -> bool {
+        let (is_found, mut has_poller) = (self.members.values().any(|member| member.is_listed()), false);
+        for (id, member) in &mut self.members {
+            if member.machine.reflector.set_passive(now, has_poller && !is_found) {
+                member.machine.handle(now, Input::Tick);
+                self.active.insert(*id);
+            }
+            has_poller |= member.awaits_install();
+        }
+        !self.active.is_empty()
+    }
+
+    fn is_installed(&self) -> bool {
+        self.members.values().any(|member| member.is_listed())
+            && !self.members.values().any(|member| member.awaits_install())
     }
 
     fn may_sync(&self, now: Time) -> bool {

@@ -18,7 +18,7 @@ use serde_json::Value;
 /// Enough for an adoption, a recreation and the conflicts.
 const MAX_STEPS: u32 = 8 + MAX_CONFLICTS;
 
-/// Implements `ContextExt::apply_child`. From this call until it succeeds, nothing can be pruned.
+/// Implements `ContextExt::apply_child`. Nothing can be pruned until it succeeds, or finds its kind not installed.
 pub fn apply_child<T: Object>(
     cx: &Context<T>,
     parent: &Obj<T>,
@@ -33,9 +33,14 @@ pub fn apply_child<T: Object>(
 fn start(session: Result<Session, Error>, child: Child, parent_is_alive: bool) -> Pending<'static, AppliedChild> {
     Box::pin(async move {
         let session = session?;
-        let applied = Apply::new(&session, child, parent_is_alive && !session.parent.is_terminating)?.run().await?;
+        let apply = Apply::new(&session, child, parent_is_alive && !session.parent.is_terminating)?;
+        let applied = match [apply.kind.cache(), &*session.primary].into_iter().find(|cache| cache.status().is_absent())
+        {
+            Some(cache) => Err(Error::NotInstalled(cache.scope().resource.to_string())),
+            None => Ok(apply.run().await?),
+        };
         session.scope.progress.lock().unapplied -= 1;
-        Ok(applied)
+        applied
     })
 }
 

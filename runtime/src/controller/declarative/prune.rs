@@ -55,7 +55,7 @@ impl Session {
             )));
         }
         progress.has_pruned = true;
-        for kind in kinds {
+        for kind in kinds.iter().filter(|kind| !kind.cache().status().is_absent()) {
             // Several informers, perhaps of different API versions, can hold the same object.
             let resource = kind.resource();
             let is_same = |other: &Resource| (&other.group, &other.plural) == (&resource.group, &resource.plural);
@@ -65,6 +65,13 @@ impl Session {
                 })
             };
             unwanted.extend(kind.unwanted(&self.parent, &is_wanted)?.into_iter().map(|target| (resource, target)));
+        }
+        // The reconciler may have left out children of a kind that was not installed when it checked.
+        if !unwanted.is_empty() && self.state.install_changes() != self.scope.install_changes {
+            return Err(Error::Context(format!(
+                "no child of {} was deleted, because a kind of children was installed or removed during the reconcile",
+                self.parent.key
+            )));
         }
         Ok(unwanted)
     }

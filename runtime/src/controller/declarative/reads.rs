@@ -24,7 +24,7 @@ impl<T> Context<T> {
     /// # Errors
     ///
     /// If the informer was not declared, or cannot tell whether the object exists: its namespace is not watched or is
-    /// forbidden, or the object does not decode.
+    /// forbidden, the object does not decode, or the resource [is not installed](Error::is_not_installed).
     #[doc(alias = "Fetch", alias = "Track")]
     pub fn read<K>(&self, lister: &Lister<K>, key: &Key) -> Result<Option<Obj<K>>, Error> {
         let key = lister.store.key(key.clone());
@@ -91,7 +91,11 @@ impl<T> Context<T> {
         if !scope.progress.lock().has_ended {
             source.dependencies.lock().register(&scope.key, query);
         }
-        error.map_or_else(|| Ok(read()), Err)
+        let (was_absent, result) = (source.cache.status().is_absent(), error.map_or_else(|| Ok(read()), Err)?);
+        if was_absent || source.cache.status().is_absent() {
+            return Err(Error::NotInstalled(source.cache.scope().resource.to_string()));
+        }
+        Ok(result)
     }
 }
 
@@ -131,7 +135,7 @@ impl ReadSource {
         sink: Sink,
     ) -> Attached {
         let (mut options, source, store) =
-            (source::options(informer), Arc::downgrade(&self), Arc::clone(&informer.0.store));
+            (source::options(informer, &sink), Arc::downgrade(&self), Arc::clone(&informer.0.store));
         options.on_quarantine = source::on_quarantine(&sink, move |sink, change| {
             let (Some(source), mut keys) = (source.upgrade(), Vec::new()) else { return };
             let states = change.before().into_iter().chain(change.after());

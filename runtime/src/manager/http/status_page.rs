@@ -192,6 +192,7 @@ fn informer_row(informer: &InformerHealth, now: Instant) -> [String; 7] {
         _ if !informer.synced => format!("not synced ({})", informer.phase),
         _ if !informer.blocked_by.is_empty() => format!("blocked by {}", informer.blocked_by.join(", ")),
         Some(since) => format!("stale for {} ({})", age(since), informer.phase),
+        None if informer.not_installed => "not installed".into(),
         None => informer.phase.to_string(),
     };
     // Other messages, such as decode errors, may quote an object.

@@ -1,0 +1,121 @@
+//! Sources that are added to a running controller, and [`SourceHandle`].
+
+use super::running::{ADDED, ControllerCore};
+use super::source::{self, Attached, Sink};
+use super::startup::Source;
+use crate::error::Error;
+use crate::factory::Lease;
+use crate::handler::HandlerLoop;
+use crate::informer::InformerHandle;
+use crate::sync::atomic::{Ordering, StaticU64};
+use crate::sync::{Arc, Weak};
+use informer_core::__private::Rerun;
+use informer_core::Object;
+use informer_core::controller::Mapper;
+use informer_core::queue::Priority;
+use informer_core::time::Time;
+use std::fmt;
+
+/// Each one costs a task or thread. The limit also ends a loop in which every reconcile adds the same source.
+const MAX_ADDED_SOURCES: usize = 1024;
+
+/// Removes a source that was added to a running controller. Dropping it leaves the source in place.
+#[derive(Clone)]
+pub struct SourceHandle {
+    controller: Weak<ControllerCore>,
+    id: u64,
+}
+
+impl SourceHandle {
+    /// Removes the source, without waiting. Keys that it has enqueued still run. Can be called anywhere, and more than once.
+    ///
+    /// The informer's other handlers stay. A leased informer stops if this was its last user.
+    pub fn remove(&self) {
+        let Some(core) = self.controller.upgrade() else { return };
+        let removed = core.gate.lock().added.remove(&self.id);
+        core.state.lock().early_runs.take(self.id);
+        drop(removed);
+    }
+}
+
+impl fmt::Debug for SourceHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SourceHandle").field(&self.id).finish()
+    }
+}
+
+/// Dropping it removes its handler, which may drop user code. Do that under no lock.
+pub(super) struct AddedSource {
+    pub(super) source: Source,
+    /// When it was added; `None` once it has synced or was reported as late.
+    pub(super) waiting_since: Option<Time>,
+    _lease: Lease,
+}
+
+impl Drop for AddedSource {
+    fn drop(&mut self) {
+        self.source.registration().remove();
+    }
+}
+
+/// The handle, and the loop that the adapter has to run.
+type Added = Result<(SourceHandle, Box<dyn HandlerLoop>), Error>;
+
+impl ControllerCore {
+    /// Implements `RunningController::owns`.
+    pub fn add_owned<U: Object>(self: &Arc<Self>, informer: &InformerHandle<U>) -> Added {
+        let primary = self.primary().ok_or(Error::Stopped)?;
+        self.add_source(informer, |sink| source::owned(informer, sink, Vec::new(), primary))
+    }
+
+    /// Implements `RunningController::watches`.
+    pub fn add_watched<U: Object>(self: &Arc<Self>, informer: &InformerHandle<U>, mapper: impl Mapper<U>) -> Added {
+        self.add_source(informer, |sink| source::secondary(informer, sink, Vec::new(), mapper))
+    }
+
+    fn add_source<U: Object>(
+        self: &Arc<Self>,
+        informer: &InformerHandle<U>,
+        attach: impl FnOnce(Sink) -> Attached,
+    ) -> Added {
+        static NEXT_ID: StaticU64 = StaticU64::new(0);
+        let (id, lease, status) = (NEXT_ID.fetch_add(1, Ordering::Relaxed), Lease::new(informer), &informer.0.status);
+        let refused =
+            |why: &str| Error::InvalidSpec(format!("cannot add {} to controller {}: {why}", status.subject, self.name));
+        if status.leaving.load(Ordering::Acquire) || informer.is_stopped() {
+            return Err(refused("the informer has stopped"));
+        }
+        let (registration, handler) = attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id) });
+        registration.tell_also(Arc::clone(&self.signal));
+        let source = Source::new(informer, registration);
+        let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };
+        let mut gate = self.gate.lock();
+        // A stop sets its flag before it takes the sources.
+        if self.is_stopping() {
+            return Err(Error::Stopped);
+        }
+        if gate.added.len() >= MAX_ADDED_SOURCES {
+            return Err(refused(&format!(
+                "it has {MAX_ADDED_SOURCES} added sources; add each once, and remove unused ones"
+            )));
+        }
+        gate.added.insert(id, added);
+        drop(gate);
+        // The handler's loop has not begun, so `added_source_synced` comes after this.
+        let mut state = self.state.lock();
+        let running: Vec<_> = state.running.iter().map(|run| run.key.clone()).collect();
+        state.early_runs.source_added(id, running);
+        drop(state);
+        self.signal.notify();
+        Ok((SourceHandle { controller: Arc::downgrade(self), id }, handler))
+    }
+
+    pub(super) fn added_source_synced(&self, id: u64) {
+        let rerun = self.state.lock().early_runs.take(id);
+        match rerun {
+            Some(Rerun::Keys(keys)) => self.enqueue_from(keys, Priority::Normal, ADDED),
+            Some(Rerun::All) => self.enqueue_selected(ADDED),
+            None => {}
+        }
+    }
+}

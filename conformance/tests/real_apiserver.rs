@@ -48,6 +48,8 @@ mod namespaces;
 mod network;
 #[path = "real_apiserver/operator.rs"]
 mod operator;
+#[path = "real_apiserver/optional.rs"]
+mod optional;
 #[path = "real_apiserver/outage.rs"]
 mod outage;
 #[path = "real_apiserver/programs.rs"]

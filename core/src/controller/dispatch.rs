@@ -632,6 +632,41 @@ mod tests {
     }
 
     #[test]
+    fn debounce_is_bounded_from_the_first_event() {
+        let mut config = ControllerConfig::new(1);
+        config.debounce = Duration::from_millis(100);
+        let (mut controller, mut runs) = (open(config), Vec::new());
+        for millis in 0..1_000 {
+            let now = Time::from_millis(millis);
+            if let Some(run) = controller.next(now) {
+                runs.push((millis, run.source()));
+                controller.finished(now, run, Verdict::RequeueAfter(Duration::from_secs(9)));
+            }
+            if millis < 250 && millis % 30 == 0 {
+                controller.enqueue_event(now, key("a"), Priority::Normal, u16::try_from(millis).unwrap());
+            }
+        }
+        assert_eq!(runs, [(100, 0), (220, 120), (340, 240)]);
+    }
+
+    #[test]
+    fn debounce_skips_backlogs_and_queued_keys_and_keeps_events_during_a_run() {
+        let mut config = ControllerConfig::new(1);
+        config.debounce = Duration::from_millis(100);
+        let (mut controller, at) = (open(config), Time::from_millis);
+        controller.enqueue_event(at(0), key("a"), Priority::Low, 0);
+        controller.enqueue(at(0), key("a"));
+        let run = controller.next(at(0)).unwrap();
+        assert_eq!(controller.next_deadline(), None);
+        controller.enqueue(at(10), key("a"));
+        controller.finished(at(20), run, Verdict::Done);
+        assert!(controller.next(at(109)).is_none());
+        let run = controller.next(at(110)).unwrap();
+        controller.finished(at(110), run, Verdict::Done);
+        assert_eq!((controller.queue.tracked(), controller.debounced.len()), (0, 0));
+    }
+
+    #[test]
     fn b143_success_leaves_nothing_behind_and_so_does_giving_up() {
         let mut controller = open(ControllerConfig::new(1).workers(1));
         let mut now = Time::ZERO;

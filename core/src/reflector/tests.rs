@@ -9,6 +9,7 @@ mod harness;
 mod health;
 mod listing;
 mod opening;
+mod optional;
 mod pace;
 mod polling;
 mod probing;

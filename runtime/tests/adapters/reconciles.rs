@@ -5,6 +5,8 @@
 mod declarative;
 #[path = "reconciles/freshness.rs"]
 mod freshness;
+#[path = "reconciles/sources.rs"]
+mod sources;
 
 use super::adapter::prelude::*;
 use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};

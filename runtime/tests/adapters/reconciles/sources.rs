@@ -1,0 +1,242 @@
+//! Optional kinds, added sources, debounce and `enqueue_all` on every runtime.
+
+use super::*;
+use std::sync::Mutex;
+
+const CRDS: Resource =
+    Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
+const MONITORS: Resource = Resource::namespaced("example.com", "v1", "monitors", "Monitor");
+
+fn monitors() -> InformerSpec<DynamicObject> {
+    InformerSpec::of(MONITORS).optional()
+}
+
+fn child(resource: &Resource, name: &str) -> Value {
+    json!({"apiVersion": resource.api_version(), "kind": resource.kind, "metadata": {"name": name}})
+}
+
+impl Cluster {
+    fn install_monitors(&self) {
+        let schema = json!({"openAPIV3Schema": {"type": "object"}});
+        let mut crd = child(&CRDS, "monitors.example.com");
+        crd["spec"] = json!({
+            "group": "example.com", "scope": "Namespaced", "names": {"kind": "Monitor", "plural": "monitors"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        });
+        self.served.with(|server, _| server.put(&CRDS, &crd.to_string()).unwrap());
+    }
+
+    fn remove_monitors(&self) {
+        self.served.with(|server, _| server.delete(&CRDS, &Key::new("", "monitors.example.com")).unwrap());
+    }
+
+    fn names(&self, resource: &Resource) -> String {
+        let objects = self.served.with(|server, _| server.list(resource));
+        objects.iter().map(|object| object.key().name().to_string()).collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[test]
+fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
+    with_cluster(|cluster| {
+        let mut manager =
+            Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
+        let factory = manager.factory().clone();
+        let (informer, _) = factory.multi_namespace(monitors(), ["ns", "other"]).unwrap();
+        let (children, maps) = (informer.clone(), factory.informer::<ConfigMap>());
+        let setup = move |widgets: Informer<Widget>, _| {
+            let controller = Controller::new(widgets).field_manager("test").manages(&children).manages(&maps);
+            controller.when_fn(|event| event.key().name() != "ignored").start(|key, cx| {
+                reconcile!({
+                    let widget = cx.get(&key).unwrap();
+                    match wait!(cx.apply_child(&widget, child(&MONITORS, key.name()))) {
+                        Err(error) if error.is_not_installed() => {}
+                        result => _ = result?,
+                    }
+                    let name = widget.metadata.label("map").unwrap();
+                    wait!(cx.apply_child(&widget, child(&ConfigMap::resource(), name)))?;
+                    wait!(cx.prune_children(&widget))?;
+                    Ok(Outcome::done())
+                })
+            });
+        };
+        manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
+        let want = |name, map: &str| cluster.put::<Widget>(name, json!({"metadata": {"labels": {"map": map}}}));
+        want("ignored", "never");
+        let (handle, run) = (manager.handle(), background!(wait!(manager.run())));
+        for round in ["a", "b"] {
+            until(|| handle.is_ready() && !informer.is_installed());
+            for map in [format!("{round}1"), format!("{round}2")] {
+                want("w", &map);
+                until(|| cluster.names(&ConfigMap::resource()) == map);
+            }
+            until(|| factory.health().is_healthy());
+            assert!(factory.health().informers.iter().any(|one| one.to_string().ends_with("set 1: not installed")));
+            cluster.install_monitors();
+            until(|| informer.is_installed() && informer.lister().len() == 1);
+            assert_eq!(cluster.names(&MONITORS), "w");
+            cluster.remove_monitors();
+        }
+        handle.stop();
+        run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
+fn optional_tracked_read_tells_not_installed_from_empty() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        let (informer, seen) = (cluster.factory.informer_with(monitors()), Log::default());
+        let (lister, log) = (informer.lister(), seen.clone());
+        cluster.sites().reads(&informer).start(move |key, cx| {
+            log.add(cx.read(&lister, &key).map_or_else(|error| error.to_string(), |found| format!("{found:?}")));
+            reconcile!(Ok(Outcome::done()))
+        });
+        cluster.factory.start();
+        until(|| seen.len() == 1);
+        cluster.install_monitors();
+        until(|| seen.len() == 2 && informer.phase() == super::super::adapter::Phase::Watching);
+        cluster.remove_monitors();
+        until(|| seen.len() == 3);
+        let absent = "the resource monitors.example.com is not installed";
+        assert_eq!(seen.lines(), [absent, "None", absent]);
+        assert_eq!(cluster.reported("404"), 0, "{:?}", cluster.failures);
+    });
+}
+
+#[test]
+fn optional_kind_that_appears_during_a_reconcile_is_not_pruned() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        let (informer, resume) = (cluster.factory.informer_with(monitors()), Arc::new(AtomicBool::new(false)));
+        let (children, may_resume, skipped) = (informer.clone(), Arc::clone(&resume), Log::default());
+        let log = skipped.clone();
+        let running = cluster.sites().field_manager("test").manages(&informer).start(move |key, cx| {
+            let is_installed = children.is_installed();
+            if !is_installed {
+                log.add("skipped");
+            }
+            let may_resume = Arc::clone(&may_resume);
+            reconcile!({
+                let site = cx.get(&key).unwrap();
+                while !may_resume.load(SeqCst) {
+                    wait!(cx.client().api::<Widget>().list("ns", &ListOptions::default()))?;
+                }
+                if is_installed {
+                    wait!(cx.apply_child(&site, child(&MONITORS, "a")))?;
+                }
+                wait!(cx.prune_children(&site))?;
+                Ok(Outcome::done())
+            })
+        });
+        cluster.factory.start();
+        until(|| skipped.len() == 1);
+        // Another controller with the same field manager stands in for a restored backup.
+        cluster.install_monitors();
+        let other = Factory::new(cluster.factory.client().clone());
+        let controller = Controller::new(other.informer::<Site>()).field_manager("test");
+        controller.manages(&other.informer_with(monitors())).start(|key, cx| {
+            reconcile!({
+                wait!(cx.apply_child(&cx.get(&key).unwrap(), child(&MONITORS, "a")))?;
+                Ok(Outcome::done())
+            })
+        });
+        other.start();
+        until(|| informer.is_installed() && informer.lister().len() == 1);
+        resume.store(true, SeqCst);
+        until(|| running.counts().done > 0);
+        assert_eq!(cluster.reported("installed or removed during the reconcile"), 1);
+        assert_eq!(cluster.served.with(|server, _| server.client_writes()), 1);
+    });
+}
+
+#[test]
+fn added_source_is_removed_alone_and_releases_its_informer() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        let [(first, first_seen), (second, second_seen)] = [(); 2].map(|()| cluster.start(cluster.sites()));
+        let lease = cluster.factory.lease(InformerSpec::<ConfigMap>::new()).unwrap();
+        let owned = first.owns(&lease).unwrap();
+        let watched = second.watches_fn(&lease, |map| [Key::new("ns", map.text())]).unwrap();
+        let maps = Informer::clone(&lease);
+        drop(lease);
+        cluster.factory.start();
+        cluster.child("a", "x");
+        until(|| first_seen.len() == 2 && second_seen.lines().contains(&"x gone".into()));
+        owned.remove();
+        owned.remove();
+        cluster.child("a", "y");
+        until(|| second_seen.lines().contains(&"y gone".into()));
+        watched.remove();
+        until(|| maps.is_stopped());
+        assert!(first.owns(&maps).unwrap_err().to_string().contains("the informer has stopped"));
+        cluster.site("b", "10.0.0.2");
+        until(|| first_seen.len() == 3 && second_seen.lines().contains(&"b 10.0.0.2".into()));
+        assert_eq!(first_seen.lines(), ["a 10.0.0.1", "a 10.0.0.1", "b 10.0.0.2"]);
+
+        let leased = Informer::clone(&{
+            let lease = cluster.factory.lease(InformerSpec::<ConfigMap>::new()).unwrap();
+            first.owns(&lease).unwrap();
+            lease
+        });
+        first.stop();
+        until(|| leased.is_stopped());
+        assert!(matches!(first.owns(&cluster.factory.informer::<Site>()), Err(Error::Stopped)));
+    });
+}
+
+#[test]
+fn added_source_that_is_forbidden_stalls_nothing_and_reruns_keys_when_it_syncs() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        cluster.inject(Fault::fail(403).method("GET").resource("configmaps").always());
+        let (factory, source, seen) = (cluster.factory.clone(), Mutex::new(None), Log::default());
+        let log = seen.clone();
+        let running = cluster.sites().read_own_writes(HOUR).start(move |key, cx| {
+            let mut source = source.lock().unwrap();
+            let (maps, _) = source.get_or_insert_with(|| {
+                let maps = factory.informer::<ConfigMap>();
+                factory.start();
+                let handle = cx.controller().unwrap().watches_fn(&maps, |_| []).unwrap();
+                (maps, handle)
+            });
+            let has_synced = maps.has_synced();
+            log.add(format!("{} {has_synced}", key.name()));
+            let name = format!("map-{}", log.len());
+            drop(source);
+            reconcile!({
+                wait!(cx.client().api::<ConfigMap>().create("ns", &ConfigMap::new(&name, "")))?;
+                Ok(Outcome::done())
+            })
+        });
+        cluster.factory.start();
+        until(|| running.counts().done == 1);
+        running.enqueue_all();
+        until(|| running.counts().done == 2);
+        until(|| cluster.reported("runs without an added source: configmaps: the") == 1);
+        cluster.served.with(|server, _| server.clear_faults());
+        let factory = cluster.factory.clone();
+        background!(wait!(factory.catch_up(HOUR))).join().unwrap().unwrap();
+        until(|| running.counts().done == 3);
+        assert_eq!(seen.lines(), ["a false", "a false", "a true"]);
+        running.stop();
+    });
+}
+
+#[test]
+fn debounce_delays_events_but_not_the_initial_list_or_enqueue_all() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        cluster.site("b", "10.0.0.1");
+        let only_a = || cluster.sites().when_fn(|event| event.key().name() == "a");
+        let (slow, slow_seen) = cluster.start(only_a().debounce(HOUR));
+        let (_, fast_seen) = cluster.start(only_a().debounce(Duration::from_millis(50)));
+        cluster.site("a", "10.0.0.2");
+        cluster.site("a", "10.0.0.3");
+        until(|| fast_seen.lines().contains(&"a 10.0.0.3".into()));
+        assert_eq!(slow_seen.lines(), ["a 10.0.0.1"]);
+        std::thread::spawn(move || slow.enqueue_all());
+        until(|| slow_seen.len() == 3);
+        assert_eq!(distinct(&slow_seen), ["a 10.0.0.1", "a 10.0.0.3", "b 10.0.0.1"]);
+    });
+}

@@ -16,6 +16,7 @@ page!(custom_sources, "custom-sources.md");
 page!(runtimes, "runtimes.md");
 page!(getting_started, "getting-started.md");
 page!(controllers, "controllers.md");
+page!(optional_kinds, "optional-kinds.md");
 page!(workqueue, "workqueue.md");
 page!(informers, "informers.md");
 page!(metrics, "metrics.md");

@@ -174,11 +174,10 @@ fn added_source_is_removed_alone_and_releases_its_informer() {
         until(|| first_seen.len() == 3 && second_seen.lines().contains(&"b 10.0.0.2".into()));
         assert_eq!(first_seen.lines(), ["a 10.0.0.1", "a 10.0.0.1", "b 10.0.0.2"]);
 
-        let leased = Informer::clone(&{
-            let lease = cluster.factory.lease(InformerSpec::<ConfigMap>::new()).unwrap();
-            first.owns(&lease).unwrap();
-            lease
-        });
+        let lease = cluster.factory.lease(InformerSpec::<ConfigMap>::new()).unwrap();
+        let leased = Informer::clone(&lease);
+        first.owns(&lease).unwrap();
+        drop(lease);
         first.stop();
         until(|| leased.is_stopped());
         assert!(matches!(first.owns(&cluster.factory.informer::<Site>()), Err(Error::Stopped)));

@@ -118,11 +118,14 @@ impl Scene {
         self.monitors.phase() == informer_blocking::Phase::Watching && self.monitors.degraded_since().is_none()
     }
 
-    /// Waits for these additions to the history.
+    /// Waits for these additions to the history. Two threads write it, so their order is not checked.
     #[track_caller]
     fn expect(&self, lines: &[&str]) {
         until("the history grows", || self.history.lock().unwrap().len() >= lines.len());
-        assert_eq!(std::mem::take(&mut *self.history.lock().unwrap()), lines);
+        let (mut found, mut expected) = (std::mem::take(&mut *self.history.lock().unwrap()), lines.to_vec());
+        found.sort_unstable();
+        expected.sort_unstable();
+        assert_eq!(found, expected);
     }
 
     fn expect_failure(&self, text: &str) {

@@ -67,19 +67,9 @@ impl World {
         self.respond(V1, 404, PAGE);
     }
 
-    fn wake(&mut self) -> Duration {
-        let wait = self.deadline.unwrap().at.since(self.now);
-        self.now = self.now + wait;
-        self.input(Input::Tick);
-        wait
-    }
-
-    fn changes(&self) -> Vec<&str> {
-        self.log
-            .iter()
-            .map(String::as_str)
-            .filter(|line| ["NotInstalled", "Installed", "Synced"].contains(line))
-            .collect()
+    fn changes(&self) -> Vec<&'static str> {
+        let change = |line: &String| ["NotInstalled", "Installed", "Synced"].into_iter().find(|change| change == line);
+        self.log.iter().filter_map(change).collect()
     }
 }
 

@@ -5,6 +5,8 @@
 mod declarative;
 #[path = "reconciles/freshness.rs"]
 mod freshness;
+#[path = "reconciles/sources.rs"]
+mod sources;
 #[path = "reconciles/tasks.rs"]
 pub(super) mod tasks;
 #[path = "reconciles/wait_until.rs"]

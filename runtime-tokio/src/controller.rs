@@ -28,3 +28,8 @@ informer_runtime::async_controller! {
     /// # }
     /// ```
 }
+
+/// Gives a controller the defaults of `informer-kube`.
+pub fn for_kube<T: Object>(controller: Controller<T>) -> Controller<T> {
+    Controller { builder: informer_runtime::__private::for_kube(controller.builder), ..controller }
+}

@@ -160,3 +160,10 @@ pub mod prelude {
     pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager};
     pub use informer_runtime::prelude::*;
 }
+
+/// Plumbing for `informer-kube`. It is not public API, and can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::client::external_client;
+    pub use crate::controller::for_kube;
+}

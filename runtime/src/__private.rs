@@ -1,5 +1,6 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
+pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::context::{context_client, with_context_client};
 pub use crate::controller::declarative::{
@@ -10,6 +11,7 @@ pub use crate::manager::lifecycle::before_run;
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
+use crate::controller::ControllerBuilder;
 use crate::factory::FactoryOptions;
 use std::any::Any;
 use std::sync::Arc;
@@ -27,4 +29,9 @@ pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sy
 /// Lets a client write regardless of the Lease and of the reconcile that it came from.
 pub fn remove_fences(settings: &mut ClientSettings) {
     (settings.fences, settings.scope) = Default::default();
+}
+
+/// Gives a controller the defaults of `informer-kube`.
+pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {
+    builder.for_kube()
 }

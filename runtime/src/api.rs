@@ -14,6 +14,7 @@ mod event;
 mod event_limit;
 mod event_queue;
 mod execution;
+pub(crate) mod external;
 mod finalizer;
 mod list;
 mod metadata_only;

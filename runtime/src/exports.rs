@@ -39,6 +39,7 @@ pub use informer_core::fifo::QueueKind;
 pub use informer_core::informer::{NamespaceStatus, Notice};
 pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
 pub use informer_core::lister::{Objects, TokenError};
+pub use informer_core::object::Foreign;
 pub use informer_core::object::MetadataOnly;
 pub use informer_core::object::{
     AsObject, Condition, ManagedFields, Metadata, OwnerError, OwnersMut, StatusCondition, controller_reference,

@@ -1,6 +1,6 @@
 //! [`LateWatches`]: an HTTP proxy that can hold back watch responses, and passes all other requests at once.
 
-use informer_blocking::Config;
+use informer_runtime::Config;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};

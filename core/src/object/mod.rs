@@ -37,6 +37,7 @@
 mod condition;
 mod content_hash;
 mod dynamic;
+mod foreign;
 mod from_value;
 mod identity;
 #[cfg(feature = "k8s-openapi")]
@@ -56,6 +57,7 @@ mod tail;
 pub use condition::{Condition, StatusCondition};
 pub(crate) use content_hash::ContentHash;
 pub use dynamic::DynamicObject;
+pub use foreign::Foreign;
 pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub(crate) use json::repair_utf8;
@@ -86,7 +88,8 @@ use triomphe::ThinArc;
     message = "`{Self}` cannot be cached by an informer: it does not implement `Object`",
     note = "types of k8s-openapi have it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
             types of kube and what `kube::CustomResource` derives with the feature `kube`",
-    note = "a type of your own needs `resource` and `metadata`: the README shows them; `DynamicObject` holds any kind"
+    note = "a type of your own needs `resource` and `metadata`: the README shows them; `DynamicObject` holds any kind",
+    note = "for a type of another major version of kube or k8s-openapi, use `informer_of::<Foreign<{Self}>>(resource)`"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {
     /// The type of the object's `metadata`: [`Metadata`], [`ObjectMeta`], or `k8s-openapi`'s `ObjectMeta`.

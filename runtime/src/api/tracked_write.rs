@@ -42,8 +42,8 @@ impl TrackedWrite {
         server: &Arc<str>,
         callbacks: impl Iterator<Item = WriteCallback>,
     ) -> Option<Self> {
-        let (group, plural, namespace) =
-            collection(&request.target).filter(|_| request.is_write() && !request.dry_run)?;
+        let TargetPath { group, plural, namespace, .. } =
+            TargetPath::parse(&request.target).filter(|_| request.is_write() && !request.dry_run)?;
         let callbacks = Some(callbacks.collect::<Vec<_>>()).filter(|callbacks| !callbacks.is_empty())?;
         let target = WriteTarget {
             server: Arc::clone(server),
@@ -77,20 +77,33 @@ impl Drop for TrackedWrite {
     }
 }
 
-/// The group, plural and namespace in a request target. Raw requests have nothing else to go by.
-fn collection(target: &str) -> Option<(&str, &str, &str)> {
-    let segments: Vec<_> = target.split('?').next()?.split('/').filter(|segment| !segment.is_empty()).collect();
-    let (group, rest) = match segments.as_slice() {
-        ["api", _, rest @ ..] => ("", rest),
-        ["apis", group, _, rest @ ..] => (*group, rest),
-        _ => return None,
-    };
-    match *rest {
-        ["namespaces", namespace, plural, ..] if !matches!(plural, "status" | "finalize") => {
-            Some((group, plural, namespace))
-        }
-        [plural, ..] => Some((group, plural, "")),
-        [] => None,
+/// The segments of a request target, of which missing ones are empty. Raw requests have nothing else to go by.
+pub(super) struct TargetPath<'a> {
+    pub(super) group: &'a str,
+    pub(super) version: &'a str,
+    pub(super) namespace: &'a str,
+    pub(super) plural: &'a str,
+    pub(super) name: &'a str,
+    pub(super) subresource: &'a str,
+}
+
+impl<'a> TargetPath<'a> {
+    /// Returns `None` if the target is not in a collection.
+    pub(super) fn parse(target: &'a str) -> Option<Self> {
+        let segments: Vec<_> = target.split('?').next()?.split('/').filter(|segment| !segment.is_empty()).collect();
+        let (group, version, rest) = match segments.as_slice() {
+            ["api", version, rest @ ..] => ("", *version, rest),
+            ["apis", group, version, rest @ ..] => (*group, *version, rest),
+            _ => return None,
+        };
+        let (namespace, rest) = match *rest {
+            ["namespaces", namespace, plural, ..] if !matches!(plural, "status" | "finalize") => {
+                (namespace, &rest[2..])
+            }
+            _ => ("", rest),
+        };
+        let [name, subresource] = [1, 2].map(|index| rest.get(index).copied().unwrap_or_default());
+        Some(TargetPath { group, version, namespace, plural: rest.first()?, name, subresource })
     }
 }
 
@@ -99,13 +112,21 @@ mod tests {
     #[test]
     fn collection_is_read_from_the_target() {
         for (target, expected) in [
-            ("/api/v1/namespaces/web/pods/a/eviction", Some(("", "pods", "web"))),
-            ("/apis/apps/v1/namespaces/web/deployments?labelSelector=a/b", Some(("apps", "deployments", "web"))),
-            ("/api/v1/namespaces/web/finalize", Some(("", "namespaces", ""))),
-            ("/api/v1/nodes/a/status", Some(("", "nodes", ""))),
+            ("/api/v1/namespaces/web/pods/a/eviction", Some(["", "pods", "web", "a", "eviction"])),
+            (
+                "/apis/apps/v1/namespaces/web/deployments?labelSelector=a/b",
+                Some(["apps", "deployments", "web", "", ""]),
+            ),
+            ("/api/v1/namespaces/web/finalize", Some(["", "namespaces", "", "web", "finalize"])),
+            ("/api/v1/nodes/a/status", Some(["", "nodes", "", "a", "status"])),
+            ("/apis/apps/v1", None),
             ("/version", None),
         ] {
-            assert_eq!(super::collection(target), expected);
+            let path = super::TargetPath::parse(target);
+            assert_eq!(
+                path.map(|path| [path.group, path.plural, path.namespace, path.name, path.subresource]),
+                expected
+            );
         }
     }
 }

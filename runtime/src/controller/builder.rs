@@ -55,6 +55,7 @@ pub struct ControllerBuilder<T> {
     own_writes_timeout: Option<Duration>,
     reconcile_undecodable: bool,
     cuts_short: bool,
+    exact_retry_delays: bool,
     field_manager: Option<Arc<str>>,
     kinds: Vec<Box<dyn ChildKind>>,
     reads: Vec<Arc<ReadSource>>,
@@ -74,6 +75,7 @@ impl<T: Object> ControllerBuilder<T> {
             own_writes_timeout: None,
             reconcile_undecodable: false,
             cuts_short: false,
+            exact_retry_delays: false,
             field_manager: None,
             kinds: Vec::new(),
             reads: Vec::new(),
@@ -183,7 +185,14 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Holds a key until the caches contain the writes of its last reconcile.
     pub fn read_own_writes(mut self, timeout: Duration) -> Self {
-        self.own_writes_timeout = Some(timeout).filter(|timeout| !timeout.is_zero());
+        self.own_writes_timeout = Some(timeout);
+        self
+    }
+
+    /// For a kube-runtime reconciler: `read_own_writes` is on unless it was set, and no backoff extends `retry_after`.
+    pub(crate) fn for_kube(mut self) -> Self {
+        self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
+        self.exact_retry_delays = true;
         self
     }
 
@@ -195,6 +204,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(mut self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
+        self.own_writes_timeout.take_if(|timeout| timeout.is_zero());
         if !self.kinds.is_empty() {
             self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
         }
@@ -220,6 +230,7 @@ impl<T: Object> ControllerBuilder<T> {
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
             limiter: Quiet::new(self.limiter),
+            exact_retry_delays: self.exact_retry_delays,
             scope: Arc::new(ControllerScope {
                 controller: controller.clone(),
                 declarative: declarative.as_ref().map(Arc::downgrade).unwrap_or_default(),

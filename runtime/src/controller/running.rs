@@ -46,6 +46,8 @@ pub struct ControllerCore {
     pub(super) name: Arc<str>,
     pub(super) source_names: Vec<String>,
     pub(super) limiter: Quiet<RateLimiter<Key>>,
+    /// The backoff does not apply to a `Verdict::RetryAfter`.
+    pub(super) exact_retry_delays: bool,
     pub(super) scope: Arc<ControllerScope>,
     /// The factory's caches have caught up since the Lease was acquired.
     pub(super) fresh: Arc<AtomicBool>,
@@ -338,7 +340,9 @@ impl ControllerCore {
     pub(super) fn end(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
         if !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
             let failures = run.attempt() - 1;
-            let backoff = guard::call(|| self.limiter.backoff(run.key(), failures));
+            let is_exact = self.exact_retry_delays && matches!(verdict, Verdict::RetryAfter(..));
+            let backoff =
+                guard::call(|| if is_exact { Duration::ZERO } else { self.limiter.backoff(run.key(), failures) });
             run.delay_retry(backoff.unwrap_or_else(|_| Limiter::default().backoff(failures)));
             run.delay_retry(retry_after.unwrap_or_default().min(Limiter::CAP));
         }

@@ -1,0 +1,16 @@
+//! The example on a real kube-apiserver, of which each test starts its own.
+//!
+//! ```text
+//! peers/apiserver/build
+//! cargo test -p example-kube-operator -- --include-ignored --test-threads 1
+//! ```
+#![cfg(unix)]
+
+mod cluster;
+mod failover;
+#[allow(dead_code)]
+#[path = "../../../../conformance/tests/real_apiserver/late_watches.rs"]
+mod late_watches;
+mod lease;
+mod migration;
+mod webhooks;

@@ -1,0 +1,6 @@
+//! `start_kube` and the layer with kube 5, on the simulator. The example operator has the tests on a real server.
+
+mod controller;
+mod fence;
+mod own_writes;
+mod support;

@@ -4,7 +4,7 @@ use crate::page::Page;
 use crate::reconciler::{Context, error_policy, reconcile};
 use crate::{Result, webhooks};
 use informer_kube::KubeControllerExt;
-use informer_tokio::{Client, Controller, LeaderElection, Manager, ManagerOptions, RunWhen};
+use informer_tokio::{Client, Controller, LeaderElection, Manager, ManagerOptions, MetadataOnly, RunWhen};
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::sync::Arc;
 
@@ -15,11 +15,9 @@ pub async fn main() -> Result {
     let options = ManagerOptions::new().leader_election(LeaderElection::new("page-operator"));
     let manager = Manager::new(Client::connect_default()?, options)?;
     let client = informer_kube::kube5::client(manager.factory().client(), kube::Config::infer().await?)?;
-    Controller::new(manager.factory().informer::<Page>()).owns(&manager.factory().informer::<ConfigMap>()).start_kube(
-        reconcile,
-        error_policy,
-        Arc::new(Context { client }),
-    );
+    Controller::new(manager.factory().informer::<Page>())
+        .owns(&manager.factory().informer::<MetadataOnly<ConfigMap>>())
+        .start_kube(reconcile, error_policy, Arc::new(Context { client }));
     manager.add_task("webhooks", RunWhen::BeforeSync, |cx| webhooks::serve_until(cx.stopped()));
     manager.run().await?;
     Ok(())

@@ -3,7 +3,7 @@
 use crate::support::{Simulator, map, until};
 use informer_kube::KubeControllerExt;
 use informer_sim::Fault;
-use informer_tokio::{Controller, Factory, Object, RunningController};
+use informer_tokio::{Controller, Factory, Key, Object, RunningController};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::Api;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
@@ -61,7 +61,7 @@ impl Trial {
         factory.synced(HOUR).await.unwrap();
         server.with(|server| server.hold_watches(&ConfigMap::resource())).unwrap();
 
-        let mut controller = Controller::new(secrets);
+        let mut controller = Controller::new(secrets).workers(1);
         if let Some(timeout) = timeout {
             controller = controller.read_own_writes(timeout);
         }
@@ -83,9 +83,12 @@ impl Trial {
         Trial { running, seen, _factory: factory }
     }
 
+    /// True if a key that is enqueued later overtakes the requeued one.
     async fn is_held(&self) -> bool {
-        until("the write", || self.running.counts().reconciles > 0 && self.running.is_idle()).await;
-        self.running.counts().reconciles == 1
+        until("the write", || self.running.counts().requeued > 0).await;
+        self.running.enqueue(Key::new("default", "absent"));
+        until("the next key", || self.running.counts().done > 0).await;
+        self.seen.lock().unwrap().len() == 1
     }
 
     async fn second_reconcile(&self) -> (usize, usize) {
@@ -124,6 +127,7 @@ async fn lost_response_is_awaited_by_default() {
 async fn zero_timeout_turns_it_off() {
     let server = Simulator::start();
     let trial = Trial::start(&server, &server, Write::Create, Some(Duration::ZERO)).await;
+    assert!(!trial.is_held().await);
     assert_eq!(trial.second_reconcile().await, (1, 0));
 }
 

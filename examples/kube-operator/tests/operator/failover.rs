@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 #[derive(Clone, Copy)]
 enum Mode {
     Leader,
-    Shards(u32),
+    Shards(u16),
 }
 
 struct Replica {
@@ -182,11 +182,12 @@ async fn read_own_writes_holds_a_key_until_the_finalizer_is_cached() {
         proxy.hold();
         let client = informer_kube::kube5::client(factory.client(), kube_config(&proxy)).unwrap();
         let controller = Controller::new(pages).when_fn(move |event| event.key().name() == name);
-        let controller = controller.read_own_writes(Duration::from_secs(timeout));
+        let controller = controller.workers(1).read_own_writes(Duration::from_secs(timeout));
         let running = controller.start_kube(reconcile, |_, _, _| Action::await_change(), Arc::new(Context { client }));
         until("the finalizer is added", || running.counts().done == 1).await;
         running.enqueue(Key::new("default", name));
-        until("the key is held or reconciled", || running.is_idle()).await;
+        running.enqueue(Key::new("default", "absent"));
+        until("the later key has run", || running.counts().done == 2).await;
         assert_eq!((writes(&proxy).len(), running.counts().given_up), expected, "{name}");
         proxy.release();
         site.converge().await.unwrap();

@@ -95,7 +95,7 @@ async fn reconciler_client_and_types_of_kube_4_work() -> Result<(), Box<dyn std:
     until("a later key has run", || running.counts().done > done).await;
     server.with(|server, _| server.release_watches());
     until("the child is cached", || !maps.lister().is_empty() && running.is_idle()).await;
-    let (child, parent) = (maps.lister().list().remove(0), widgets.lister().get(&Key::new("default", "a")).unwrap());
+    let (child, parent) = (maps.lister().list()[0].clone(), widgets.lister().get(&Key::new("default", "a")).unwrap());
     assert_eq!((server.with(|server, _| server.count(&MAPS)), json!(child)["data"].clone()), (1, json!({"size": "3"})));
     assert_eq!(child.metadata().owner_references, [informer_tokio::controller_reference(&parent)?]);
 

@@ -33,6 +33,8 @@ pub enum ErrorKind {
     ResponseUndecodable,
     /// The kubeconfig, a certificate or the environment is invalid.
     Config,
+    /// An [optional](crate::informer::InformerSpec::optional) resource is not installed.
+    NotInstalled,
     /// A cache has not synced, or has not reached a resource version.
     NotSynced,
     /// The timeout expired before an object met a condition, or before a stop was complete.
@@ -60,6 +62,7 @@ impl Error {
             },
             Error::Transport { reason, .. } => super::call::transport_kind(reason),
             Error::Config(_) => ErrorKind::Config,
+            Error::NotInstalled(_) => ErrorKind::NotInstalled,
             Error::Behind(behind) if behind.why == Why::Stopped => ErrorKind::Stopped,
             Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
             Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,

@@ -23,8 +23,6 @@ pub(super) struct Shared {
     pub(super) shard_statuses: Mutex<Vec<ShardStatus>>,
     /// `run` returns an error.
     pub(super) failed: AtomicBool,
-    /// Readiness does not wait for the caches any more.
-    pub(super) ready_early: AtomicBool,
     pub(super) hooks: Arc<Hooks>,
     pub(super) tasks: Arc<Tasks>,
     pub(super) readiness: Checks,
@@ -73,8 +71,7 @@ impl ManagerHandle {
 
     /// Readiness without the user's checks.
     pub(super) fn is_serving(&self) -> bool {
-        let has_started = self.has_synced() || self.0.ready_early.load(Ordering::Acquire);
-        has_started && self.stop_reason().is_none() && !self.has_failed()
+        self.has_synced() && self.stop_reason().is_none() && !self.has_failed()
     }
 
     pub(super) fn has_synced(&self) -> bool {

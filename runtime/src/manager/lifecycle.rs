@@ -44,7 +44,6 @@ pub struct ManagerCore {
     result: Result<StopReason, ManagerError>,
     sync_timeout: Duration,
     shutdown_timeout: Duration,
-    ready_before_sync: bool,
     handle_signals: bool,
     signals: Option<Subscription>,
     #[cfg(feature = "http-server")]
@@ -94,7 +93,6 @@ impl ManagerCore {
             shards: Mutex::default(),
             shard_statuses: Mutex::default(),
             failed: AtomicBool::new(false),
-            ready_early: AtomicBool::new(false),
             hooks,
             tasks: Arc::default(),
             readiness: Checks::new("readiness"),
@@ -115,7 +113,6 @@ impl ManagerCore {
             result: Ok(StopReason::Requested),
             sync_timeout: options.sync_timeout,
             shutdown_timeout: options.shutdown_timeout,
-            ready_before_sync: options.ready_before_sync,
             handle_signals: options.handle_signals,
             signals: None,
         })
@@ -272,7 +269,6 @@ impl ManagerCore {
             return Some(ManagerStep::Wait(seen, starting_until));
         }
         self.handle.0.factory.start();
-        self.handle.0.ready_early.store(self.ready_before_sync, Ordering::Release);
         self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
         None
     }
@@ -289,10 +285,10 @@ impl ManagerCore {
             self.phase = Phase::Running;
             self.handle.elector().cloned().map(ManagerStep::Campaign)
         } else if now >= until {
-            if !self.ready_before_sync && self.handle.0.tasks.is_running(RunWhen::BeforeSync) {
+            if self.handle.0.tasks.is_running(RunWhen::BeforeSync) {
                 tracing::warn!(
                     "the caches did not sync; if they need a webhook that this Pod serves behind a Service, set \
-                     ManagerOptions::ready_before_sync"
+                     publishNotReadyAddresses on that Service"
                 );
             }
             self.begin_drain(now, Err(ManagerError::NotSynced(Error::NotSynced(lagging))))

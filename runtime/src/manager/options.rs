@@ -16,7 +16,6 @@ pub struct ManagerOptions {
     pub(super) shutdown_timeout: Duration,
     pub(super) handle_signals: bool,
     pub(super) waits_for_fresh_caches: bool,
-    pub(super) ready_before_sync: bool,
     #[cfg(feature = "http-server")]
     pub(super) http: HttpOptions,
 }
@@ -39,7 +38,6 @@ impl ManagerOptions {
             shutdown_timeout: Duration::from_secs(30),
             handle_signals: true,
             waits_for_fresh_caches: true,
-            ready_before_sync: false,
             #[cfg(feature = "http-server")]
             http: HttpOptions::default(),
         }
@@ -70,16 +68,6 @@ impl ManagerOptions {
     /// A new leader can then undo recent changes and recreate deleted resources. Use it to show that a test notices this.
     pub fn without_freshness_wait(mut self) -> Self {
         self.waits_for_fresh_caches = false;
-        self
-    }
-
-    /// Sets whether `/readyz` passes before the caches have synced. The default is false.
-    ///
-    /// Turn it on if the API server needs this process's conversion webhook to list a cached resource. A Service sends
-    /// no request to a Pod that is not ready, so the first replica could never sync. Readiness then requires only that
-    /// the [`BeforeSync`](super::RunWhen::BeforeSync) tasks have started and that your readiness checks pass.
-    pub fn ready_before_sync(mut self, enabled: bool) -> Self {
-        self.ready_before_sync = enabled;
         self
     }
 

@@ -336,29 +336,6 @@ fn task_that_ignores_the_stop_is_named_and_only_a_leader_task_keeps_the_lease() 
 }
 
 #[test]
-fn ready_before_sync_lets_a_replica_serve_the_webhook_that_its_caches_need() {
-    for is_early in [false, true] {
-        with_cluster(|cluster| {
-            cluster.inject(Fault::fail(500).resource("configmaps").always());
-            let (manager, log) = cluster.manager_with_tasks(elected().ready_before_sync(is_early));
-            let (maps, listens) = (manager.factory().informer::<ConfigMap>(), Arc::new(AtomicBool::new(false)));
-            let flag = Arc::clone(&listens);
-            manager.add_readiness_check("webhook", move || if flag.load(SeqCst) { Ok(()) } else { Err("no".into()) });
-            assert!(!manager.handle().is_ready());
-            let (handle, run) = spawn_run(manager);
-            until(|| maps.last_failure().is_some());
-            assert!(!handle.is_ready());
-            listens.store(true, SeqCst);
-            until(|| handle.is_ready() == is_early);
-            assert!(!handle.is_leader() && !has(&log, "after started"));
-            handle.stop();
-            assert!(!handle.is_ready());
-            run.join().unwrap().unwrap();
-        });
-    }
-}
-
-#[test]
 fn health_check_that_fails_panics_or_blocks_fails_only_its_own_probe() {
     with_cluster(|cluster| {
         let (manager, _) = cluster.manager_with_tasks(ManagerOptions::new());

@@ -197,6 +197,41 @@ async fn shard_that_does_not_sync_is_released_and_fails_the_manager() {
 }
 
 #[tokio::test]
+async fn informer_that_a_shard_requests_is_started() {
+    let served = filled();
+    let mut manager = manager(&served, ManagerOptions::new());
+    let (shared, log) = (manager.factory().clone(), Log::default());
+    let lines = log.clone();
+    let setup = move |maps: Informer<ConfigMap>, _| {
+        let lines = lines.clone();
+        Controller::new(maps).owns(&shared.informer_of::<DynamicObject>(LEASES)).start(move |key, _| {
+            lines.add(key.to_string());
+            async { Ok(Outcome::done()) }
+        });
+    };
+    manager.sharded(sharding(2), InformerSpec::new, setup).unwrap();
+    let (handle, run) = (manager.handle(), tokio::spawn(manager.run()));
+    eventually("every object is reconciled", || log.len() == OBJECTS).await;
+    handle.stop();
+    run.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn shard_whose_other_source_does_not_sync_is_released_and_fails_the_manager() {
+    let served = serve();
+    let mut manager = manager(&served, ManagerOptions::new().sync_timeout(Duration::from_secs(1)));
+    let shared = manager.factory().clone();
+    let setup = move |maps: Informer<ConfigMap>, _| {
+        let ghosts = shared.informer_of::<DynamicObject>(Resource::namespaced("example.com", "v1", "ghosts", "Ghost"));
+        Controller::new(maps).owns(&ghosts).start(|_, _| async { Ok(Outcome::done()) });
+    };
+    manager.sharded(sharding(1).identity("only"), InformerSpec::new, setup).unwrap();
+    let error = manager.run().await.unwrap_err();
+    assert!(matches!(error, ManagerError::NotSynced(_)), "{error}");
+    assert_eq!(held(&served, "only", "").await, 0);
+}
+
+#[tokio::test]
 async fn invalid_sharding_is_rejected_with_its_cause() {
     let mut manager = manager(&serve(), ManagerOptions::new());
     let nodes = || InformerSpec::<DynamicObject>::of(Resource::cluster("", "v1", "nodes", "Node"));

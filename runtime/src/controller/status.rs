@@ -1,6 +1,7 @@
 //! A controller's state, for metrics and the status page.
 
 use super::running::{ControllerCore, PRIMARY};
+use crate::error::Lagging;
 use crate::factory::FactoryCore;
 use crate::sync::Arc;
 use informer_core::__private::HoldReason;
@@ -77,6 +78,12 @@ impl ControllerCore {
             held: reasons.into_iter().map(|reason| state.admission.held(reason).len()).sum(),
             paused: self.conditions(&state, leading).hold_reason().map(|reason| reason.to_string()),
         }
+    }
+
+    /// A source that keeps the controller from starting.
+    pub(crate) fn unsynced_source(&self) -> Option<Lagging> {
+        let sources = self.state.lock().caches.all.clone();
+        sources.iter().find_map(|source| source.status().lagging(false))
     }
 
     /// Up to `limit` keys that are undecodable, failing, rewriting a child, or held, in that order.

@@ -12,6 +12,7 @@ use super::host::{ManagedFactory, ShardHost};
 use super::poller::LeasePoller;
 use crate::controller::Barrier;
 use crate::error::Lagging;
+use crate::factory::FactoryCore;
 use crate::informer::Round;
 use crate::leader::Elector;
 use crate::sync::Arc;
@@ -25,7 +26,7 @@ pub(crate) const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a replica cannot keep running a shard.
 pub(crate) enum ShardFailure {
-    /// The shard's informer has died or did not sync.
+    /// The shard's informer has died, or it or another source did not sync.
     Informer(Lagging),
     CachesBehind(Vec<Lagging>),
     /// Cancelled work under this candidate's Lease has not returned.
@@ -90,7 +91,8 @@ impl Slot {
         let factory = self.factory.as_ref()?.core();
         match self.phase {
             Phase::Running { since } => {
-                let failed = factory.lagging().into_iter().find(|one| one.dead || now.since(since) >= sync_timeout);
+                let mut lagging = factory.lagging().into_iter().chain(unsynced_source(factory));
+                let failed = lagging.find(|one| one.dead || now.since(since) >= sync_timeout);
                 let behind = self.barrier.as_mut()?.poll(factory, sync_timeout).err();
                 failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
             }
@@ -100,7 +102,8 @@ impl Slot {
     }
 
     pub(super) fn is_catching_up(&self) -> bool {
-        self.factory.as_ref().is_some_and(|factory| !factory.core().is_fresh())
+        let factory = self.factory.as_ref().map(|factory| factory.core());
+        factory.is_some_and(|factory| !factory.is_fresh() || unsynced_source(factory).is_some())
     }
 
     /// Begins to hand the shard over. Running reconciles get `timeout` to finish.
@@ -160,4 +163,9 @@ impl Slot {
         }
         self.phase == Phase::Ended && self.elector.check().is_err()
     }
+}
+
+/// Sources other than the shard's own informer belong to the manager's factory, or to any other.
+fn unsynced_source(factory: &FactoryCore) -> Option<Lagging> {
+    factory.controllers().iter().find_map(|controller| controller.unsynced_source())
 }

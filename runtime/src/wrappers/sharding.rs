@@ -15,7 +15,8 @@ macro_rules! manager_sharding {
             /// shard's part of `spec`, and a client that writes only while the Lease is held. `setup` passes the informer
             /// to `Controller::new` and starts the controller; it must not block. Both stop when the shard moves away.
             ///
-            /// Request informers of related objects from [`factory`](Self::factory) before `run`; all shards share them.
+            /// Request informers of related objects from [`factory`](Self::factory); all shards share them. One that `setup`
+            /// requests starts with the first shard, so request it before `run` to keep it warm.
             /// Shards run on every replica, regardless of leader election. `docs/sharding.md` has an example.
             ///
             /// # Errors
@@ -28,11 +29,13 @@ macro_rules! manager_sharding {
                 setup: impl Fn(Informer<T>, Client) + Send + Sync + 'static,
             ) -> Result<(), ManagerError> {
                 let sample = spec();
+                let shared = self.factory.clone();
                 let host = Shards {
                     client: self.unfenced.clone(),
                     options: self.core.shard_factory_options(),
                     setup: move |factory: &Factory, shard| {
                         setup(factory.informer_with(spec().in_shard(shard)), factory.client().clone());
+                        shared.start();
                     },
                 };
                 self.core.add_sharded(sharding, &sample, Box::new(host))

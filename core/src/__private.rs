@@ -5,3 +5,4 @@ pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::children::{ChildStep, Desired, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::status::{StatusStep, StatusUpdate};
+pub use crate::wire::status::may_be_applied;

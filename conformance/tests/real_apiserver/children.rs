@@ -9,8 +9,8 @@ use crate::failover::until;
 use crate::harness::{Cluster, PATIENCE};
 use crate::http::Endpoint;
 use crate::late_watches::LateWatches;
-use informer_blocking::RunningController;
 use informer_blocking::prelude::*;
+use informer_blocking::{LabelSelector, RunningController};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
@@ -75,6 +75,8 @@ fn reconcile(key: &Key, cx: &Context<DynamicObject>) -> Result<(), Error> {
                 Some("keep") => child.keep(),
                 Some("adopt") => child.adopt(),
                 Some("recreate") => child.recreate(),
+                Some("keep recreate") => child.keep().recreate(),
+                Some("create_only adopt") => child.create_only().adopt(),
                 _ => child,
             },
         )?;
@@ -89,6 +91,8 @@ struct Scene {
     admin: Endpoint,
     proxy: LateWatches,
     kind: &'static str,
+    /// For the informers of the children, from the next restart.
+    selector: LabelSelector,
     controller: Option<(Factory, RunningController)>,
     turn: Arc<Mutex<Turn>>,
 }
@@ -106,6 +110,7 @@ impl Scene {
             admin: cluster.admin(),
             proxy,
             kind,
+            selector: LabelSelector::default(),
             controller: None,
             turn: Arc::new(Mutex::new(Turn::Ended(Ok(())))),
         };
@@ -117,17 +122,16 @@ impl Scene {
     fn restart(&mut self) {
         let (factory, turn) =
             (Factory::new(Client::connect(self.proxy.config.clone()).unwrap()), Arc::clone(&self.turn));
-        let informer = |kind| {
-            factory.informer_with(InformerSpec::<DynamicObject>::of(kind).namespace(&self.proxy.config.namespace))
-        };
-        let controller = Controller::new(informer(resource(self.kind)))
+        let spec = |kind| InformerSpec::<DynamicObject>::of(kind).namespace(&self.proxy.config.namespace);
+        let informer = |kind| factory.informer_with(spec(kind).labels(&self.selector));
+        let controller = Controller::new(factory.informer_with(spec(resource(self.kind))))
             .field_manager("test")
             .read_own_writes(Duration::from_millis(500));
         let running =
             KINDS.into_iter().fold(controller, |all, kind| all.manages(&informer(kind))).start(move |key, cx| {
                 let mut turn = turn.lock().unwrap();
                 if key.name() == "parent" && matches!(*turn, Turn::Requested) {
-                    *turn = Turn::Ended(reconcile(&key, &cx).map_err(|error| error.to_string()));
+                    *turn = Turn::Ended(reconcile(&key, &cx).map_err(|error| format!("{:?}: {error}", error.kind())));
                 }
                 Ok(Outcome::done())
             });

@@ -19,6 +19,8 @@ pub struct StatusUpdate {
     generation: Option<i64>,
     /// Differs from the controller's own, so that fields which it patches by other means are not removed.
     pub manager: String,
+    /// False if `status.observedGeneration` is another controller's.
+    pub writes_generation: bool,
 }
 
 /// What to do, judging by the cached object.
@@ -53,7 +55,13 @@ impl StatusUpdate {
             wanted.retain(|earlier| earlier["type"] != condition.type_);
             wanted.push(json!(Condition { last_transition_time: None, ..condition.observed_generation(generation) }));
         }
-        Ok(StatusUpdate { fields, conditions: wanted, generation, manager: format!("{manager}-status") })
+        Ok(StatusUpdate {
+            fields,
+            conditions: wanted,
+            generation,
+            manager: format!("{manager}-status"),
+            writes_generation: true,
+        })
     }
 
     /// Equal for equal updates.
@@ -87,7 +95,10 @@ impl StatusUpdate {
             changes = self.field_changes(status, &ours, &union(others)["f:status"]);
             // Another controller may have seen a newer generation. One beyond the object's comes from a restored backup.
             let valid = self.generation..=metadata["generation"].as_i64();
-            if self.generation.is_some() && !valid.contains(&status["observedGeneration"].as_i64()) {
+            if self.writes_generation
+                && self.generation.is_some()
+                && !valid.contains(&status["observedGeneration"].as_i64())
+            {
                 changes.insert("observedGeneration".into(), self.generation.into());
             }
         }
@@ -186,6 +197,13 @@ mod tests {
             let written = update(json!({}), vec![]).patch(&live, "now").map(|patch| patch["status"].clone());
             assert_eq!(written, is_written.then(|| json!({"observedGeneration": 2})));
         }
+    }
+
+    #[test]
+    fn status_observed_generation_can_be_left_to_another_controller() {
+        let update = StatusUpdate { writes_generation: false, ..update(json!({"n": 1}), vec![]) };
+        let live = object(json!({"observedGeneration": 1}), Value::Null, Value::Null);
+        assert_eq!(update.patch(&live, "now").unwrap()["status"], json!({"n": 1}));
     }
 
     #[test]

@@ -50,7 +50,7 @@ mod limits;
 mod percent;
 mod protobuf;
 mod request;
-mod status;
+pub(crate) mod status;
 #[cfg(test)]
 mod tests;
 

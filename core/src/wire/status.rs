@@ -40,6 +40,17 @@ const EXPIRED_MESSAGES: [&str; 5] = [
     "required revision has been compacted",
 ];
 
+/// kube-apiserver responds with 500 and one of these if it cannot merge an apply, or cannot reach an admission webhook. Both
+/// precede storage.
+const REJECTED_WITH_500: [&str; 6] = [
+    "failed to create typed patch object",
+    "failed to create typed live object",
+    "failed to convert new object",
+    "failed to convert live object",
+    "failed to create manager for existing fields",
+    "Internal error occurred: failed calling webhook",
+];
+
 /// An error as the server describes it. `Display` escapes control characters; the fields hold the original text.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Status {
@@ -130,6 +141,11 @@ impl Status {
     pub fn is_too_large_version(&self) -> bool {
         self.too_large_version || self.message.contains(TOO_LARGE_VERSION)
     }
+}
+
+/// True if a write with this response may have been applied, or may still be.
+pub fn may_be_applied(status: &Status) -> bool {
+    status.code > 500 || (status.code == 500 && !REJECTED_WITH_500.iter().any(|text| status.message.starts_with(text)))
 }
 
 fn says_expired(message: &str) -> bool {

@@ -19,6 +19,7 @@ use crate::transport::error::Fault;
 use crate::transport::request::Outgoing;
 use crate::transport::send_gate::SendGate;
 use http::header::{ACCEPT_ENCODING, HeaderValue};
+use informer_core::__private::may_be_applied;
 use informer_core::rng::Rng;
 use informer_core::wire::{Body, Head, Status};
 use std::panic::AssertUnwindSafe;
@@ -106,6 +107,10 @@ impl Response {
     fn complete(self) -> Result<Self, Fault> {
         self.encoding.as_ref().map_or(Ok(()), Body::finish).map_err(Fault::closed)?;
         Ok(self)
+    }
+
+    fn may_be_applied(&self) -> bool {
+        self.head.status >= 500 && may_be_applied(&Status::from_response(self.head.status, &self.body))
     }
 
     fn retry_after(&self) -> Option<Duration> {
@@ -197,7 +202,7 @@ impl<R> Execution<R> {
             return Err(error.into());
         }
         self.retries += 1;
-        self.maybe_applied |= code >= 500;
+        self.maybe_applied |= may_be_applied(&error.status);
         Ok(None)
     }
 
@@ -232,7 +237,7 @@ impl<R> Execution<R> {
             return;
         }
         let request = &self.call.request;
-        let unknown = response.map_or(sent, |response| response.head.status >= 500);
+        let unknown = response.map_or(sent, Response::may_be_applied);
         let report = RequestReport {
             method: request.verb.method(),
             code: response.map(|response| response.head.status),
@@ -243,7 +248,7 @@ impl<R> Execution<R> {
         };
         self.settings.hooks.iter().for_each(|hook| hook(&report));
         if let (Some(tracked), Some(code)) = (&mut self.tracked, report.code) {
-            tracked.responded(code, report.written);
+            tracked.responded(code, unknown, report.written);
         }
     }
 }

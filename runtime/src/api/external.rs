@@ -175,7 +175,7 @@ impl ExternalRequest {
         self.hooks.iter().for_each(|hook| hook(&report));
         self.scopes.iter().for_each(|scope| scope.report(&report));
         if let (Some(tracked), Some(code)) = (&mut self.tracked, code) {
-            tracked.responded(code, report.written);
+            tracked.responded(code, code >= 500, report.written);
         }
     }
 }

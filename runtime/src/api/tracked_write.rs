@@ -58,9 +58,9 @@ impl TrackedWrite {
         self.in_flight = Some(Arc::clone(gate));
     }
 
-    pub(super) fn responded(&mut self, code: u16, written: Option<Written>) {
+    pub(super) fn responded(&mut self, code: u16, is_unknown: bool, written: Option<Written>) {
         self.in_flight = None;
-        if code >= 500 {
+        if is_unknown {
             self.outcome = WriteOutcome::Unknown;
         } else if (200..300).contains(&code) {
             self.outcome = WriteOutcome::Applied(written.map(Box::new));

@@ -57,6 +57,7 @@ pub struct ControllerBuilder<T> {
     cuts_short: bool,
     exact_retry_delays: bool,
     field_manager: Option<Arc<str>>,
+    writes_generation: bool,
     kinds: Vec<Box<dyn ChildKind>>,
     reads: Vec<Arc<ReadSource>>,
 }
@@ -78,6 +79,7 @@ impl<T: Object> ControllerBuilder<T> {
             cuts_short: false,
             exact_retry_delays: false,
             field_manager: None,
+            writes_generation: true,
             kinds: Vec::new(),
             reads: Vec::new(),
         }
@@ -132,6 +134,12 @@ impl<T: Object> ControllerBuilder<T> {
     /// Sets the name under which children and status are written.
     pub fn field_manager(mut self, name: &str) -> Self {
         self.field_manager = Some(name.into());
+        self
+    }
+
+    /// Leaves `status.observedGeneration` to another controller.
+    pub fn without_observed_generation(mut self) -> Self {
+        self.writes_generation = false;
         self
     }
 
@@ -279,6 +287,7 @@ impl<T: Object> ControllerBuilder<T> {
                 .any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager),
             primary,
             field_manager: self.field_manager.take(),
+            writes_generation: self.writes_generation,
             kinds: std::mem::take(&mut self.kinds),
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,

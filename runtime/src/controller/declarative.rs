@@ -34,6 +34,8 @@ pub(super) struct Declarative {
     pub(super) field_manager: Option<Arc<str>>,
     /// An earlier controller of the same informer has the same field manager.
     pub(super) is_duplicate: bool,
+    /// `set_status` writes `status.observedGeneration`.
+    pub(super) writes_generation: bool,
     pub(super) kinds: Vec<Box<dyn ChildKind>>,
     pub(super) reads: Vec<Arc<ReadSource>>,
     pub(super) records_runs: bool,

@@ -24,7 +24,8 @@ impl Error {
         self.kind() == ErrorKind::NotSent
     }
 
-    /// True if the request may or may not have taken effect: it timed out, its connection broke, or the status was 5xx.
+    /// True if the request may or may not have taken effect: it timed out, its connection broke, or it got a 5xx that
+    /// does not rule that out.
     pub fn is_outcome_unknown(&self) -> bool {
         self.kind() == ErrorKind::OutcomeUnknown
     }

@@ -1,6 +1,7 @@
 //! [`ErrorKind`]: the category of an [`Error`].
 
 use super::{Error, Why};
+use informer_core::__private::may_be_applied;
 
 /// The category of an [`Error`], for a `match`. A later release may move some errors to a new, more specific kind.
 ///
@@ -25,9 +26,10 @@ pub enum ErrorKind {
     Invalid,
     /// 429, after the client's own retries. See [`Error::retry_after`].
     TooManyRequests,
-    /// Any other error response below 500.
+    /// Any other error response below 500, and a 500 for a malformed apply or an unreachable admission webhook.
     Rejected,
-    /// The request may or may not have taken effect: it timed out, its connection broke, or the status was 5xx.
+    /// The request may or may not have taken effect: it timed out, its connection broke, or it got a 5xx that
+    /// does not rule that out.
     OutcomeUnknown,
     /// The request succeeded, but its response does not fit the expected type.
     ResponseUndecodable,
@@ -57,7 +59,7 @@ impl Error {
                 403 => ErrorKind::Forbidden,
                 409 => ErrorKind::Conflict,
                 429 => ErrorKind::TooManyRequests,
-                500.. => ErrorKind::OutcomeUnknown,
+                _ if may_be_applied(&error.status) => ErrorKind::OutcomeUnknown,
                 _ => ErrorKind::Rejected,
             },
             Error::Transport { reason, .. } => super::call::transport_kind(reason),

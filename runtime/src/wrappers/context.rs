@@ -66,15 +66,16 @@ macro_rules! __context_ext {
                 /// or the server has a newer spec, labels or annotations than `parent`.
                 fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
-                /// Deletes the children of a `parent` that is being deleted, ahead of the garbage collector and without waiting
-                /// for them to go. Call it in a finalizer's cleanup.
+                /// Deletes the children of a `parent` that is being deleted, ahead of the garbage collector. Call it in a
+                /// finalizer's cleanup. It succeeds once they are gone, but their own dependents, such as Pods, may remain.
                 ///
                 /// It leaves [kept](Child::keep) children and those of other field managers, and does nothing if the deletion
                 /// has the orphan policy.
                 ///
                 /// # Errors
                 ///
-                /// If a request fails, or `parent` is not being deleted.
+                /// If a request fails, or `parent` is not being deleted. Also while a finalizer or grace period holds a child; its
+                /// removal runs the reconciler again.
                 fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
                 /// Writes this controller's status fields and conditions, with the generation of `parent` as `observedGeneration`.

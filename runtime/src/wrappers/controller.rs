@@ -40,6 +40,16 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Keeps [`set_status`](crate::ContextExt::set_status) from writing `status.observedGeneration`.
+                ///
+                /// That field says that a spec was acted on, so only the main controller of a resource should write it. This
+                /// controller's conditions still get their own `observedGeneration`.
+                #[must_use]
+                pub fn without_observed_generation(mut self) -> Self {
+                    self.builder = self.builder.without_observed_generation();
+                    self
+                }
+
                 /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and
                 /// [`prune_children`](crate::ContextExt::prune_children).
                 ///

@@ -102,6 +102,58 @@ fn stale_or_terminating_parent_neither_prunes_nor_creates() {
 }
 
 #[test]
+fn delete_children_fails_until_they_are_gone() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-cleanup", "Map");
+    let service = object("Service", "s", json!({"spec": {"ports": [{"port": 80}]}}));
+    scene.want(&[map("held", "", ""), service]).unwrap();
+    for (kind, name) in [("Map", "parent"), ("ConfigMap", "held")] {
+        scene.send("PATCH", kind, name, json!({"metadata": {"finalizers": ["example.com/a"]}}));
+    }
+    scene.send("DELETE", "Map", "parent", json!({}));
+    scene.set_spec(json!({"cleanup": true}));
+    for _ in 0..2 {
+        assert_refused(scene.run(), "waiting for ConfigMap children-cleanup/held");
+        assert_eq!(scene.get("Service", "s"), Value::Null);
+    }
+    scene.send("PATCH", "ConfigMap", "held", json!({"metadata": {"finalizers": null}}));
+    assert_eq!(scene.run().unwrap(), "");
+}
+
+#[test]
+fn create_only_child_gets_the_labels_that_its_informer_selects() {
+    let Some(cluster) = cluster() else { return };
+    let mut scene = Scene::new(&cluster, "children-labels", "Map");
+    scene.selector = "ours=yes,!theirs".parse().unwrap();
+    scene.restart();
+    scene.create(&map("password", "old", ""));
+    let mut child = map("password", "new", "create_only adopt");
+    child["metadata"]["labels"] = json!({"ours": "yes", "only": "at-creation"});
+    for labels in [json!({}), json!({"ours": null}), json!({"theirs": ""})] {
+        scene.send("PATCH", "ConfigMap", "password", json!({"metadata": {"labels": labels}}));
+        scene.want(&[child.clone()]).unwrap();
+        let stored = scene.get("ConfigMap", "password");
+        assert_eq!((&stored["metadata"]["labels"], &stored["data"]["v"]), (&json!({"ours": "yes"}), &json!("old")));
+        assert_eq!(scene.run().unwrap(), "");
+    }
+}
+
+#[test]
+fn malformed_child_is_rejected_and_not_an_unknown_outcome() {
+    let Some(cluster) = cluster() else { return };
+    let scene = Scene::new(&cluster, "children-malformed", "Map");
+    for mut container in [
+        json!({"env": [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]}),
+        json!({"misspelt": 1}),
+        json!({"resources": {"limits": {"memory": "x"}}}),
+    ] {
+        (container["name"], container["image"]) = ("app".into(), "i".into());
+        let child = object("Deployment", "c", workload("a", json!({"containers": [container]})));
+        assert_refused(scene.want(&[child]), "Rejected: ");
+    }
+}
+
+#[test]
 fn recreation_needs_the_option_and_a_valid_replacement() {
     let Some(cluster) = cluster() else { return };
     let scene = Scene::new(&cluster, "children-recreate", "Map");
@@ -115,6 +167,8 @@ fn recreation_needs_the_option_and_a_valid_replacement() {
     let first = scene.get("Deployment", "c");
     assert_refused(want("b", "i", ""), "immutable");
     assert_refused(want("b", "", "recreate"), "image");
+    assert_refused(want("b", "", "recreate"), "immutable");
+    assert_refused(want("b", "i", "keep recreate"), "exclude each other");
     assert_eq!(scene.get("Deployment", "c"), first);
     want("b", "i", "recreate").unwrap();
     assert_eq!(scene.get("Deployment", "c")["spec"]["selector"]["matchLabels"]["app"], "b");

@@ -34,6 +34,8 @@ impl Child {
     }
 
     /// Creates the child if it is missing, and leaves its contents alone otherwise. Use it for a generated password.
+    ///
+    /// Only its owner reference, its annotation and the labels that its informer selects are restored.
     pub fn create_only(mut self) -> Self {
         self.options.create_only = true;
         self
@@ -53,7 +55,7 @@ impl Child {
     }
 
     /// Deletes and creates the child if the server rejects a change as invalid but would accept it in a new object, as with
-    /// a Job's template. The old object's contents are lost.
+    /// a Job's template. The old object's contents are lost, so it cannot be combined with [`keep`](Self::keep).
     pub fn recreate(mut self) -> Self {
         self.options.recreate = true;
         self

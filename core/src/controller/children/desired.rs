@@ -5,6 +5,7 @@ use super::marker::{ANNOTATION, Marker};
 use super::parent::Parent;
 use crate::controller::json::{hash, items, members, normalize, remove, text};
 use crate::object::{Key, Resource};
+use crate::selector::LabelSelector;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -31,6 +32,8 @@ pub struct Desired {
     pub body: Value,
     /// Covers the whole body, including a Secret's values. It is only kept in memory.
     pub fingerprint: u64,
+    /// The label selector of its informer.
+    pub selector: Option<LabelSelector>,
     pub(super) options: Options,
 }
 
@@ -42,6 +45,9 @@ impl Desired {
         mut kinds: impl Iterator<Item = &'a Resource>,
     ) -> Result<(Self, &'a Resource), String> {
         let (mut body, options) = (child.body?, child.options);
+        if options.keep && options.recreate {
+            return Err("keep and recreate exclude each other, because recreating deletes the contents".into());
+        }
         normalize(&mut body);
         let (api_version, kind) = (text(&body["apiVersion"]), text(&body["kind"]));
         let resource =
@@ -55,7 +61,7 @@ impl Desired {
         remove(&mut body, "status");
         complete_metadata(&mut body["metadata"], &key, parent)?;
 
-        let mut desired = Desired { key, body, fingerprint: 0, options };
+        let mut desired = Desired { key, body, fingerprint: 0, selector: None, options };
         // The marker is metadata, so its hash must not allow guesses at a Secret's values.
         let values = if desired.is_secret() { take_secret_values(&mut desired.body)? } else { Value::Null };
         let body_hash = if options.create_only { 0 } else { hash(&desired.body) };
@@ -73,6 +79,15 @@ impl Desired {
     /// True if the child may be deleted after the server has rejected a change to it.
     pub fn may_recreate(&self) -> bool {
         self.options.recreate && !self.options.create_only
+    }
+
+    /// The merge patch of labels that brings a stored object back into its informer; null if it is there.
+    pub(super) fn selector_labels(&self, live: &Value) -> Value {
+        let is_unmatched =
+            |selector: &&LabelSelector| !selector.matches_labels(|name| live["metadata"]["labels"][name].as_str());
+        self.selector.as_ref().filter(is_unmatched).map_or(Value::Null, |selector| {
+            selector.requirements().map(|one| (one.key(), self.body["metadata"]["labels"][one.key()].clone())).collect()
+        })
     }
 
     pub(super) fn is_secret(&self) -> bool {

@@ -113,7 +113,13 @@ impl Desired {
         }
 
         let wanted = &self.body["metadata"]["annotations"][ANNOTATION];
-        if is_owned && annotation == wanted && (self.options.create_only || !self.has_drifted(parent, live, verified)) {
+        // The cache has only objects that match, though a transform may have removed their labels.
+        let labels = if matches!(stored, Stored::Read(_)) { self.selector_labels(live) } else { Value::Null };
+        let has_drifted = || match self.options.create_only {
+            true => !labels.is_null(),
+            false => self.has_drifted(parent, live, verified),
+        };
+        if is_owned && annotation == wanted && !has_drifted() {
             return Ok(ChildStep::Done);
         }
         let guarded = |body: Value| {
@@ -123,9 +129,12 @@ impl Desired {
         };
         let patch = |metadata: Value| ChildStep::Patch(guarded(json!({"metadata": metadata})));
         if self.options.create_only {
-            return Ok(patch(
-                json!({"annotations": {ANNOTATION: wanted}, "ownerReferences": desired::owners_with(parent, metadata)}),
-            ));
+            let mut changes =
+                json!({"annotations": {ANNOTATION: wanted}, "ownerReferences": desired::owners_with(parent, metadata)});
+            if !labels.is_null() {
+                changes["labels"] = labels;
+            }
+            return Ok(patch(changes));
         }
         let taken_over = if is_marked { None } else { adoption::take_over(&self.body, live, parent, is_adoption) };
         Ok(match taken_over.or_else(|| adoption::without_placeholder(live)) {

@@ -49,7 +49,8 @@ impl Parent {
             && (self.version == *live.resource_version || has_same_inputs)
     }
 
-    /// True if this controller may delete `child` when it is not wanted.
+    /// True if this controller may delete `child` when it is not wanted. A terminating parent deletes a terminating
+    /// child again, to learn whether it is gone.
     pub fn may_delete(&self, child: &impl Meta) -> bool {
         let is_owned = child.owners().any(|owner| owner.controller && owner.uid == self.reference.uid);
         let is_ours = match child.annotation(ANNOTATION) {
@@ -57,7 +58,7 @@ impl Parent {
             // The garbage collector is about to delete it anyway.
             None => self.is_terminating,
         };
-        is_owned && is_ours && !child.is_terminating() && !self.is_orphaning
+        is_owned && is_ours && (self.is_terminating || !child.is_terminating()) && !self.is_orphaning
     }
 
     pub(super) fn wrote(&self, marker: &Marker<'_>) -> bool {

@@ -223,7 +223,7 @@ fn deletion_needs_the_owner_and_the_marker() {
     for (changes, expected) in [
         (json!({}), [true, true, false]),
         (json!({"annotations": null}), [false, true, false]),
-        (json!({"deletionTimestamp": "now"}), [false; 3]),
+        (json!({"deletionTimestamp": "now"}), [false, true, false]),
         (json!({"ownerReferences": [{"uid": "x", "controller": true}, {"uid": "u"}]}), [false; 3]),
         marked("1 u 1 keep my operator"),
         marked("1 u 1 prune other"),

@@ -19,6 +19,7 @@ pub(super) enum State {
     Cached(Box<dyn Cached>),
     Parsed(Value),
     Response(Vec<u8>),
+    MetadataOnly,
 }
 
 impl AppliedChild {
@@ -28,12 +29,16 @@ impl AppliedChild {
     ///
     /// # Errors
     ///
-    /// If the object does not fit `K`.
+    /// If the object does not fit `K`, or the child's informer caches only metadata.
     pub fn parse<K: DeserializeOwned>(&self) -> Result<K, Error> {
         let parsed = match &self.state {
             State::Cached(cached) => serde_json::from_value(cached.to_json()?),
             State::Parsed(object) => Deserialize::deserialize(object),
             State::Response(body) => serde_json::from_slice(body),
+            State::MetadataOnly => {
+                let why = "its informer caches only metadata; pass `manages` an informer of whole objects";
+                return Err(Error::Context(format!("cannot decode the child: {why}")));
+            }
         };
         parsed.map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
     }

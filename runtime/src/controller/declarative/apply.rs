@@ -55,7 +55,7 @@ struct Apply<'a> {
 impl<'a> Apply<'a> {
     fn new(session: &'a Session, child: Child, may_write: bool) -> Result<Self, Error> {
         let (kinds, invalid) = (&session.state.kinds, |why: String| Error::Context(format!("invalid child: {why}")));
-        let (desired, resource) =
+        let (mut desired, resource) =
             Desired::new(child, &session.parent, kinds.iter().map(|kind| kind.resource())).map_err(invalid)?;
         let Some(index) = kinds.iter().position(|kind| kind.resource() == resource && would_cache(&**kind, &desired))
         else {
@@ -64,6 +64,7 @@ impl<'a> Apply<'a> {
                 resource.kind, desired.key
             )));
         };
+        desired.selector = label_selector(&*kinds[index]);
         let apply = Apply { session, kind: &*kinds[index], desired, index, may_write };
         let (mut progress, Desired { key, fingerprint, .. }) = (session.scope.progress.lock(), &apply.desired);
         if progress.has_pruned {
@@ -83,7 +84,7 @@ impl<'a> Apply<'a> {
             (Some(cached), Some((seen, verified)))
                 if seen.is(&*cached, cache) && verified.fingerprint == self.desired.fingerprint =>
             {
-                return Ok(AppliedChild { state: State::Cached(cached), was_changed: false });
+                return Ok(self.applied(State::Cached(cached), false));
             }
             (Some(cached), Some((seen, _))) if seen.is_after(&*cached) => self.read().await?,
             (Some(cached), _) => Stored::Cached(cached.to_json()?),
@@ -101,7 +102,7 @@ impl<'a> Apply<'a> {
                         unreachable!("a missing child is applied")
                     };
                     self.verified(&target.uid, &target.version, live["metadata"]["generation"].as_i64(), was_changed);
-                    return Ok(AppliedChild { state: State::Parsed(live), was_changed });
+                    return Ok(self.applied(State::Parsed(live), was_changed));
                 }
                 _ if !self.may_write => return Err(self.refused("its parent is being deleted")),
                 ChildStep::Read => {
@@ -123,7 +124,7 @@ impl<'a> Apply<'a> {
                     let Header { metadata } = decode(&response)?;
                     was_changed |= metadata.resource_version != target.version;
                     self.verified(&metadata.uid, &metadata.resource_version, metadata.generation, was_changed);
-                    return Ok(AppliedChild { state: State::Response(response), was_changed });
+                    return Ok(self.applied(State::Response(response), was_changed));
                 }
                 Ok(response) => {
                     was_changed = true;
@@ -139,6 +140,11 @@ impl<'a> Apply<'a> {
         Err(self.refused("another client keeps changing it"))
     }
 
+    /// A response has the whole object, but using it would hide that later reconciles get only the metadata.
+    fn applied(&self, state: State, was_changed: bool) -> AppliedChild {
+        AppliedChild { state: if self.kind.is_metadata_only() { State::MetadataOnly } else { state }, was_changed }
+    }
+
     /// Deletes the child if `error` is due to an immutable field. A 422 alone does not show that: the body may be invalid. But
     /// the server validates a create before it looks for an existing object.
     async fn recreate(&self, target: &Target, error: Error) -> Result<Stored, Error> {
@@ -148,12 +154,16 @@ impl<'a> Apply<'a> {
         let mut verbs = self.session.verbs(self.kind.resource());
         verbs.dry_run = true;
         match self.session.send(verbs.create::<DynamicObject>(target.key.namespace(), &self.desired.body)?).await {
-            Err(invalid) if !invalid.is_already_exists() => return Err(invalid),
+            Err(invalid) if !invalid.is_already_exists() => {
+                return Err(
+                    self.refused(&format!("{error}; it was not recreated, because a dry run failed: {invalid}"))
+                );
+            }
             Ok(_) | Err(_) => self.session.confirm_parent().await?,
         }
         match self.session.delete(self.kind.resource(), target).await {
             Err(error) if !error.is_conflict() => Err(error),
-            Ok(()) | Err(_) => self.read().await,
+            Ok(_) | Err(_) => self.read().await,
         }
     }
 
@@ -203,7 +213,7 @@ impl<'a> Apply<'a> {
 /// A child outside its informer's scope would never be repaired or pruned.
 fn would_cache(kind: &dyn ChildKind, Desired { key, body, .. }: &Desired) -> bool {
     let scope = kind.cache().scope();
-    let labels = scope.label_selector.as_ref().and_then(|selector| selector.parse::<LabelSelector>().ok());
+    let labels = label_selector(kind);
     let fields = scope.field_selector.as_ref().and_then(|selector| selector.parse::<FieldSelector>().ok());
     kind.cache().covers(key.namespace())
         && labels.is_none_or(|selector| selector.matches_labels(|name| body["metadata"]["labels"][name].as_str()))
@@ -212,4 +222,8 @@ fn would_cache(kind: &dyn ChildKind, Desired { key, body, .. }: &Desired) -> boo
             let value = requirement.field().split('.').fold(body, |value, name| &value[name]).as_str();
             value.is_none_or(|value| (value == requirement.value()) == requirement.is_equality())
         })
+}
+
+fn label_selector(kind: &dyn ChildKind) -> Option<LabelSelector> {
+    kind.cache().scope().label_selector.as_ref()?.parse().ok()
 }

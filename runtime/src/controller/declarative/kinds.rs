@@ -50,6 +50,7 @@ pub(crate) struct Target {
 pub(crate) trait ChildKind: Send + Sync {
     fn resource(&self) -> &Resource;
     fn cache(&self) -> &(dyn AnyCache + 'static);
+    fn is_metadata_only(&self) -> bool;
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     /// The children that may be deleted for `parent` and are not wanted, including those that do not decode.
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Target>, Error>;
@@ -70,6 +71,10 @@ impl<K: Object + Serialize> ChildKind for InformerHandle<K> {
 
     fn cache(&self) -> &(dyn AnyCache + 'static) {
         &*self.0
+    }
+
+    fn is_metadata_only(&self) -> bool {
+        K::is_metadata_only()
     }
 
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {

@@ -33,7 +33,7 @@ async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     if !unwanted.is_empty() {
         session.confirm_parent().await?;
     }
-    session.delete_each(unwanted).await
+    session.delete_each(unwanted).await.map(drop)
 }
 
 async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
@@ -42,7 +42,10 @@ async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
         return Err(Error::Context(format!("{} is not being deleted; use prune_children", session.parent.key)));
     }
     session.scope.progress.lock().stated.clear();
-    session.delete_each(session.unwanted()?).await
+    match session.delete_each(session.unwanted()?).await? {
+        Some(child) => Err(Error::Context(format!("waiting for {child}, which is being deleted"))),
+        None => Ok(()),
+    }
 }
 
 impl Session {
@@ -76,16 +79,22 @@ impl Session {
         Ok(unwanted)
     }
 
-    /// One child that cannot be deleted does not keep the others.
-    async fn delete_each(&self, targets: Vec<(&Resource, Target)>) -> Result<(), Error> {
-        let mut result = Ok(());
+    /// Names a child that is not gone yet, if there is one. One that cannot be deleted does not keep the others.
+    async fn delete_each(&self, targets: Vec<(&Resource, Target)>) -> Result<Option<String>, Error> {
+        let (mut result, mut remaining) = (Ok(()), None);
         for (resource, target) in targets {
-            result = result.and(self.delete_if_ours(resource, target).await);
+            let name = format!("{} {}", resource.kind, target.key);
+            match self.delete_if_ours(resource, target).await {
+                Ok(true) => {}
+                Ok(false) => remaining = Some(name),
+                Err(error) => result = result.and(Err(error)),
+            }
         }
-        result
+        result.map(|()| remaining)
     }
 
-    async fn delete_if_ours(&self, resource: &Resource, mut target: Target) -> Result<(), Error> {
+    /// Returns true if the object is gone or is no longer ours.
+    async fn delete_if_ours(&self, resource: &Resource, mut target: Target) -> Result<bool, Error> {
         for _ in 0..MAX_CONFLICTS {
             match self.delete(resource, &target).await {
                 Err(error) if error.is_conflict() => {}
@@ -95,7 +104,7 @@ impl Session {
                 Some(Header { metadata }) if metadata.uid == target.uid && self.parent.may_delete(&metadata) => {
                     target.version = metadata.resource_version;
                 }
-                Some(_) | None => return Ok(()),
+                Some(_) | None => return Ok(true),
             }
         }
         self.delete(resource, &target).await

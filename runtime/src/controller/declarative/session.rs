@@ -122,14 +122,17 @@ impl Session {
         self.send(self.verbs(resource).patch::<DynamicObject>(key.borrowed(), None, kind, body)?).await
     }
 
-    /// Some kinds, such as Jobs, orphan their dependents by default.
-    pub(super) async fn delete(&self, resource: &Resource, target: &Target) -> Result<(), Error> {
+    /// Returns true if the object is gone.
+    pub(super) async fn delete(&self, resource: &Resource, target: &Target) -> Result<bool, Error> {
+        // Some kinds, such as Jobs, orphan their dependents by default.
         let options = DeleteOptions::from(PropagationPolicy::Background)
             .with_uid(&target.uid)
             .with_resource_version(&target.version);
-        match self.send(self.verbs(resource).delete::<DynamicObject>(target.key.borrowed(), &options)?).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            Ok(_) | Err(_) => Ok(()),
+        let operation = self.verbs(resource).delete::<DynamicObject>(target.key.borrowed(), &options)?;
+        let request = operation.request().clone();
+        match self.send(operation).await {
+            Err(error) if error.is_not_found() => Ok(true),
+            response => Ok(request.read_deletion::<DynamicObject>(200, &response?)?.is_gone()),
         }
     }
 

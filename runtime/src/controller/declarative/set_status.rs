@@ -25,7 +25,9 @@ pub fn set_status<T: Object + Serialize>(
 ) -> Pending<'static, bool> {
     let call = Session::new(cx, parent, client).and_then(|session| {
         let update = StatusUpdate::new(&fields, conditions, session.parent.generation, &session.parent.manager);
-        Ok((update.map_err(|why| Error::Context(format!("invalid status: {why}")))?, session))
+        let mut update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
+        update.writes_generation = session.state.writes_generation;
+        Ok((update, session))
     });
     let newer = cx
         .get(&parent.key())

@@ -126,6 +126,25 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
 }
 
 #[test]
+fn child_of_a_metadata_only_informer_does_not_parse() {
+    with_cluster(|cluster| {
+        cluster.annotate("w", json!({}));
+        let spec = InformerSpec::<informer_core::object::MetadataOnly<DynamicObject>>::of(ConfigMap::resource());
+        let controller = Controller::new(cluster.factory.informer::<Widget>()).field_manager("a");
+        controller.manages(&cluster.factory.informer_with(spec)).start(|key, cx| {
+            reconcile!({
+                let widget = cx.get(&key).unwrap();
+                wait!(cx.apply_child(&widget, Child::new(map("password", "1")).create_only()))?.parse::<Value>()?;
+                panic!("the stored password would be missing from now on")
+            })
+        });
+        cluster.factory.start();
+        until(|| cluster.reported("its informer caches only metadata") > 0);
+        assert_eq!((cluster.maps(), cluster.reported("would be missing")), ("password=1".into(), 0));
+    });
+}
+
+#[test]
 fn undecodable_child_is_repaired_and_pruned() {
     with_cluster(|cluster| {
         let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource())

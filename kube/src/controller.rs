@@ -33,7 +33,8 @@ pub trait KubeControllerExt<T>: sealed::Sealed {
     /// Like [`Controller::start`], with the arguments of kube-runtime's `Controller::run`.
     ///
     /// `Action` is kube-runtime's, of any major version. As there, a deleted object is not reconciled, and a failed reconcile
-    /// is retried when `error_policy` says, without a backoff. A panic is retried with the controller's backoff.
+    /// is retried when `error_policy` says, without a backoff. `owns` follows every owner reference, not only the
+    /// controlling one. A panic is retried with the controller's backoff.
     /// [`read_own_writes`](Controller::read_own_writes) is on, with a default timeout of 5 s.
     ///
     /// The informer caches either `K`, which is cloned once per reconcile, or [`Foreign<K>`], which is shared.

@@ -2,7 +2,7 @@
 
 use informer_kube::KubeControllerExt;
 use informer_tokio::{Controller, Factory, FedSpec, Feeder, Foreign, Informer, Key, Obj, Object, Outcome, Version};
-use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::runtime::controller::Action;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -89,4 +89,21 @@ async fn another_action_type_fails_the_reconcile() {
     sleep(Duration::from_secs(1)).await;
     let counts = running.counts();
     assert!(counts.failures > 1 && counts.failures == counts.reconciles, "{counts:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn owns_follows_an_owner_that_is_not_the_controller() {
+    let (factory, parents, _feeder) = cache::<ConfigMap>();
+    let (children, feeder) = factory.fed(FedSpec::<Secret>::new()).unwrap();
+    let reconcile = |_, _| async { Ok::<_, String>(Action::await_change()) };
+    let running =
+        Controller::new(parents).owns(&children).start_kube(reconcile, |_, _, _| unreachable!(), Arc::new(()));
+    factory.start();
+    feeder.list([], Version::new("1")).unwrap();
+    sleep(DAY).await;
+    let json = br#"{"metadata": {"namespace": "web", "name": "child", "uid": "c", "resourceVersion": "2",
+        "ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "a", "uid": "u"}]}}"#;
+    feeder.list([Obj::of(Secret::decode(json, &Secret::resource()).unwrap()).unwrap()], Version::new("2")).unwrap();
+    sleep(DAY).await;
+    assert_eq!(running.counts().reconciles, 2);
 }

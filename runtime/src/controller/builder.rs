@@ -55,7 +55,7 @@ pub struct ControllerBuilder<T> {
     own_writes_timeout: Option<Duration>,
     reconcile_undecodable: bool,
     cuts_short: bool,
-    exact_retry_delays: bool,
+    is_for_kube: bool,
     field_manager: Option<Arc<str>>,
     writes_generation: bool,
     kinds: Vec<Box<dyn ChildKind>>,
@@ -77,7 +77,7 @@ impl<T: Object> ControllerBuilder<T> {
             own_writes_timeout: None,
             reconcile_undecodable: false,
             cuts_short: false,
-            exact_retry_delays: false,
+            is_for_kube: false,
             field_manager: None,
             writes_generation: true,
             kinds: Vec::new(),
@@ -198,10 +198,10 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// For a kube-runtime reconciler: `read_own_writes` is on unless it was set, and no backoff extends `retry_after`.
+    /// For a kube-runtime reconciler: `read_own_writes` is on unless it was set, and retries and `owns` behave as there.
     pub(crate) fn for_kube(mut self) -> Self {
         self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
-        self.exact_retry_delays = true;
+        self.is_for_kube = true;
         self
     }
 
@@ -245,7 +245,7 @@ impl<T: Object> ControllerBuilder<T> {
             debounces: !self.debounce.is_zero(),
             adapter: OnceLock::new(),
             limiter: Quiet::new(self.limiter),
-            exact_retry_delays: self.exact_retry_delays,
+            is_for_kube: self.is_for_kube,
             scope: Arc::new(ControllerScope {
                 controller: controller.clone(),
                 declarative: declarative.as_ref().map(Arc::downgrade).unwrap_or_default(),

@@ -54,8 +54,8 @@ pub struct ControllerCore {
     /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
     pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
     pub(super) limiter: Quiet<RateLimiter<Key>>,
-    /// The backoff does not apply to a `Verdict::RetryAfter`.
-    pub(super) exact_retry_delays: bool,
+    /// As in kube-runtime, the backoff does not apply to a `Verdict::RetryAfter`, and `owns` follows every owner.
+    pub(super) is_for_kube: bool,
     pub(super) scope: Arc<ControllerScope>,
     /// The factory's caches have caught up since the Lease was acquired.
     pub(super) fresh: Arc<AtomicBool>,
@@ -381,7 +381,7 @@ impl ControllerCore {
     pub(super) fn end(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
         if !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
             let failures = run.attempt() - 1;
-            let is_exact = self.exact_retry_delays && matches!(verdict, Verdict::RetryAfter(..));
+            let is_exact = self.is_for_kube && matches!(verdict, Verdict::RetryAfter(..));
             let backoff =
                 guard::call(|| if is_exact { Duration::ZERO } else { self.limiter.backoff(run.key(), failures) });
             run.delay_retry(backoff.unwrap_or_else(|_| Limiter::default().backoff(failures)));

@@ -7,7 +7,7 @@ use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::sync::{Arc, Signal};
-use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself};
+use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
@@ -101,7 +101,8 @@ pub(super) fn owned<T: Object>(
     if owners.scope().resource.kind.is_empty() {
         secondary(informer, sink, predicates, InferredOwner::new(owners))
     } else {
-        secondary(informer, sink, predicates, controller_of(&owners.scope().resource))
+        let mapper = if sink.core.is_for_kube { owners_of } else { controller_of };
+        secondary(informer, sink, predicates, mapper(&owners.scope().resource))
     }
 }
 

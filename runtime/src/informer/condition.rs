@@ -198,7 +198,7 @@ mod tests {
         let finished = ConditionWait::new(&nodes, &key, is_last).unwrap();
         let dropped = ConditionWait::new(&nodes, &key, |_| false).unwrap();
         let watches = [&finished.watch, &dropped.watch].map(Arc::downgrade);
-        (2..=2_000).for_each(|version| _ = feeder.apply(Change::Applied(node(version))).unwrap());
+        (2..=2_000).for_each(|version| feeder.apply(Change::Applied(node(version))).unwrap());
         drop(dropped);
         assert!(finished.wait(Duration::ZERO).unwrap().is_some());
         assert_eq!(calls, 1_024);

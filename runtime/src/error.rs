@@ -406,10 +406,10 @@ mod tests {
             Error::ScopedSource(_) => 13,
             Error::InvalidSpec(_) => 14,
             Error::Context(_) => 15,
-            Error::NotInstalled(_) => 16,
+            Error::NotInstalled(_) => 17,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=16).collect());
+        assert_eq!(seen, (0..=17).collect());
         all
     }
 

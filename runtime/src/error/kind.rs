@@ -35,6 +35,8 @@ pub enum ErrorKind {
     Config,
     /// A cache has not synced, or has not reached a resource version.
     NotSynced,
+    /// A child or a tracked read needs an optional resource that is not installed.
+    NotInstalled,
     /// The timeout expired before an object met a condition, or before a stop was complete.
     TimedOut,
     /// The factory or the informer was stopped.
@@ -60,6 +62,7 @@ impl Error {
             },
             Error::Transport { reason, .. } => super::call::transport_kind(reason),
             Error::Config(_) => ErrorKind::Config,
+            Error::NotInstalled(_) => ErrorKind::NotInstalled,
             Error::Behind(behind) if behind.why == Why::Stopped => ErrorKind::Stopped,
             Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
             Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,

@@ -291,7 +291,8 @@ impl Controller {
     }
 
     /// A notification is about this key: it runs as soon as a worker is free, after those that came before and after the
-    /// [debounce](ControllerConfig::debounce). The limiter has no part in it (B149), and a wait for a retry does not hold it back (B147).
+    /// [debounce](ControllerConfig::debounce). The limiter has no part in it (B149), and a wait for a retry does not hold
+    /// it back (B147).
     ///
     /// False if the controller is ending; then nothing has changed.
     pub fn enqueue(&mut self, now: Time, key: Key) -> bool {

@@ -18,6 +18,9 @@ const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widge
 const PAGE: &str = "404 page not found\n";
 const NO_CRD: &str = r#"{"kind":"Status","code":404,"reason":"NotFound","details":{"name":"widgets.example.com"}}"#;
 
+/// The path of the request, the status code and the body.
+type Response<'a> = (&'a str, u16, &'a str);
+
 fn optional(strategy: ListStrategy) -> InformerConfig {
     let mut config = config(strategy);
     config.reflector.resource = Resource::namespaced("example.com", "v1", "widgets", "Widget");
@@ -121,7 +124,7 @@ fn optional_resource_is_not_taken_for_absent_without_proof() {
     let (widgets, misspelled, escape) =
         (resources("widgets", "Widget"), resources("widget", "Widget"), groups(&["../x"]));
     let not_found = (LIST, 404, PAGE);
-    let cases: [(&[(&str, u16, &str)], &str); 12] = [
+    let cases: [(&[Response<'_>], &str); 12] = [
         (&[(LIST, 403, "")], "403"),
         (&[(LIST, 503, "")], "503"),
         (&[not_found, ("/apis", 404, "default backend")], "GET /apis: default backend"),

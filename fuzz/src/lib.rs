@@ -14,6 +14,8 @@
 //! | [`gzip`] | gzip | the same bytes cut elsewhere; miniz_oxide |
 //! | [`selectors`] | label and field selectors | what they print, parsed again; a naive evaluator |
 //! | [`kubeconfig`] | a kubeconfig | a secret that no error may show |
+//! | [`proxy`] | a proxy's handshake | the same bytes in other chunks; a reference parser |
+//! | [`saved`] | saved state | serde_json; writing it and reading it again |
 //! | [`machine`] | a script of a server, a driver and handlers | the invariants of the informer |
 
 #![forbid(unsafe_code)]
@@ -27,6 +29,8 @@ pub mod kubeconfig;
 pub mod list;
 pub mod machine;
 pub mod protobuf;
+pub mod proxy;
+pub mod saved;
 pub mod selectors;
 pub mod status;
 
@@ -37,7 +41,7 @@ use informer_core::{decode, informer, listener, object, reflector, store, time, 
 pub type Run = fn(&[u8]);
 
 /// All targets, with the names of their folders in `corpus/`.
-pub const TARGETS: [(&str, Run); 9] = [
+pub const TARGETS: [(&str, Run); 11] = [
     ("frames", frames::run),
     ("gzip", gzip::run),
     ("http1", http1::run),
@@ -45,6 +49,8 @@ pub const TARGETS: [(&str, Run); 9] = [
     ("list", list::run),
     ("machine", machine::run),
     ("protobuf", protobuf::run),
+    ("proxy", proxy::run),
+    ("saved", saved::run),
     ("selectors", selectors::run),
     ("status", status::run),
 ];

@@ -1,5 +1,4 @@
-//! `rules.tsv` is complete, and its scenarios name the rules that they are listed for. (What it names exists: that is
-//! checked by the program that makes the table of it, `examples/rules.rs`.)
+//! `rules.tsv` is complete, the tests and scenarios that it names exist, and those scenarios name their rules.
 
 use informer_conformance::rules::{self, Proof, Rule};
 use informer_conformance::scenario::ScenarioFile;
@@ -87,6 +86,36 @@ fn every_rule_that_a_scenario_names_lists_it() {
         for id in named(&about) {
             let listed = rules.get(id).is_none_or(|proofs| proofs.contains(&proof));
             assert!(listed, "{name} says that it shows {id}; rules.tsv does not list it there");
+        }
+    }
+}
+
+/// All Rust source under `path`.
+fn source(path: &Path) -> String {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.map(|entry| source(&entry.unwrap().path())).collect(),
+        Err(_) if path.extension().is_some_and(|extension| extension == "rs") => fs::read_to_string(path).unwrap(),
+        Err(_) => String::new(),
+    }
+}
+
+#[test]
+fn every_rule_has_a_scenario_or_a_test_that_exists() {
+    let mut crates = BTreeMap::new();
+    for folder in fs::read_dir(home().join("..")).unwrap().map(|entry| entry.unwrap().path()) {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml")).unwrap_or_default();
+        if let Some(name) = manifest.lines().find_map(|line| line.strip_prefix("name = \"")?.strip_suffix('"')) {
+            let source = source(&folder.join("src")) + &source(&folder.join("tests"));
+            let functions = source.split("fn ").filter_map(|rest| Some(rest.split_once('(')?.0.to_owned()));
+            crates.insert(name.replace('-', "_"), functions.collect::<BTreeSet<_>>());
+        }
+    }
+    for Rule { id, proofs, .. } in all_rules() {
+        assert!(!proofs.is_empty(), "{id} has no scenario or test");
+        for proof in proofs {
+            let Proof::Test(path) = proof else { continue };
+            let (name, function) = (path.split("::").next().unwrap(), path.rsplit("::").next().unwrap());
+            assert!(crates.get(name).is_some_and(|known| known.contains(function)), "{id}: there is no test {path}");
         }
     }
 }

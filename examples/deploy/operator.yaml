@@ -15,7 +15,7 @@ spec:
       terminationGracePeriodSeconds: 45
       containers:
         - name: operator
-          # Replace with your image, whose entrypoint is target/release/examples/operator.
+          # Replace with your image. The Dockerfile in this folder builds one.
           image: registry.example.com/app-operator:0.1.0
           args: [--replica]
           env:

@@ -201,6 +201,39 @@ fn metrics_pass_promtool() {
     });
 }
 
+#[test]
+fn alert_rules_use_only_exported_metrics_and_labels() {
+    let served = serve(server());
+    let options = options().leader_election(LeaderElection::new("operator"));
+    let mut manager = Manager::new(client(&served.url()), options).unwrap();
+    let start = |maps, _| _ = Controller::new(maps).start(|_, _| Ok(Outcome::done()));
+    manager.sharded(Sharding::new("maps", 1), impatient, start).unwrap();
+    let handle = manager.handle();
+    let run = thread::spawn(|| manager.run());
+    eventually("the shard runs", || {
+        let metrics = get(&handle, "/metrics").1;
+        metrics.contains("workqueue_depth{") && metrics.contains("informer_shard_running{")
+    });
+    let metrics = get(&handle, "/metrics").1;
+    handle.stop();
+    run.join().unwrap().unwrap();
+
+    // Metric names are the words with an underscore. Prometheus itself adds `up`, `job` and `instance`.
+    let rules = include_str!("../../../examples/deploy/prometheus/alerts.yaml");
+    let words = |text: &'static str| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let alerts: Vec<_> = rules.split("- alert: ").skip(1).collect();
+    assert!(!alerts.is_empty());
+    for alert in alerts {
+        let labels = alert.split("$labels.").skip(1).flat_map(|rest| words(rest).next());
+        let labels: Vec<_> = labels.filter(|label| *label != "instance").collect();
+        for name in words(alert).filter(|word| word.contains('_')) {
+            let series = metrics.lines().find(|line| line.starts_with(&format!("{name}{{")));
+            let series = series.unwrap_or_else(|| panic!("{name} is not in\n{metrics}"));
+            assert!(labels.iter().all(|label| series.contains(&format!("{label}=\""))), "{labels:?} in {series}");
+        }
+    }
+}
+
 fn check_page(html: &str) {
     for expected in [
         "This replica is reconciling.",

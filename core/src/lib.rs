@@ -1,6 +1,6 @@
 //! Kubernetes' list-and-watch cache as a sans-IO state machine.
 //!
-//! This crate makes all of an informer's decisions and performs no IO. It has no clock, threads, locks, sockets or
+//! This crate decides when to list, watch and retry, and performs no IO. It has no clock, threads, locks, sockets or
 //! source of randomness. A driver passes in bytes and the time, and performs the actions that come out. Most programs
 //! use a ready-made driver such as `informer-tokio` or `informer-blocking`.
 //!

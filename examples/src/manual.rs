@@ -18,6 +18,8 @@ page!(getting_started, "getting-started.md");
 page!(controllers, "controllers.md");
 page!(workqueue, "workqueue.md");
 page!(informers, "informers.md");
+page!(handlers, "handlers.md");
+page!(namespaces, "namespaces.md");
 page!(metrics, "metrics.md");
 page!(operator, "operator.md");
 page!(testing, "testing.md");

@@ -1,4 +1,5 @@
 //! Checks the structure of the libraries: their layers and their released paths.
 
 mod layers;
+mod messages;
 mod released_paths;

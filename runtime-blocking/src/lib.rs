@@ -19,14 +19,19 @@
 //! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
 //! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
+//! To write an operator, start with a [`Manager`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
+//! SIGTERM. The [`manual`] has a [first controller](manual::getting_started), guides and reference pages.
+//!
 //! | To | Use |
 //! |---|---|
+//! | run an operator | [`Manager`] |
+//! | apply and prune children, and write status | [`Controller::manages`], then [`ContextExt`] |
 //! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
 //! | receive changes | [`Informer::handle`], [`events`](Informer::events), [`items`](Informer::items) |
 //! | reconcile objects | [`Controller`] |
 //! | detect a reconcile that hangs | [`Controller::reconcile_deadline`] |
 //! | write objects | [`Client::api`] |
-//! | read your own writes | [`Informer::at_least`], [`wait_for`](Informer::wait_for), [`own_writes`](InformerHandle::own_writes) |
+//! | read your own writes | [`Controller::read_own_writes`]; outside a controller, [`Informer::wait_for`] |
 //! | watch a namespace or selection | [`InformerSpec`] with [`Factory::informer_with`] |
 //! | work without a factory | [`RunningInformer`], [`Indexer`] |
 //! | list and watch another source | [`Factory::informer_from`] |
@@ -127,6 +132,9 @@ pub use runtime::acknowledged::Items;
 pub use runtime::events::Events;
 
 pub use informer_runtime::exports::*;
+
+#[cfg(all(doc, not(doctest)))]
+informer_manual::manual!();
 
 /// What a typical controller needs: `use informer_blocking::prelude::*;`.
 pub mod prelude {

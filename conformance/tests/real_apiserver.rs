@@ -42,12 +42,16 @@ mod kinds;
 mod kubectl;
 #[path = "real_apiserver/late_watches.rs"]
 mod late_watches;
+#[path = "real_apiserver/leader_task.rs"]
+mod leader_task;
 #[path = "real_apiserver/namespaces.rs"]
 mod namespaces;
 #[path = "real_apiserver/network.rs"]
 mod network;
 #[path = "real_apiserver/operator.rs"]
 mod operator;
+#[path = "real_apiserver/optional.rs"]
+mod optional;
 #[path = "real_apiserver/outage.rs"]
 mod outage;
 #[path = "real_apiserver/programs.rs"]

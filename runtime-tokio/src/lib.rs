@@ -150,7 +150,7 @@ pub use controller::{Controller, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use items::ItemStream;
-pub use manager::Manager;
+pub use manager::{Manager, TaskContext};
 pub use runtime::informer::source::AsyncListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -165,6 +165,6 @@ informer_manual::manual!();
 
 /// What a typical controller needs: `use informer_tokio::prelude::*;`.
 pub mod prelude {
-    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager};
+    pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
     pub use informer_runtime::prelude::*;
 }

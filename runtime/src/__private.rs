@@ -1,12 +1,15 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
+pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, with_context_client};
 pub use crate::controller::declarative::{
     Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,
 };
 pub use crate::factory::catch_up::FactoryCatchUp;
-pub use crate::manager::lifecycle::before_run;
+pub use crate::informer::condition::ConditionWait;
+pub use crate::leader::host::{Host, Job, run_blocking};
+pub use crate::manager::task::{Task, TaskBody};
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;

@@ -19,6 +19,8 @@ page!(controllers, "controllers.md");
 page!(optional_kinds, "optional-kinds.md");
 page!(workqueue, "workqueue.md");
 page!(informers, "informers.md");
+page!(handlers, "handlers.md");
+page!(namespaces, "namespaces.md");
 page!(metrics, "metrics.md");
 page!(operator, "operator.md");
 page!(tasks, "tasks.md");

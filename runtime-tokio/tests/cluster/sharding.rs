@@ -211,7 +211,7 @@ async fn informer_that_a_shard_requests_is_started() {
     };
     manager.sharded(sharding(2), InformerSpec::new, setup).unwrap();
     let (handle, run) = (manager.handle(), tokio::spawn(manager.run()));
-    eventually("every object is reconciled", || log.len() == OBJECTS).await;
+    eventually("every object is reconciled", || log.lines().len() == OBJECTS).await;
     handle.stop();
     run.await.unwrap().unwrap();
 }

@@ -35,8 +35,6 @@ pub enum ErrorKind {
     ResponseUndecodable,
     /// The kubeconfig, a certificate or the environment is invalid.
     Config,
-    /// An [optional](crate::informer::InformerSpec::optional) resource is not installed.
-    NotInstalled,
     /// A cache has not synced, or has not reached a resource version.
     NotSynced,
     /// A child or a tracked read needs an optional resource that is not installed.

@@ -101,7 +101,7 @@ impl Elector {
     }
 
     /// Spawns the request loop, which ends with the election.
-    pub(crate) fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
+    pub fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
         let (elector, io) = (Arc::clone(self), Arc::clone(host));
         let requests = async move {
             while let Some(step) = elector.step() {

@@ -33,7 +33,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A manager without its thread or task. Dropping it aborts the controllers.
 pub struct ManagerCore {
     handle: ManagerHandle,
-    host: Arc<dyn Host>,
+    /// Set by `run`. A caller of `step` runs the elections itself, and cannot have tasks.
+    host: Option<Arc<dyn Host>>,
     phase: Phase,
     /// When `run` was called.
     started: Round,
@@ -78,7 +79,6 @@ impl ManagerCore {
         options: ManagerOptions,
         hooks: Arc<Hooks>,
         factory: Box<dyn ManagedFactory>,
-        host: Arc<dyn Host>,
     ) -> Result<Self, ManagerError> {
         let factory_options = hooks.factory_options(&options);
         if let Some(election) = options.election {
@@ -104,7 +104,7 @@ impl ManagerCore {
             #[cfg(feature = "http-server")]
             _server: super::http::serve(options.http, &handle)?,
             handle,
-            host,
+            host: None,
             phase: Phase::New,
             started: Round::now(),
             barrier: None,
@@ -139,11 +139,6 @@ impl ManagerCore {
         self.handle.0.liveness.add(name, Box::new(check));
     }
 
-    /// The host that was passed to [`new`](Self::new).
-    pub fn host(&self) -> &Arc<dyn Host> {
-        &self.host
-    }
-
     /// Implements `Manager::sharded`.
     pub fn add_sharded<T>(
         &mut self,
@@ -152,9 +147,7 @@ impl ManagerCore {
         host: Box<dyn ShardHost>,
     ) -> Result<(), ManagerError> {
         let invalid = |reason| ManagerError::InvalidOptions(format!("sharding: {reason}"));
-        let group =
-            ShardGroup::new(sharding, spec.codec.resource(), host, Arc::clone(&self.host), self.handle.factory())
-                .map_err(invalid)?;
+        let group = ShardGroup::new(sharding, spec.codec.resource(), host, self.handle.factory()).map_err(invalid)?;
         if self.groups.iter().any(|other| other.key() == group.key()) {
             return Err(invalid(format!("two controllers use the name {:?}", group.key().name())));
         }
@@ -172,23 +165,24 @@ impl ManagerCore {
     }
 
     /// Implements `Manager::run`. The host must be able to spawn.
-    pub async fn run(&mut self) -> Result<StopReason, ManagerError> {
+    pub async fn run(&mut self, host: &Arc<dyn Host>) -> Result<StopReason, ManagerError> {
         // Without an election, informers that start after this need no second read.
         self.started = Round::now();
+        self.host = Some(Arc::clone(host));
         loop {
             match self.step() {
                 ManagerStep::Campaign(elector) => {
-                    elector.spawn(&self.host);
-                    self.host.watch_lease(elector);
+                    elector.spawn(host);
+                    host.watch_lease(elector);
                 }
-                ManagerStep::Wait(seen, until) => self.host.wait(self.handle.factory().changed(), seen, until).await,
+                ManagerStep::Wait(seen, until) => host.wait(self.handle.factory().changed(), seen, until).await,
                 ManagerStep::Done(result) => return result,
             }
         }
     }
 
     /// Advances as far as possible.
-    fn step(&mut self) -> ManagerStep {
+    pub fn step(&mut self) -> ManagerStep {
         // Each round that returns no step moves to a later phase.
         loop {
             let factory = self.handle.factory();
@@ -255,9 +249,13 @@ impl ManagerCore {
         if !self.groups.is_empty() && self.handle.elector().is_none() && tasks.of(RunWhen::Leader).next().is_some() {
             tracing::warn!("leader tasks run on every replica, because this sharded manager has no leader election");
         }
-        tasks.start(RunWhen::BeforeSync, &self.host, now);
+        self.start_tasks(RunWhen::BeforeSync, now);
         self.phase = Phase::Starting;
         None
+    }
+
+    fn start_tasks(&self, when: RunWhen, now: Instant) {
+        self.host.iter().for_each(|host| self.handle.0.tasks.start(when, host, now));
     }
 
     fn start_informers(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
@@ -281,7 +279,7 @@ impl ManagerCore {
         let lagging = self.handle.factory().lagging();
         if lagging.is_empty() {
             self.handle.0.hooks.synced.store(true, Ordering::Release);
-            self.handle.0.tasks.start(RunWhen::AfterSync, &self.host, now);
+            self.start_tasks(RunWhen::AfterSync, now);
             self.phase = Phase::Running;
             self.handle.elector().cloned().map(ManagerStep::Campaign)
         } else if now >= until {
@@ -312,7 +310,7 @@ impl ManagerCore {
         }
         let is_prepared = factory.is_fresh() && self.handle.0.tasks.starting_until(now).is_none();
         if self.barrier.is_some() && is_prepared {
-            self.handle.0.tasks.start(RunWhen::Leader, &self.host, now);
+            self.start_tasks(RunWhen::Leader, now);
         }
         if (self.barrier.is_some() && !is_prepared) || self.groups.iter().any(ShardGroup::needs_polling) {
             return Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));

@@ -7,7 +7,6 @@ use super::slot::{Phase, ShardFailure, Slot};
 use crate::clock::random_seed;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
-use crate::leader::host::Host;
 use crate::sync::Arc;
 use informer_core::leader::Input;
 use informer_core::selector::{Shard, ShardBy};
@@ -35,7 +34,6 @@ pub(crate) struct ShardStatus {
 
 pub(crate) struct ShardGroup {
     host: Box<dyn ShardHost>,
-    background: Arc<dyn Host>,
     poller: Arc<LeasePoller>,
     identity: String,
     shards: Vec<Shard>,
@@ -52,7 +50,6 @@ impl ShardGroup {
         Sharding { election, shards, by }: Sharding,
         resource: &Resource,
         host: Box<dyn ShardHost>,
-        background: Arc<dyn Host>,
         factory: &FactoryCore,
     ) -> Result<Self, String> {
         let (group, identity, timing) = election.resolve(&factory.config().namespace)?;
@@ -68,7 +65,6 @@ impl ShardGroup {
         let assignment = Assignment::new(group.name(), by, shards, &identity);
         Ok(ShardGroup {
             host,
-            background,
             poller: Arc::new(LeasePoller::new(group, timing, assignment, factory)?),
             identity,
             shards: Shard::all(by, shards).collect(),
@@ -114,7 +110,7 @@ impl ShardGroup {
     /// Creates the member Lease, and a new one if it was lost.
     fn join(&mut self, factory: &FactoryCore) {
         if self.member.is_none() {
-            self.poller.spawn(&self.background);
+            self.host.spawn_poller(Arc::clone(&self.poller));
         }
         match self.member.as_ref().map(|member| member.check()) {
             Some(Ok(Some(_))) if !self.has_joined => {
@@ -133,7 +129,7 @@ impl ShardGroup {
         let election = self.poller.assignment.lock().election(lease, self.poller.timing, random_seed());
         let elector = Elector::of(Key::new(self.key().namespace(), lease), self.identity.clone(), election, factory);
         let elector = Arc::new(elector.with_label(GROUP_LABEL, self.key().name()));
-        elector.spawn(&self.background);
+        self.host.spawn_election(Arc::clone(&elector));
         elector
     }
 

@@ -1,6 +1,8 @@
 //! What sharding needs from an adapter.
 
+use super::poller::LeasePoller;
 use crate::factory::FactoryCore;
+use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::transport::send_gate::WriteFence;
 use informer_core::selector::Shard;
@@ -9,14 +11,18 @@ use informer_core::selector::Shard;
 pub trait ManagedFactory: Send + Sync {
     /// Its informers and controllers.
     fn core(&self) -> &FactoryCore;
-    /// `Factory::start`.
-    fn start(&self);
+    /// `Factory::start`. By default, the factory must have been started already.
+    fn start(&self) {}
     /// `Factory::request_stop`.
     fn request_stop(&self);
 }
 
-/// Starts the shards of one sharded controller.
+/// Starts the threads or tasks of one sharded controller.
 pub trait ShardHost: Send + Sync {
+    /// Runs the request loop of a candidate.
+    fn spawn_election(&self, elector: Arc<Elector>);
+    /// Runs the request loop of the poller.
+    fn spawn_poller(&self, poller: Arc<LeasePoller>);
     /// Starts a factory with the shard's informer and controller. `is_held` is its run condition and its write fence.
     fn start_shard(&self, shard: Shard, is_held: WriteFence) -> Arc<dyn ManagedFactory>;
 }

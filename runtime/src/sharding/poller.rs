@@ -91,7 +91,7 @@ impl LeasePoller {
     }
 
     /// Spawns the request loop, which ends after a stop.
-    pub(super) fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
+    pub fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
         let (poller, io, timeout) = (Arc::clone(self), Arc::clone(host), self.timeout());
         let requests = async move {
             while let Some(step) = poller.step() {

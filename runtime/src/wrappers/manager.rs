@@ -76,6 +76,7 @@ macro_rules! manager {
             factory: Factory,
             /// Runs the tasks, and the elections, which must not be fenced or rate limited. It ends after `factory`.
             background: Factory,
+            host: Arc<dyn Host>,
             /// Each shard and task adds its own write fence to this client.
             unfenced: Client,
         }
@@ -93,8 +94,8 @@ macro_rules! manager {
                 let [factory, background] = [client.with_write_fence(hooks.write_fence()), client.without_rate_limit()]
                     .map(|client| Factory::with_options(client, hooks.factory_options(&options)));
                 let host = Arc::new(Background(background.clone()));
-                let core = ManagerCore::new(options, hooks, Box::new(Managed(factory.clone())), host)?;
-                Ok(Manager { core, factory, background, unfenced: client })
+                let core = ManagerCore::new(options, hooks, Box::new(Managed(factory.clone())))?;
+                Ok(Manager { core, factory, background, host, unfenced: client })
             }
 
             /// Returns the factory for the operator's informers. They run on standbys too, as do their handlers.
@@ -127,7 +128,7 @@ macro_rules! manager {
             #[doc(alias = "Start")]
             pub $($async)? fn run(mut self) -> Result<StopReason, ManagerError> {
                 self.background.start();
-                let result = finish(self.core.run())$(.$await)?;
+                let result = finish(self.core.run(&self.host))$(.$await)?;
                 // At most cancelled tasks and a request for the Lease are left, whose results no longer matter.
                 _ = self.background.stop(Duration::from_millis(500))$(.$await)?;
                 // After a failure a reconcile may still be running, so the process should exit soon.

@@ -6,7 +6,7 @@
 macro_rules! manager_sharding {
     () => {
         use crate::{FactoryOptions, Informer, InformerSpec, Sharding};
-        use $crate::sharding::ShardHost;
+        use $crate::sharding::{LeasePoller, ShardHost};
 
         impl Manager {
             /// Splits a controller into shards, and spreads them over the replicas that make the same call.
@@ -31,6 +31,7 @@ macro_rules! manager_sharding {
                 let sample = spec();
                 let shared = self.factory.clone();
                 let host = Shards {
+                    host: Arc::clone(&self.host),
                     client: self.unfenced.clone(),
                     options: self.core.shard_factory_options(),
                     setup: move |factory: &Factory, shard| {
@@ -43,12 +44,21 @@ macro_rules! manager_sharding {
         }
 
         struct Shards<F> {
+            host: Arc<dyn Host>,
             client: Client,
             options: FactoryOptions,
             setup: F,
         }
 
         impl<F: Fn(&Factory, informer_core::selector::Shard) + Send + Sync> ShardHost for Shards<F> {
+            fn spawn_election(&self, elector: Arc<Elector>) {
+                elector.spawn(&self.host);
+            }
+
+            fn spawn_poller(&self, poller: Arc<LeasePoller>) {
+                poller.spawn(&self.host);
+            }
+
             fn start_shard(
                 &self,
                 shard: informer_core::selector::Shard,

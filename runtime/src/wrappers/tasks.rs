@@ -130,7 +130,7 @@ macro_rules! __manager_tasks {
                 when: RunWhen,
                 body: impl FnOnce(TaskContext) -> Job<'static, Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
             ) {
-                let (client, host) = (self.unfenced.clone(), Arc::clone(self.core.host()));
+                let (client, host) = (self.unfenced.clone(), Arc::clone(&self.host));
                 let start = move |task: Arc<Task>| body(TaskContext { client: client.with_write_fence(task.write_fence()), task, host });
                 self.core.add_task(name, when, Box::new(start));
             }

@@ -201,15 +201,15 @@ impl Drop for ManagerCore {
         shared.factory.request_stop();
         // A check may hold a handle, which would keep it alive.
         [&shared.readiness, &shared.liveness].iter().for_each(|checks| checks.clear());
-        if matches!(self.phase, Phase::New | Phase::Stopped) || shared.tasks.all().is_empty() {
-            shared.tasks.all().iter().for_each(|task| task.cancel());
-        } else {
-            let (tasks, host, changed) =
-                (Arc::clone(&shared.tasks), Arc::clone(&self.host), Arc::clone(factory.changed()));
-            let (clock, deadline) = (factory.clock(), self.shutdown_deadline(factory.clock().instant_now()));
-            let stop = async move { tasks.stop_all(&*host, &changed, clock, deadline).await };
-            self.host.spawn("informer-shutdown", Box::pin(stop));
+        match self.host.as_ref().filter(|_| !matches!(self.phase, Phase::Stopped) && !shared.tasks.all().is_empty()) {
+            None => shared.tasks.all().iter().for_each(|task| task.cancel()),
+            Some(host) => {
+                let (tasks, io, changed) = (Arc::clone(&shared.tasks), Arc::clone(host), Arc::clone(factory.changed()));
+                let (clock, deadline) = (factory.clock(), self.shutdown_deadline(factory.clock().instant_now()));
+                let stop = async move { tasks.stop_all(&*io, &changed, clock, deadline).await };
+                host.spawn("informer-shutdown", Box::pin(stop));
+            }
         }
-        self.host.request_stop();
+        self.host.iter().for_each(|host| host.request_stop());
     }
 }

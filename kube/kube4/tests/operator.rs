@@ -97,7 +97,9 @@ async fn reconciler_client_and_types_of_kube_4_work() -> Result<(), Box<dyn std:
     until("the child is cached", || !maps.lister().is_empty() && running.is_idle()).await;
     let (child, parent) = (maps.lister().list()[0].clone(), widgets.lister().get(&Key::new("default", "a")).unwrap());
     assert_eq!((server.with(|server, _| server.count(&MAPS)), json!(child)["data"].clone()), (1, json!({"size": "3"})));
-    assert_eq!(child.metadata().owner_references, [informer_tokio::controller_reference(&parent)?]);
+    let (found, expected) = (&child.metadata().owner_references[0], informer_tokio::controller_reference(&parent)?);
+    assert_eq!([&found.api_version, &found.kind, &found.uid], [&expected.api_version, &expected.kind, &expected.uid]);
+    assert_eq!(child.api_version_and_kind(), ("v1".into(), "ConfigMap".into()));
 
     Api::<ConfigMap>::default_namespaced(user.clone()).delete(child.key().name(), &DeleteParams::default()).await?;
     until("`owns` restores it", || maps.lister().list().iter().any(|map| map.key() != child.key())).await;

@@ -68,5 +68,7 @@ mod restore;
 mod sharding;
 #[path = "real_apiserver/sync.rs"]
 mod sync;
+#[path = "real_apiserver/testkit.rs"]
+mod testkit;
 #[path = "real_apiserver/watcher.rs"]
 mod watcher;

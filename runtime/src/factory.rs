@@ -4,6 +4,7 @@ pub(crate) mod catch_up;
 mod options;
 mod refcount;
 pub(crate) mod registry;
+pub(crate) mod supervisor;
 
 #[doc(hidden)]
 pub use crate::sync::{Life, Lives};
@@ -51,6 +52,8 @@ pub struct FactoryCore {
     /// Those that run; their workers keep them.
     controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
     run_condition: RunCondition,
+    /// Set if the factory belongs to a manager.
+    pub(crate) supervisor: OnceLock<Weak<dyn supervisor::Supervisor>>,
     /// False while a manager holds the controllers until the caches have caught up.
     pub(crate) fresh: Arc<AtomicBool>,
     pub(crate) client: Option<AnyClient>,
@@ -90,6 +93,7 @@ impl FactoryCore {
             records_runs: options.records_runs,
             controllers: Mutex::default(),
             run_condition: RunCondition::default(),
+            supervisor: OnceLock::new(),
             held: AtomicBool::new(false),
             lives,
         };

@@ -12,6 +12,7 @@ mod options;
 #[cfg(feature = "metrics")]
 mod recorder;
 mod signals;
+mod supervisor;
 
 pub use exit::{ManagerError, StopReason};
 pub use handle::ManagerHandle;

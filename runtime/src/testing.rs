@@ -3,11 +3,16 @@
 use crate::config::Config;
 use crate::error::Error;
 use crate::factory::FactoryCore;
-use crate::informer::Status;
+use crate::factory::supervisor::Supervisor;
+use crate::informer::AnyCache;
 pub use crate::informer::probe::Progress;
 use crate::informer::probe::Reply;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use informer_core::informer::registry::Scope;
+use informer_core::time::Time;
+use informer_core::{Key, Version};
+use std::collections::BTreeMap;
 
 /// The `Factory` of any runtime.
 pub trait AnyFactory: Clone + Send + 'static {
@@ -19,16 +24,47 @@ pub trait AnyFactory: Clone + Send + 'static {
     fn core(&self) -> &FactoryCore;
 }
 
-/// A pending question to one informer's driver.
+/// True if a manager starts this factory.
+pub fn is_managed(factory: &FactoryCore) -> bool {
+    factory.supervisor.get().is_some()
+}
+
+/// True if the factory has no informer, controller or sharded controller.
+pub fn is_empty(factory: &FactoryCore) -> bool {
+    let is_sharded = supervisor(factory).is_some_and(|manager| manager.is_sharded());
+    !is_sharded && factory.registry().statuses().is_empty() && factory.controllers().is_empty()
+}
+
+/// Why the factory's manager does not run all of this replica's controllers yet. `since` is when the wait began.
+pub fn manager_pending(factory: &FactoryCore, since: Time) -> Option<String> {
+    supervisor(factory)?.pending(since)
+}
+
+/// Joins what `read` returns for the factory and for the running shards of its manager.
+pub fn with_shards<T>(factory: &FactoryCore, read: impl Fn(&FactoryCore) -> Vec<T>) -> Vec<T> {
+    let mut all = read(factory);
+    if let Some(manager) = supervisor(factory) {
+        manager.for_each_shard(&mut |shard| all.extend(read(shard)));
+    }
+    all
+}
+
+fn supervisor(factory: &FactoryCore) -> Option<Arc<dyn Supervisor>> {
+    factory.supervisor.get()?.upgrade()
+}
+
+/// A pending question to one informer's driver, and a view of its cache.
 pub struct Probe {
-    status: Arc<Status>,
+    cache: Arc<dyn AnyCache>,
     reply: Reply,
 }
 
 /// Asks every informer for its progress.
 pub fn probe_informers(factory: &FactoryCore) -> Vec<Probe> {
-    let statuses = factory.registry().statuses().into_iter();
-    let probes = statuses.map(|status| Probe { reply: status.probes.request(), status }).collect();
+    // A shard's caches include those of its manager.
+    let (own, mut caches) = (factory.registry().statuses(), factory.registry().caches());
+    caches.retain(|cache| own.iter().any(|status| std::ptr::eq(&**status, cache.status())));
+    let probes = caches.into_iter().map(|cache| Probe { reply: cache.status().probes.request(), cache }).collect();
     factory.wake().notify();
     probes
 }
@@ -36,14 +72,43 @@ pub fn probe_informers(factory: &FactoryCore) -> Vec<Probe> {
 impl Probe {
     /// The informer's name in logs.
     pub fn subject(&self) -> &str {
-        &self.status.subject
+        &self.cache.status().subject
     }
 
     /// The reply, once the driver has given it or has stopped.
     pub fn result(&self) -> Option<Progress> {
-        if self.status.stopped.load(Ordering::Acquire) {
+        if self.cache.status().stopped.load(Ordering::Acquire) {
             return Some(Progress { resource: None, version: String::new(), delivered: false });
         }
         self.reply.get().cloned()
+    }
+
+    /// What the informer lists and watches: one scope, or one for each namespace of a multi-namespace informer.
+    pub fn scopes(&self) -> Vec<Scope> {
+        let scope = self.cache.scope();
+        let Some(namespaces) = self.cache.namespaces() else { return vec![scope.clone()] };
+        let in_namespace = |name| {
+            let mut scope = scope.clone();
+            scope.namespace = Some(name);
+            scope
+        };
+        namespaces.wanted().into_iter().map(in_namespace).collect()
+    }
+
+    /// False if the object belongs to another shard.
+    pub fn is_in_shard(&self, key: &Key, uid: &str) -> bool {
+        self.cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), Some(uid))) != Some(false)
+    }
+
+    /// The newest version that the cache has received of each key.
+    pub fn versions(&self) -> BTreeMap<String, String> {
+        let mut versions = BTreeMap::new();
+        versions.extend(self.cache.versions());
+        versions
+    }
+
+    /// True if the cache has received every change to the object up to `version`.
+    pub fn has_version(&self, key: &Key, version: &str) -> bool {
+        self.cache.has_version(key, &Version::new(version))
     }
 }

@@ -1,5 +1,6 @@
 //! [`Fault`]: a rule that makes chosen requests go wrong.
 
+use crate::status::Status;
 use informer_core::Resource;
 use std::time::Duration;
 
@@ -14,21 +15,28 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 #[must_use = "pass it to `inject`"]
 pub struct Fault {
-    pub(crate) effect: Effect,
+    effect: Effect,
     method: Option<String>,
     resource: Option<String>,
     name: Option<String>,
     background: bool,
     skip: u64,
     /// `None` for ever.
-    pub(crate) remaining: Option<u64>,
+    remaining: Option<u64>,
 }
 
+/// What a rule does to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub enum Effect {
+    /// Responds with this status.
     Fail(u16),
+    /// Carries out the request later.
     Delay(Duration),
-    LoseResponse { then_refuse: bool },
+    /// Closes the connection after a write.
+    LoseResponse {
+        /// Later requests get 503.
+        then_refuse: bool,
+    },
 }
 
 impl Fault {
@@ -110,23 +118,82 @@ impl Fault {
         self
     }
 
-    pub(crate) fn matches(&self, method: &str, resource: &Resource, subresource: &str, name: &str) -> bool {
+    fn applies(&self, Subject { method, resource, subresource, name }: Subject<'_>, after_write: bool) -> bool {
         let is_resource = |wanted: &str| {
             let (wanted, part) = wanted.split_once('/').unwrap_or((wanted, subresource));
             part == subresource && (resource.plural == wanted || resource.to_string() == wanted)
         };
-        self.method.as_deref().is_none_or(|wanted| wanted == method)
+        matches!(self.effect, Effect::LoseResponse { .. }) == after_write
+            && self.method.as_deref().is_none_or(|wanted| wanted == method)
             && self.resource.as_deref().is_none_or(is_resource)
             && (self.background || !is_background(resource))
             && self.name.as_deref().is_none_or(|wanted| wanted == name)
     }
 
     /// Counts a matching request, and returns whether the rule is due.
-    pub(crate) fn count(&mut self) -> bool {
+    fn count(&mut self) -> bool {
         let due = self.skip == 0 && self.remaining != Some(0);
         self.skip = self.skip.saturating_sub(1);
         due
     }
+}
+
+/// The fault rules of a [`Server`](crate::Server), or of the test kit's proxy in front of a real server.
+#[derive(Debug, Default)]
+pub struct Rules(Vec<Fault>);
+
+/// What rules match a request by.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject<'a> {
+    /// The HTTP method.
+    pub method: &'a str,
+    /// Only the group and the plural are read.
+    pub resource: &'a Resource,
+    /// Empty for the object itself.
+    pub subresource: &'a str,
+    /// From the path, or from the body of a create.
+    pub name: &'a str,
+}
+
+impl Rules {
+    /// Adds a rule.
+    pub fn add(&mut self, fault: Fault) {
+        self.0.push(fault);
+    }
+
+    /// As [`Server::pending_faults`](crate::Server::pending_faults).
+    pub fn pending(&self) -> u64 {
+        self.0.iter().filter_map(|fault| fault.remaining).fold(0, u64::saturating_add)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// True if a rule has to know whether this request changes something.
+    pub fn may_lose_response(&self, subject: Subject<'_>) -> bool {
+        self.0.iter().any(|fault| fault.remaining != Some(0) && fault.applies(subject, true))
+    }
+
+    /// Counts a request on arrival, or after it has changed something, and returns the effect of the oldest due rule.
+    pub fn due(&mut self, subject: Subject<'_>, after_write: bool) -> Option<Effect> {
+        let mut due = None;
+        for fault in &mut self.0 {
+            if fault.applies(subject, after_write) && fault.count() && due.is_none() {
+                fault.remaining = fault.remaining.map(|count| count - 1);
+                due = Some(fault.effect);
+            }
+        }
+        if due == Some(Effect::LoseResponse { then_refuse: true }) {
+            self.0.insert(0, Fault::fail(503).always());
+        }
+        due
+    }
+}
+
+/// The JSON body of the response of [`Fault::fail`].
+pub fn injected_status(code: u16) -> String {
+    Status::injected(code).json()
 }
 
 /// True for Events and Leases, which controllers write outside their reconciles.

@@ -26,7 +26,7 @@ mod write;
 
 use crate::body::{Left, ListBody, WatchBody, WatchEnd, push_error};
 use crate::config::{Config, Options};
-use crate::fault::{Fault, is_background};
+use crate::fault::{Rules, is_background};
 use crate::message::{CallId, HttpRequest, Input, Output};
 use crate::object::{Draft, StoredObject};
 use crate::shape::Shape;
@@ -71,7 +71,7 @@ pub struct Server {
     outputs: VecDeque<Output>,
     /// Tables that `register_common` added and that `register` may still replace.
     replaceable: BTreeSet<usize>,
-    faults: Vec<Fault>,
+    faults: Rules,
     client_writes: u64,
     collector: Option<garbage::Collector>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
@@ -142,7 +142,7 @@ impl Server {
             ready: VecDeque::new(),
             outputs: VecDeque::new(),
             replaceable: BTreeSet::new(),
-            faults: Vec::new(),
+            faults: Rules::default(),
             client_writes: 0,
             collector: None,
             dry_run: false,

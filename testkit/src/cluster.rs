@@ -1,40 +1,53 @@
-//! [`Cluster`]: a simulated API server, and the changes that a test makes to it.
+//! [`Cluster`]: a simulated or real API server, and the changes that a test makes to it.
 
 use crate::error::Error;
-use informer_core::{Key, Resource};
+use crate::fixtures;
+use crate::objects::{self, Objects, key, lookup};
+use crate::real::{Identity, Real};
+use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
 use informer_runtime::testing::AnyFactory;
-use informer_sim::{Fault, HttpRequest, Served, Server, StoredObject};
+use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;
+use std::collections::BTreeSet;
+use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, SystemTime};
 
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A simulated API server on a loopback port, with the common built-in resources and garbage collection.
+/// An API server on a loopback port: the simulator, or a real kube-apiserver with etcd.
 ///
-/// Clones share the server, which stops with the last of them. The methods here act directly on it: they need no
-/// runtime, and faults do not affect them.
+/// Clones share the server, which stops with the last of them. The methods here act directly on it as an administrator:
+/// they need no runtime, and faults do not affect them.
 ///
 /// A `resource` argument is a plural, `plural.group` or a kind. A `name` is `namespace/name`, or just the name of an
 /// object that is cluster-scoped or in the namespace `default`.
 #[derive(Clone, Debug)]
 #[doc(alias = "envtest")]
 pub struct Cluster {
-    served: Arc<Served>,
+    pub(crate) backend: Backend,
+    /// Of clients; `None` for an administrator.
+    identity: Option<Identity>,
     pub(crate) timeout: Duration,
     pub(crate) max_writes: usize,
 }
 
+#[derive(Clone, Debug)]
+pub(crate) enum Backend {
+    Simulated(Arc<Served>),
+    Real(Arc<Real>),
+}
+
 impl Cluster {
-    /// Starts a server, [applies](Self::apply) the YAML files in order, and returns a `Factory` of the chosen runtime.
-    /// `factory.client()` is connected to the server.
+    /// Starts a server as [`new`](Self::new) does, [applies](Self::apply_file) the files and folders in order, and
+    /// returns a `Factory` of the chosen runtime. `factory.client()` is connected to the server.
     ///
     /// # Errors
     ///
-    /// If a file cannot be read or applied, or no port is free.
+    /// If the server does not start, or a file cannot be read or applied.
     pub fn start<F: AnyFactory>(files: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(Cluster, F), Error> {
         let cluster = Cluster::new()?;
         files.into_iter().try_for_each(|file| cluster.apply_file(file))?;
@@ -42,24 +55,60 @@ impl Cluster {
         Ok((cluster, factory))
     }
 
-    /// Starts an empty server.
+    /// Starts the [simulator](Self::simulated), or a [real server](Self::real) if `INFORMER_TEST_SERVER` is `real`.
+    ///
+    /// # Errors
+    ///
+    /// If the server does not start, or the variable is set to anything but `real` or `simulated`.
+    pub fn new() -> Result<Cluster, Error> {
+        if is_real_wanted()? { Cluster::real() } else { Cluster::simulated() }
+    }
+
+    /// Starts the simulator, whatever `INFORMER_TEST_SERVER` says. It has the built-in resources and garbage collection.
     ///
     /// # Errors
     ///
     /// If no port is free.
-    pub fn new() -> Result<Cluster, Error> {
-        Cluster::seeded(0)
+    pub fn simulated() -> Result<Cluster, Error> {
+        Cluster::simulate(0)
     }
 
-    /// Each seed gives other uids, generated names and resource versions.
+    /// Starts `etcd` and `kube-apiserver` from the folder in `KUBEBUILDER_ASSETS`, which takes a few seconds. They end
+    /// with the last clone, or with this process, even if it is killed.
+    ///
+    /// No controller manager runs, so nothing collects garbage. A deletion that needs it fails [`delete`](Self::delete)
+    /// or [`wait_idle`](Self::wait_idle).
+    ///
+    /// # Errors
+    ///
+    /// If a program is missing or does not start, with the end of its log, and on systems other than Unix.
+    pub fn real() -> Result<Cluster, Error> {
+        let real = Real::start().map_err(|error| Error::setup("cannot start a real API server", error))?;
+        Ok(Cluster::on(Backend::Real(Arc::new(real))))
+    }
+
+    /// A simulator for exploration. Each seed gives other uids, generated names and resource versions.
     pub(crate) fn seeded(seed: u64) -> Result<Cluster, Error> {
+        if is_real_wanted()? {
+            let cause = "it needs the simulator's stale caches, history and garbage collection; skip this test";
+            return Err(Error::setup("exploration cannot run with INFORMER_TEST_SERVER=real", cause));
+        }
+        Cluster::simulate(seed)
+    }
+
+    fn simulate(seed: u64) -> Result<Cluster, Error> {
         let first_version = 1 + seed * 1_000;
-        let mut server = Server::new(informer_sim::Config { seed, first_version, ..Default::default() });
+        let wall_clock = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let mut server = Server::new(informer_sim::Config { seed, first_version, wall_clock, ..Default::default() });
         server.register_common();
         server.enable_garbage_collection();
         let served = Served::start(server, (Ipv4Addr::LOCALHOST, 0).into());
         let served = served.map_err(|error| Error::setup("cannot start the simulator", error))?;
-        Ok(Cluster { served: Arc::new(served), timeout: DEFAULT_TIMEOUT, max_writes: 5_000 })
+        Ok(Cluster::on(Backend::Simulated(Arc::new(served))))
+    }
+
+    fn on(backend: Backend) -> Cluster {
+        Cluster { backend, identity: None, timeout: DEFAULT_TIMEOUT, max_writes: 5_000 }
     }
 
     /// Sets how long [`wait_idle`](Self::wait_idle) may take. The default is 2 minutes.
@@ -76,9 +125,30 @@ impl Cluster {
         self
     }
 
+    /// Returns a clone whose [`config`](Self::config) and [`factory`](Self::factory) have the token and the default
+    /// namespace of a ServiceAccount, as in a Pod. [Apply](Self::apply) the account and its RBAC rules first. The other
+    /// methods still act as an administrator.
+    ///
+    /// # Errors
+    ///
+    /// If the account does not exist, and on the simulator, which has no RBAC.
+    pub fn as_service_account(&self, name: &str) -> Result<Cluster, Error> {
+        let identity = match &self.backend {
+            Backend::Real(real) => real.service_account(name),
+            Backend::Simulated(_) => {
+                Err(Error::setup("the simulator has no RBAC", "use Cluster::real(), or set INFORMER_TEST_SERVER=real"))
+            }
+        };
+        let identity = identity.map_err(|error| Error::setup(format_args!("cannot act as {name}"), error))?;
+        Ok(Cluster { identity: Some(identity), ..self.clone() })
+    }
+
     /// The configuration for a client of this server.
     pub fn config(&self) -> Config {
-        Config::from_url(&self.served.url()).expect("a loopback address is a valid URL")
+        match &self.backend {
+            Backend::Simulated(served) => Config::from_url(&served.url()).expect("a loopback address is a valid URL"),
+            Backend::Real(real) => real.config(self.identity.as_ref()),
+        }
     }
 
     /// A new `Factory` with default options and its own client.
@@ -90,48 +160,67 @@ impl Cluster {
         F::connect(self.config()).map_err(|error| Error::setup("cannot create a client", error))
     }
 
-    /// Gives access to the server, for example to hold watches or to store an invalid object. Requests wait meanwhile,
+    /// Gives access to the simulator, for example to hold watches or to store an invalid object. Requests wait meanwhile,
     /// so `work` must not use this `Cluster` or a client.
+    ///
+    /// # Panics
+    ///
+    /// On a real server.
+    #[track_caller]
     pub fn server<R>(&self, work: impl FnOnce(&mut Server) -> R) -> R {
-        self.served.with(|server, _| work(server))
+        let Backend::Simulated(served) = &self.backend else {
+            panic!("Cluster::server needs the simulator, but this is a real server; use Cluster::simulated()");
+        };
+        served.with(|server, _| work(server))
     }
 
     /// Adds a fault rule for the requests of clients.
     pub fn inject(&self, fault: Fault) {
-        self.server(|server| server.inject(fault));
+        match &self.backend {
+            Backend::Simulated(_) => self.server(|server| server.inject(fault)),
+            Backend::Real(real) => real.rules().add(fault),
+        }
     }
 
-    /// Applies YAML or JSON documents, as `kubectl apply --server-side --force-conflicts` does. CRDs go first, and a
-    /// `status` is applied too.
+    /// How many more requests the fault rules will affect, not counting [`always`](Fault::always) rules. Assert that it
+    /// is 0 to be sure that a test's faults happened.
+    pub fn pending_faults(&self) -> u64 {
+        match &self.backend {
+            Backend::Simulated(_) => self.server(|server| server.pending_faults()),
+            Backend::Real(real) => real.rules().pending(),
+        }
+    }
+
+    /// Removes all fault rules.
+    pub fn clear_faults(&self) {
+        match &self.backend {
+            Backend::Simulated(_) => self.server(Server::clear_faults),
+            Backend::Real(real) => *real.rules() = Default::default(),
+        }
+    }
+
+    /// Applies YAML or JSON documents, as `kubectl apply --server-side --force-conflicts` does. CRDs and Namespaces go
+    /// first, a namespace need not exist, and a `status` is applied too. It returns when new CRDs are served.
+    ///
+    /// The text may have 64 MiB and 128 levels of nesting.
     ///
     /// # Errors
     ///
     /// If a document is invalid, its kind is not served, or its object is being deleted. Earlier documents stay applied.
     pub fn apply(&self, yaml: &str) -> Result<(), Error> {
-        // A snippet could quote a Secret.
-        let options = serde_saphyr::options! { with_snippet: false };
-        let documents: Vec<Value> = serde_saphyr::from_str_multiple_with_options(yaml, options)
-            .map_err(|error| Error::setup("invalid YAML", error))?;
-        let mut objects = Vec::new();
-        for document in documents.iter().filter(|document| !document.is_null()) {
-            match document["items"].as_array() {
-                Some(items) if document["kind"] == "List" => objects.extend(items),
-                Some(_) | None => objects.push(document),
-            }
-        }
-        objects.sort_by_key(|object| object["kind"] != "CustomResourceDefinition");
-        self.server(|server| objects.into_iter().try_for_each(|object| apply_object(server, object)))
+        let fixtures = fixtures::from_text(yaml)?;
+        self.objects(|server| objects::apply(server, fixtures))
     }
 
-    /// [Applies](Self::apply) a file.
+    /// [Applies](Self::apply) a file, or the `.yaml`, `.yml` and `.json` files of a folder in the order of their names.
+    /// The CRDs and Namespaces of all those files go first. Subfolders are not read.
     ///
     /// # Errors
     ///
-    /// If it cannot be read or applied.
+    /// If a file cannot be read or applied, or the folder has none.
     pub fn apply_file(&self, file: impl AsRef<Path>) -> Result<(), Error> {
-        let file = file.as_ref();
-        let yaml = std::fs::read_to_string(file).map_err(|error| Error::setup(file.display(), error))?;
-        self.apply(&yaml).map_err(|error| Error::setup(file.display(), error))
+        let fixtures = fixtures::from_path(file.as_ref())?;
+        self.objects(|server| objects::apply(server, fixtures))
     }
 
     /// Applies a JSON merge patch. A `status` in it is written too, so a test can act as the kubelet or as another
@@ -141,9 +230,11 @@ impl Cluster {
     ///
     /// If the object does not exist or the result is invalid.
     pub fn patch(&self, resource: &str, name: &str, patch: &Value) -> Result<(), Error> {
-        self.server(|server| {
-            let resource = find(server, resource)?;
-            send_patch(server, &path(&resource, name), "application/merge-patch+json", "", patch)
+        self.objects(|server| {
+            let resource = lookup(server, resource)?;
+            let path = objects::path(&resource, &key(&resource, name));
+            objects::patch(server, &path, "application/merge-patch+json", "", patch)?;
+            server.await_effects()
         })
     }
 
@@ -151,12 +242,15 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If it does not exist.
+    /// If it does not exist. On a real server, also if it is a Namespace or leaves dependents behind, because nothing
+    /// would finish that deletion.
     pub fn delete(&self, resource: &str, name: &str) -> Result<(), Error> {
-        self.server(|server| {
-            let resource = find(server, resource)?;
-            let deleted = server.delete(&resource, &key(&resource, name));
-            deleted.map(drop).ok_or_else(|| Error::setup(format_args!("cannot delete {resource} {name}"), "not found"))
+        self.objects(|server| {
+            let resource = lookup(server, resource)?;
+            match server.remove(&resource, &key(&resource, name))? {
+                true => server.await_effects(),
+                false => Err(Error::setup(format_args!("cannot delete {resource} {name}"), "not found")),
+            }
         })
     }
 
@@ -166,19 +260,54 @@ impl Cluster {
     ///
     /// If the resource is not served.
     pub fn get(&self, resource: &str, name: &str) -> Result<Option<Value>, Error> {
-        self.server(|server| {
-            let resource = find(server, resource)?;
-            Ok(server.get(&resource, &key(&resource, name)).as_deref().map(parse))
+        self.objects(|server| {
+            let resource = lookup(server, resource)?;
+            server.read(&resource, &key(&resource, name))
         })
     }
 
-    /// The objects of all namespaces, ordered by key.
+    /// The objects of all namespaces, ordered by key. The namespaced objects that a real server creates for itself, such as
+    /// the Service `kubernetes`, are left out.
     ///
     /// # Errors
     ///
     /// If the resource is not served.
     pub fn list(&self, resource: &str) -> Result<Vec<Value>, Error> {
-        self.server(|server| Ok(server.list(&find(server, resource)?).iter().map(|object| parse(object)).collect()))
+        self.objects(|server| {
+            let resource = lookup(server, resource)?;
+            server.read_all(&resource)
+        })
+    }
+
+    /// On the simulator, clients see all of `work` as one step.
+    fn objects<R>(&self, work: impl FnOnce(&mut dyn Objects) -> R) -> R {
+        match &self.backend {
+            Backend::Real(real) => work(&mut &**real),
+            Backend::Simulated(_) => {
+                let (result, warnings) =
+                    self.server(|server| (work(server), informer_sim::__private::take_warnings(server)));
+                warnings.into_iter().for_each(warn_once);
+                result
+            }
+        }
+    }
+}
+
+fn is_real_wanted() -> Result<bool, Error> {
+    match &*std::env::var_os("INFORMER_TEST_SERVER").unwrap_or_default().to_string_lossy() {
+        "real" => Ok(true),
+        "" | "simulated" => Ok(false),
+        other => Err(Error::Setup(format!("INFORMER_TEST_SERVER is {other:?}; set it to real or simulated"))),
+    }
+}
+
+/// Shows a warning once per process, because an exploration applies the same CRD hundreds of times.
+fn warn_once(warning: String) {
+    static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let line = format!("warning: informer-testkit: {}\n", Escaped(&warning));
+    if SHOWN.lock().unwrap_or_else(PoisonError::into_inner).insert(warning) {
+        // The test harness would hide the output of `eprintln!` when the test passes.
+        _ = std::io::stderr().write_all(line.as_bytes());
     }
 }
 
@@ -187,53 +316,5 @@ pub(crate) fn parse(object: &StoredObject) -> Value {
 }
 
 pub(crate) fn find(server: &Server, name: &str) -> Result<Resource, Error> {
-    let found = server.resources().find(|it| it.plural == name || it.kind == name || it.to_string() == name);
-    found.cloned().ok_or_else(|| Error::Setup(format!("resource {name:?} is not served")))
-}
-
-fn key(resource: &Resource, name: &str) -> Key {
-    let (namespace, name) = name.split_once('/').unwrap_or(("default", name));
-    Key::new(if resource.namespaced { namespace } else { "" }, name)
-}
-
-fn path(resource: &Resource, name: &str) -> String {
-    let key = key(resource, name);
-    let [namespace, name] = [key.namespace(), key.name()].map(|part| part.replace('%', "%25").replace('/', "%2F"));
-    let root = if resource.group.is_empty() { "api" } else { "apis" };
-    let scope = if resource.namespaced { format!("/namespaces/{namespace}") } else { String::new() };
-    format!("/{root}/{}{scope}/{}/{name}", resource.api_version(), resource.plural).replace('?', "%3F")
-}
-
-fn apply_object(server: &mut Server, object: &Value) -> Result<(), Error> {
-    let field = |pointer: &str| {
-        let value = object.pointer(pointer).and_then(Value::as_str);
-        value.ok_or_else(|| Error::Setup(format!("a document has no {}", pointer[1..].replace('/', "."))))
-    };
-    let (version, kind, name) = (field("/apiVersion")?, field("/kind")?, field("/metadata/name")?);
-    let name = format!("{}/{name}", field("/metadata/namespace").unwrap_or("default"));
-    let Some(resource) = server.resources().find(|it| it.kind == kind && it.api_version() == version).cloned() else {
-        return Err(Error::Setup(format!("kind {kind} of {version} is not served; apply its CRD first")));
-    };
-    let old = server.get(&resource, &key(&resource, &name));
-    if old.is_some_and(|old| parse(&old)["metadata"]["deletionTimestamp"].is_string()) {
-        return Err(Error::Setup(format!("cannot apply {resource} {name}: it is being deleted")));
-    }
-    let mut object = object.clone();
-    // Generated CRD files often have an empty status, which must not replace the server's.
-    if let Some(fields) = object.as_object_mut().filter(|_| kind == "CustomResourceDefinition") {
-        fields.remove("status");
-    }
-    send_patch(server, &path(&resource, &name), "application/apply-patch+yaml", "&force=true", &object)
-}
-
-fn send_patch(server: &mut Server, path: &str, media_type: &str, query: &str, body: &Value) -> Result<(), Error> {
-    for subresource in std::iter::once("").chain(body.get("status").map(|_| "/status")) {
-        let request = HttpRequest::new("PATCH", &format!("{path}{subresource}?fieldManager=testkit{query}"));
-        match server.call(&request.header("content-type", media_type).body(body.to_string())) {
-            // Without the subresource, the first request has written the status.
-            Err(status) if status.code() != 404 || subresource.is_empty() => return Err(Error::setup(path, status)),
-            Ok(_) | Err(_) => {}
-        }
-    }
-    Ok(())
+    server.resources().find(|it| objects::is_named(it, name)).cloned().ok_or_else(|| objects::not_served(name))
 }

@@ -1,17 +1,20 @@
 //! Waiting until a factory's controllers have nothing left to do.
 //!
-//! One check follows a change along its path: it notes the server's version, asks each informer's driver whether it has
-//! reached that version and its handlers have returned, and then confirms that no reconcile ran and nothing was written
-//! meanwhile. Elapsed time only paces the checks.
+//! One check follows a change along its path: it checks that each informer's cache is current and that its handlers have
+//! returned, and then confirms that no reconcile ran and nothing was written meanwhile.
+//! Elapsed time only paces the checks.
 
-use crate::cluster::Cluster;
+mod observer;
+
+use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
-use crate::state;
 use informer_core::Resource;
+use informer_core::time::Time;
+use informer_runtime::controller::ControllerCore;
 use informer_runtime::factory::FactoryCore;
-use informer_runtime::testing::{self, AnyFactory};
+use informer_runtime::testing::{self, AnyFactory, Probe, Progress};
 use informer_sim::Server;
-use std::collections::BTreeMap;
+use observer::Observer;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
@@ -26,6 +29,7 @@ const QUIET_ROUNDS: usize = 3;
 #[non_exhaustive]
 pub struct Idle {
     /// Keys whose last reconcile failed or that are held back, each with the reason. At most 100 for each controller.
+    /// On a real server, the requests that RBAC has denied since the last wait follow.
     pub problems: Vec<String>,
     pub(crate) watched: Vec<Resource>,
 }
@@ -37,15 +41,19 @@ impl Cluster {
     /// no reconcile is queued or running. Keys that wait for a retry or requeue are run at once, until three rounds in a
     /// row change nothing but timestamps. Work on the program's own threads and queues is not seen, nor are unsent Events.
     ///
+    /// With the factory of a `Manager`, it starts nothing. It waits until `run` has been called, the manager leads, and each
+    /// shard runs here or belongs to another replica.
+    ///
     /// On an async runtime, use [`idle`](Self::idle) unless other threads run the tasks.
     ///
     /// # Errors
     ///
     /// [`Error::NeverSettles`] after [`max_writes`](Self::max_writes), [`Error::Timeout`] with what was still busy after
-    /// the [`timeout`](Self::timeout), and [`Error::Setup`] if the factory has stopped or watches an unknown resource.
+    /// the [`timeout`](Self::timeout), and [`Error::Setup`] if the factory is empty, has stopped or watches an unknown
+    /// resource. On a real server, also if RBAC denies an informer or a Lease, or a deletion needs garbage collection.
     pub fn wait_idle(&self, factory: &impl AnyFactory) -> Result<Idle, Error> {
-        factory.start_informers();
-        self.settle(factory.core(), |_| false)
+        start(factory)?;
+        self.wait(factory.core(), || false)
     }
 
     /// [`wait_idle`](Self::wait_idle) for async tests, on any executor.
@@ -54,11 +62,11 @@ impl Cluster {
     ///
     /// As `wait_idle`.
     pub async fn idle(&self, factory: &impl AnyFactory) -> Result<Idle, Error> {
-        factory.start_informers();
+        start(factory)?;
         let shared = Arc::new((OnceLock::new(), Mutex::new(Waker::noop().clone())));
         let (cluster, factory, waiter) = (self.clone(), factory.clone(), Arc::downgrade(&shared));
         std::thread::spawn(move || {
-            let result = cluster.settle(factory.core(), |_| waiter.strong_count() == 0);
+            let result = cluster.wait(factory.core(), || waiter.strong_count() == 0);
             drop((cluster, factory));
             if let Some(shared) = waiter.upgrade() {
                 _ = shared.0.set(result);
@@ -73,85 +81,102 @@ impl Cluster {
         .await
     }
 
-    /// Waits until the controllers are idle, or until `give_up` returns true.
+    /// Waits until the controllers on the simulator are idle, or until `give_up` returns true. It does not wait for a
+    /// manager to lead.
     pub(crate) fn settle(&self, factory: &FactoryCore, give_up: impl Fn(&Server) -> bool) -> Result<Idle, Error> {
-        let wait = Wait { cluster: self, factory, since: Instant::now(), from: self.server(|server| server.version()) };
-        let (mut last, mut quiet) = (None, 0);
-        while !self.server(|server| give_up(server)) {
-            wait.check_writes()?;
-            let Some((reconciles, watched)) = wait.check()? else { continue };
-            let controllers = factory.controllers();
-            if controllers.iter().any(|controller| controller.has_postponed_keys()) {
-                let now = Some(self.server(|server| (state::capture(server).0, server.pending_faults())));
-                quiet = if now == last { quiet + 1 } else { 0 };
-                last = now;
-                if quiet < QUIET_ROUNDS {
-                    let current = self.server(|server| watched.iter().all(|it| server.held_at(it).is_none()));
-                    for (controller, &count) in controllers.iter().zip(&reconciles) {
-                        controller.run_postponed_keys(current.then_some(count));
-                    }
-                    wait.pause("retries or requeues keep changing objects")?;
-                    continue;
-                }
-            }
-            // A timer may have fired since the check, and its reconcile may have been the last postponed one.
-            if !controllers.iter().map(|it| it.reconciles_if_idle()).eq(reconciles.into_iter().map(Some)) {
-                wait.pause("requeues keep coming")?;
-                continue;
-            }
-            let problems = controllers.iter().flat_map(|controller| controller.problems(100));
-            return Ok(Idle { problems: problems.map(|it| format!("{}: {}", it.key, it.message)).collect(), watched });
-        }
-        Ok(Idle::default())
+        Wait::new(self, factory, None).run(|| self.server(|server| give_up(server)))
     }
+
+    fn wait(&self, factory: &FactoryCore, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
+        let mut idle = Wait::new(self, factory, Some(factory.clock().now())).run(give_up)?;
+        if let Backend::Real(real) = &self.backend {
+            real.check_garbage()?;
+            idle.problems.extend(real.gateway.take_denials());
+        }
+        Ok(idle)
+    }
+}
+
+/// Starts the informers, unless that is a manager's job.
+fn start(factory: &impl AnyFactory) -> Result<(), Error> {
+    if testing::is_empty(factory.core()) {
+        let fix = "start the controller first; with a Manager, pass a clone of manager.factory()";
+        return Err(Error::setup("the factory has no controller or informer to wait for", fix));
+    }
+    if !testing::is_managed(factory.core()) {
+        factory.start_informers();
+    }
+    Ok(())
 }
 
 struct Wait<'a> {
     cluster: &'a Cluster,
     factory: &'a FactoryCore,
+    observer: Observer<'a>,
     since: Instant,
-    /// The server's version when the wait began.
-    from: u64,
+    /// When the wait began on the factory's clock, if it includes the start of a manager.
+    manager_since: Option<Time>,
 }
 
-/// Each controller's number of reconciles, and the watched resources.
-type AtRest = (Vec<u64>, Vec<Resource>);
+/// The controllers with their numbers of reconciles, and the watched resources.
+type AtRest = (Vec<(Arc<ControllerCore>, u64)>, Vec<Resource>);
 
-impl Wait<'_> {
+impl<'a> Wait<'a> {
+    fn new(cluster: &'a Cluster, factory: &'a FactoryCore, manager_since: Option<Time>) -> Self {
+        Wait { cluster, factory, observer: Observer::new(cluster), since: Instant::now(), manager_since }
+    }
+
+    fn run(&self, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
+        let (mut last, mut quiet) = (None, 0);
+        while !give_up() {
+            self.observer.check_writes(self.cluster.max_writes)?;
+            let Some((controllers, watched)) = self.check()? else { continue };
+            if controllers.iter().any(|(controller, _)| controller.has_postponed_keys()) {
+                let now = Some((self.observer.state()?, self.cluster.pending_faults()));
+                quiet = if now == last { quiet + 1 } else { 0 };
+                last = now;
+                if quiet < QUIET_ROUNDS {
+                    let current = !self.observer.holds_any(&watched);
+                    for (controller, count) in &controllers {
+                        controller.run_postponed_keys(current.then_some(*count));
+                    }
+                    self.pause("retries or requeues keep changing objects")?;
+                    continue;
+                }
+            }
+            // A timer may have fired since the check, and its reconcile may have been the last postponed one.
+            if controllers.iter().any(|(controller, count)| controller.reconciles_if_idle() != Some(*count)) {
+                self.pause("requeues keep coming")?;
+                continue;
+            }
+            let problems = controllers.iter().flat_map(|(controller, _)| controller.problems(100));
+            return Ok(Idle { problems: problems.map(|it| format!("{}: {}", it.key, it.message)).collect(), watched });
+        }
+        Ok(Idle::default())
+    }
+
     /// Checks once. If anything is busy, pauses and returns `None`.
     fn check(&self) -> Result<Option<AtRest>, Error> {
         let busy = |why: &str| self.pause(why).map(|()| None);
-        let reconciles = || {
-            let controllers = self.factory.controllers().into_iter();
-            controllers
-                .map(|it| it.reconciles_if_idle().ok_or_else(|| it.name().to_owned()))
-                .collect::<Result<Vec<_>, _>>()
-        };
-        let version = self.cluster.server(|server| server.version());
-        let before = reconciles();
-        if let (Err(name), true) = (&before, self.factory.lagging().is_empty()) {
-            return busy(&format!("controller {name} has queued or running reconciles"));
+        let version = self.observer.version();
+        let pending = self.manager_pending()?;
+        let controllers = testing::with_shards(self.factory, FactoryCore::controllers);
+        let reconciles = || controllers.iter().map(|it| it.reconciles_if_idle().ok_or(it.name())).collect();
+        let before: Result<Vec<u64>, &str> = reconciles();
+        let cause = pending.clone().or_else(|| {
+            before.as_ref().err().map(|name| format!("controller {name} has queued or running reconciles"))
+        });
+        // An informer that has not synced is the better explanation, and it may have failed for good.
+        if let Some(cause) = &cause
+            && testing::with_shards(self.factory, FactoryCore::lagging).iter().all(|it| !it.started)
+        {
+            return busy(cause);
         }
         let mut watched = Vec::new();
-        for probe in testing::probe_informers(self.factory) {
-            let progress = loop {
-                match probe.result() {
-                    Some(progress) => break progress,
-                    None => {
-                        self.pause(&format!("informer {} does not run; is its runtime blocked?", probe.subject()))?
-                    }
-                }
-            };
-            if let Some(resource) = progress.resource {
-                let wanted = self.cluster.server(|server| {
-                    let id = |it: &Resource| (it.api_version(), it.plural.clone());
-                    let served = server.resources().any(|it| it.plural == resource.plural && id(it) == id(&resource));
-                    served.then(|| server.held_at(&resource).unwrap_or(version))
-                });
-                let wanted = wanted.ok_or_else(|| Error::Setup(format!("{resource} is watched but not served")))?;
-                if progress.version.parse().unwrap_or(0) < wanted {
-                    // Without a bookmark, an informer cannot know that the newest writes do not concern it.
-                    self.cluster.server(Server::send_bookmarks);
+        for probe in testing::with_shards(self.factory, testing::probe_informers) {
+            let mut progress = self.reply(&probe)?;
+            if let Some(resource) = progress.resource.take() {
+                if !self.observer.is_current(&probe, &resource, &progress.version, version, self.factory)? {
                     return busy(&format!("informer {} has not caught up with the server", probe.subject()));
                 }
                 watched.push(resource);
@@ -160,10 +185,41 @@ impl Wait<'_> {
                 return busy(&format!("informer {} has not synced, or has a busy handler", probe.subject()));
             }
         }
-        let unchanged = reconciles() == before && self.cluster.server(|server| server.version()) == version;
-        match before {
-            Ok(counts) if unchanged && !self.factory.is_stopping() => Ok(Some((counts, watched))),
-            Ok(_) | Err(_) => busy("reconciles or writes keep coming"),
+        // On a real server, the caches were compared after those replies, and may have changed in between.
+        if matches!(self.observer, Observer::Real { .. }) {
+            for probe in testing::with_shards(self.factory, testing::probe_informers) {
+                if !self.reply(&probe)?.delivered {
+                    return busy(&format!("informer {} has a busy handler", probe.subject()));
+                }
+            }
+        }
+        let unchanged = reconciles() == before
+            && version.is_some()
+            && self.observer.version() == version
+            && testing::with_shards(self.factory, FactoryCore::controllers).len() == controllers.len()
+            && self.manager_pending()?.is_none();
+        match before.ok().filter(|_| unchanged && pending.is_none() && !self.factory.is_stopping()) {
+            Some(counts) => Ok(Some((controllers.into_iter().zip(counts).collect(), watched))),
+            None => busy(pending.as_deref().unwrap_or("reconciles or writes keep coming")),
+        }
+    }
+
+    fn manager_pending(&self) -> Result<Option<String>, Error> {
+        let pending = self.manager_since.and_then(|since| testing::manager_pending(self.factory, since));
+        if let (Some(_), Observer::Real { real, .. }) = (&pending, &self.observer)
+            && let Some(denial) = real.gateway.take_lease_denial()
+        {
+            return Err(Error::setup("the manager cannot acquire a Lease", denial));
+        }
+        Ok(pending)
+    }
+
+    fn reply(&self, probe: &Probe) -> Result<Progress, Error> {
+        loop {
+            match probe.result() {
+                Some(progress) => return Ok(progress),
+                None => self.pause(&format!("informer {} does not run; is its runtime blocked?", probe.subject()))?,
+            }
         }
     }
 
@@ -176,21 +232,5 @@ impl Wait<'_> {
         }
         std::thread::sleep(BETWEEN_CHECKS);
         Ok(())
-    }
-
-    fn check_writes(&self) -> Result<(), Error> {
-        self.cluster.server(|server| {
-            if server.version() - self.from <= self.cluster.max_writes as u64 {
-                return Ok(());
-            }
-            let mut counts = BTreeMap::<String, usize>::new();
-            for resource in state::resources(server) {
-                for object in server.changes_after(resource, self.from).into_iter().filter_map(|it| it.1.or(it.2)) {
-                    *counts.entry(format!("{resource} {}", object.key())).or_default() += 1;
-                }
-            }
-            let (object, writes) = counts.into_iter().max_by_key(|(_, writes)| *writes).unwrap_or_default();
-            Err(Error::NeverSettles { object, writes })
-        })
     }
 }

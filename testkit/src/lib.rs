@@ -1,17 +1,21 @@
 //! Test Kubernetes controllers without a cluster, on any of this library's runtimes.
 //!
-//! - [`Cluster`] starts a simulated API server with objects from YAML, injects [`Fault`]s, and waits until controllers
-//!   are idle, so that tests need no sleeps.
+//! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
+//!   controllers are idle, so that tests need no sleeps.
 //! - [`Explorer`] runs a controller through a workload many times, each time with one crash, lost response, stale cache
 //!   or missed change, and reports the runs whose result differs.
 //!
-//! The manual's page `docs/testing.md` has examples, and lists what the simulator does not model.
+//! The manual's page `docs/testing.md` has examples.
 
 mod cluster;
 mod error;
 mod explore;
+mod fixtures;
 mod idle;
+mod objects;
+mod real;
 mod state;
+mod yaml;
 
 pub use cluster::Cluster;
 pub use error::{BoxError, Error};

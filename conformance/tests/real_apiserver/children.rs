@@ -6,11 +6,12 @@ mod oracle;
 mod rules;
 
 use crate::failover::until;
-use crate::harness::{Cluster, PATIENCE};
+use crate::harness::PATIENCE;
 use crate::http::Endpoint;
 use crate::late_watches::LateWatches;
 use informer_blocking::RunningController;
 use informer_blocking::prelude::*;
+use informer_testkit::Cluster;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
@@ -39,7 +40,7 @@ fn workload(label: &str, pod: Value) -> Value {
     json!({"spec": {"selector": {"matchLabels": {"app": label}}, "template": {"metadata": {"labels": {"app": label}}, "spec": pod}}})
 }
 
-fn install(admin: &Endpoint, kind: &str) {
+fn definition(kind: &str) -> Value {
     let (plural, any) =
         (resource(kind).plural, json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}));
     let (mut condition, mut status) = (any.clone(), any.clone());
@@ -49,14 +50,11 @@ fn install(admin: &Endpoint, kind: &str) {
         "x-kubernetes-list-type": kind.to_lowercase(), "x-kubernetes-list-map-keys": (kind == "Map").then_some(["type"]),
     });
     let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": any, "status": status}}});
-    let definition = json!({"metadata": {"name": format!("{plural}.children.test")}, "spec": {
+    let metadata = json!({"name": format!("{plural}.children.test")});
+    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": metadata, "spec": {
         "group": "children.test", "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
         "versions": [{"name": "v1", "served": true, "storage": true, "subresources": {"status": {}}, "schema": schema}],
-    }});
-    let response =
-        admin.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition.to_string());
-    assert!(matches!(response.status, 201 | 409), "{response:?}");
-    until("the CRD is served", || admin.ask("GET", &resource(kind).path(None), "").status == 200);
+    }})
 }
 
 fn reconcile(key: &Key, cx: &Context<DynamicObject>) -> Result<(), Error> {
@@ -91,6 +89,7 @@ struct Scene {
     kind: &'static str,
     controller: Option<(Factory, RunningController)>,
     turn: Arc<Mutex<Turn>>,
+    _cluster: Cluster,
 }
 
 enum Turn {
@@ -99,15 +98,17 @@ enum Turn {
 }
 
 impl Scene {
-    fn new(cluster: &Cluster, namespace: &str, kind: &'static str) -> Self {
-        ["Atomic", "Map"].iter().for_each(|kind| install(&cluster.admin(), kind));
-        let proxy = LateWatches::to(cluster.config("admin"), &cluster.namespace(namespace));
+    fn new(namespace: &str, kind: &'static str) -> Self {
+        let cluster = Cluster::real().unwrap();
+        let own = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+        cluster.apply(&format!("{own}{}{}", definition("Atomic"), definition("Map"))).unwrap();
         let mut scene = Scene {
-            admin: cluster.admin(),
-            proxy,
+            admin: Endpoint(cluster.config()),
+            proxy: LateWatches::to(cluster.config(), namespace),
             kind,
             controller: None,
             turn: Arc::new(Mutex::new(Turn::Ended(Ok(())))),
+            _cluster: cluster,
         };
         scene.create(&object(kind, "parent", json!({})));
         scene.restart();

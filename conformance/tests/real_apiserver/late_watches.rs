@@ -62,6 +62,9 @@ impl Drop for LateWatches {
     }
 }
 
+trait Stream: Read + Write {}
+impl<T: Read + Write> Stream for T {}
+
 /// Serves one request.
 fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
     let mut reader = BufReader::new(client);
@@ -77,10 +80,15 @@ fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
     };
 
     let (config, server) = (&state.upstream, &state.upstream.server);
-    let name = server.host().to_string().try_into().unwrap();
-    let session = rustls::ClientConnection::new(config.tls_config().unwrap().unwrap(), name).unwrap();
-    let mut upstream = rustls::StreamOwned::new(session, TcpStream::connect((server.host(), server.port()))?);
-    upstream.sock.set_nodelay(true).and(client.set_nodelay(true))?;
+    let socket = TcpStream::connect((server.host(), server.port()))?;
+    socket.set_nodelay(true).and(client.set_nodelay(true))?;
+    let mut upstream: Box<dyn Stream> = match config.tls_config().unwrap() {
+        Some(tls) => {
+            let session = rustls::ClientConnection::new(tls, server.host().to_string().try_into().unwrap());
+            Box::new(rustls::StreamOwned::new(session.unwrap(), socket))
+        }
+        None => Box::new(socket),
+    };
     let token = config.authorization(false).unwrap().unwrap();
     let head = format!("{}\r\nconnection: close\r\nauthorization: {}\r\n\r\n", head.join("\r\n"), token.expose());
     upstream.write_all(&[head.as_bytes(), &body].concat())?;

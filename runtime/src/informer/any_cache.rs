@@ -27,6 +27,8 @@ pub(crate) trait AnyCache: Send + Sync {
     fn has_object(&self, key: &Key, uid: Option<&Uid>) -> bool;
     /// True if the cache is known to have every change to the object up to `version`.
     fn has_version(&self, key: &Key, version: &Version) -> bool;
+    /// The version of each object, followed by those of the objects that do not decode.
+    fn versions(&self) -> Vec<(String, String)>;
 }
 
 impl dyn AnyCache {
@@ -94,5 +96,12 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
 
     fn has_version(&self, key: &Key, version: &Version) -> bool {
         self.store.inspect(|store| matches!(Goal::new(version.clone()).seen(store, key), Ok(Some(_))))
+    }
+
+    fn versions(&self) -> Vec<(String, String)> {
+        self.store.inspect(|store| {
+            let bad = store.quarantined().filter_map(|it| Some((it.key.as_ref()?.to_string(), it.version.to_string())));
+            store.iter().map(|it| (it.key().to_string(), it.version().to_string())).chain(bad).collect()
+        })
     }
 }

@@ -231,6 +231,10 @@ impl NamespaceSet {
         self.state.lock().entries.contains_key(namespace)
     }
 
+    pub(crate) fn wanted(&self) -> Vec<String> {
+        self.state.lock().entries.iter().filter(|(_, entry)| entry.wanted).map(|(name, _)| name.clone()).collect()
+    }
+
     pub(super) fn all_synced(&self) -> bool {
         self.state.lock().entries.values().all(|entry| entry.status.synced)
     }

@@ -91,6 +91,7 @@ impl ManagerCore {
             stop: OnceLock::new(),
             address: OnceLock::new(),
         }));
+        handle.factory().supervisor.get_or_init(|| Arc::<Shared>::downgrade(&handle.0));
         Ok(ManagerCore {
             #[cfg(feature = "http-server")]
             _server: super::http::serve(options.http, &handle)?,
@@ -125,6 +126,7 @@ impl ManagerCore {
         if self.groups.iter().any(|other| other.key() == group.key()) {
             return Err(invalid(format!("two controllers use the name {:?}", group.key().name())));
         }
+        self.handle.0.shard_statuses.lock().extend(group.statuses());
         self.groups.push(group);
         Ok(())
     }

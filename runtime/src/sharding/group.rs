@@ -28,6 +28,8 @@ pub(crate) struct ShardStatus {
     pub(crate) holder: Option<String>,
     pub(crate) state: &'static str,
     pub(crate) is_running: bool,
+    /// If another replica holds the shard and keeps it: when the list that showed this was sent.
+    pub(crate) elsewhere_at: Option<Time>,
     /// The last failed request that keeps this replica from holding the shard.
     pub(crate) error: Option<String>,
 }
@@ -188,7 +190,9 @@ impl ShardGroup {
             let error = slot.and_then(|slot| slot.elector.last_error()).or_else(|| group_error.clone());
             let assignment = self.poller.assignment.lock();
             let holder = assignment.holder(&assignment.shard_lease(*shard)).map(String::from);
-            ShardStatus { group: self.key().clone(), index: shard.index(), holder, state, is_running, error }
+            let elsewhere_at = (slot.is_none() && holder.is_some() && self.has_joined).then_some(self.listed_at);
+            let (group, index) = (self.key().clone(), shard.index());
+            ShardStatus { group, index, holder, state, is_running, elsewhere_at, error }
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Fault injection: rules for single requests, held watches and stale views.
 
 use super::{Server, Work};
-use crate::fault::{Effect, Fault};
+use crate::fault::{Effect, Fault, Rules, Subject};
 use crate::message::{CallId, HttpRequest, Output};
 use crate::object::Draft;
 use crate::status::Status;
@@ -11,18 +11,18 @@ use informer_core::Resource;
 impl Server {
     /// Adds a fault rule. If several rules are due for one request, the oldest applies and the others stay due.
     pub fn inject(&mut self, fault: Fault) {
-        self.faults.push(fault);
+        self.faults.add(fault);
     }
 
     /// How many more requests the rules will affect, not counting [`always`](Fault::always) rules. Assert that it is 0
     /// to be sure that a test's faults happened.
     pub fn pending_faults(&self) -> u64 {
-        self.faults.iter().filter_map(|fault| fault.remaining).fold(0, u64::saturating_add)
+        self.faults.pending()
     }
 
     /// Removes all fault rules.
     pub fn clear_faults(&mut self) {
-        self.faults.clear();
+        self.faults = Rules::default();
     }
 
     /// Keeps later changes of a resource from its watches until [`release_watches`](Self::release_watches).
@@ -92,10 +92,7 @@ impl Server {
 
     /// Aborts the response to a request that changed something, if a rule says so.
     pub(super) fn lose_response(&mut self, id: CallId, request: &HttpRequest) -> bool {
-        let Some(Effect::LoseResponse { then_refuse }) = self.due_fault(request, true) else { return false };
-        if then_refuse {
-            self.faults.insert(0, Fault::fail(503).always());
-        }
+        let Some(Effect::LoseResponse { .. }) = self.due_fault(request, true) else { return false };
         self.warnings.clear();
         self.outputs.push_back(Output::Abort { id });
         true
@@ -109,15 +106,7 @@ impl Server {
         if target.name.is_empty() {
             target.name = Draft::read(&String::from_utf8_lossy(&request.body)).unwrap_or_default().name;
         }
-        let (resource, mut due) = (&self.tables[target.table].resource, None);
-        for fault in &mut self.faults {
-            let matches = matches!(fault.effect, Effect::LoseResponse { .. }) == after_write
-                && fault.matches(&request.method, resource, target.subresource, &target.name);
-            if matches && fault.count() && due.is_none() {
-                fault.remaining = fault.remaining.map(|count| count - 1);
-                due = Some(fault.effect);
-            }
-        }
-        due
+        let (resource, subresource) = (&self.tables[target.table].resource, target.subresource);
+        self.faults.due(Subject { method: &request.method, resource, subresource, name: &target.name }, after_write)
     }
 }

@@ -1,7 +1,6 @@
 //! Random spec edits and foreign edits, with the server's own apply as the oracle. `INFORMER_FAULT_SEED` sets the seed.
 
 use super::*;
-use crate::harness::cluster;
 use informer_core::rng::Rng;
 
 /// Includes values that the server normalises, defaults or omits.
@@ -113,11 +112,11 @@ fn check(scene: &Scene, wanted: &[Value], step: &str) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn children_equal_an_unconditional_apply_and_a_new_object_after_any_edits() {
-    let Some(cluster) = cluster() else { return };
     let mut rng = Rng::new(std::env::var("INFORMER_FAULT_SEED").map_or(1, |seed| seed.parse().unwrap()));
     let (mut scene, edits, mut wanted, mut drifts) =
-        (Scene::new(&cluster, "children-oracle", "Map"), foreign_edits(), Vec::new(), 0);
+        (Scene::new("children-oracle", "Map"), foreign_edits(), Vec::new(), 0);
     for round in 0..60 {
         let mut step = format!("round {round}");
         if round % 3 == 0 {

@@ -1,7 +1,6 @@
 //! Ownership, pruning, the options of a child, and status.
 
 use super::*;
-use crate::harness::cluster;
 
 fn map(name: &str, value: &str, option: &str) -> Value {
     object("ConfigMap", name, json!({"data": {"v": value}, "option": option}))
@@ -17,9 +16,9 @@ fn assert_refused(result: Result<String, String>, cause: &str) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn another_owners_object_is_never_taken_even_on_a_stale_cache() {
-    let Some(cluster) = cluster() else { return };
-    let scene = Scene::new(&cluster, "children-owners", "Map");
+    let scene = Scene::new("children-owners", "Map");
     let other = owner(&scene.create(&map("other", "", "")));
     // The same field manager, which the server would let replace the owner.
     let theirs = |name: &str| {
@@ -41,9 +40,9 @@ fn another_owners_object_is_never_taken_even_on_a_stale_cache() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn adoption_is_explicit_and_removes_the_previous_authors_fields() {
-    let Some(cluster) = cluster() else { return };
-    let scene = Scene::new(&cluster, "children-adoption", "Map");
+    let scene = Scene::new("children-adoption", "Map");
     for (name, owners) in [("loose", Value::Null), ("legacy", owner(&scene.get("Map", "parent")))] {
         scene.create(&object(
             "ConfigMap",
@@ -61,9 +60,9 @@ fn adoption_is_explicit_and_removes_the_previous_authors_fields() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn pruning_spares_kept_and_foreign_children_and_create_only_is_not_overwritten() {
-    let Some(cluster) = cluster() else { return };
-    let scene = Scene::new(&cluster, "children-options", "Map");
+    let scene = Scene::new("children-options", "Map");
     let children = |password| [map("password", password, "create_only"), map("volume", "", "keep")];
     assert_eq!(scene.want(&children("first")).unwrap(), "PATCH PATCH");
     assert_eq!(scene.want(&children("second")).unwrap(), "");
@@ -81,9 +80,9 @@ fn pruning_spares_kept_and_foreign_children_and_create_only_is_not_overwritten()
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn stale_or_terminating_parent_neither_prunes_nor_creates() {
-    let Some(cluster) = cluster() else { return };
-    let scene = Scene::new(&cluster, "children-stale", "Map");
+    let scene = Scene::new("children-stale", "Map");
     scene.want(&[map("a", "", "")]).unwrap();
     scene.proxy.hold();
     scene.set_spec(json!({}));
@@ -102,9 +101,9 @@ fn stale_or_terminating_parent_neither_prunes_nor_creates() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn recreation_needs_the_option_and_a_valid_replacement() {
-    let Some(cluster) = cluster() else { return };
-    let scene = Scene::new(&cluster, "children-recreate", "Map");
+    let scene = Scene::new("children-recreate", "Map");
     let want = |label: &str, image: &str, option: &str| {
         let mut child =
             object("Deployment", "c", workload(label, json!({"containers": [{"name": "app", "image": image}]})));
@@ -121,10 +120,10 @@ fn recreation_needs_the_option_and_a_valid_replacement() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn set_status_keeps_other_writers_conditions_in_map_and_atomic_lists() {
-    let Some(cluster) = cluster() else { return };
     for kind in ["Map", "Atomic"] {
-        let mut scene = Scene::new(&cluster, &format!("status-{}", kind.to_lowercase()), kind);
+        let mut scene = Scene::new(&format!("status-{}", kind.to_lowercase()), kind);
         scene.proxy.hold();
         for (round, fields) in
             [json!({"a": 1, "b": {"x": 1, "y": 2}}), json!({"b": {"x": 1}}), json!({})].into_iter().enumerate()

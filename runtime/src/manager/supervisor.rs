@@ -1,0 +1,39 @@
+//! Tells the test kit whether a manager has started all of its controllers.
+
+use super::handle::Shared;
+use crate::factory::FactoryCore;
+use crate::factory::supervisor::Supervisor;
+use crate::sync::atomic::Ordering;
+use informer_core::time::Time;
+
+impl Supervisor for Shared {
+    fn pending(&self, since: Time) -> Option<String> {
+        if !self.hooks.synced.load(Ordering::Acquire) {
+            return Some("the manager has not started; call Manager::run on another thread or task".into());
+        }
+        let factory = self.factory.core();
+        // Shards and handlers run on standbys too.
+        if !factory.controllers().is_empty() {
+            if let Some(elector) = self.hooks.elector.get().filter(|elector| !elector.is_leader()) {
+                let cause = elector.last_error().or_else(|| Some(format!("{} holds it", elector.holder()?)));
+                let cause = cause.as_deref().unwrap_or("no response yet");
+                return Some(format!("the manager has not acquired the Lease {}: {cause}", elector.key()));
+            }
+            if !factory.is_fresh() {
+                return Some("the manager's caches are catching up".into());
+            }
+        }
+        let shards = self.shard_statuses.lock();
+        let shard = shards.iter().find(|it| !it.is_running && it.elsewhere_at.is_none_or(|at| at < since))?;
+        Some(format!("shard {} of {}: {}", shard.index, shard.group, shard.error.as_deref().unwrap_or(shard.state)))
+    }
+
+    fn is_sharded(&self) -> bool {
+        !self.shard_statuses.lock().is_empty()
+    }
+
+    fn for_each_shard(&self, visit: &mut dyn FnMut(&FactoryCore)) {
+        let shards = self.shards.lock().clone();
+        shards.iter().for_each(|shard| visit(shard.core()));
+    }
+}

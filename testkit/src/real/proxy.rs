@@ -1,0 +1,159 @@
+//! [`Proxy`]: applies fault rules to the requests of clients.
+//!
+//! Each connection has one thread that reads requests and one that serves them. So a client that disconnects is noticed
+//! during a delay or a watch.
+
+use super::gateway::{Gateway, Target, is_watch};
+use super::http::{header, read_request, respond};
+use super::lock;
+use informer_core::wire::query_pairs;
+use informer_sim::__private::{Effect, Rules, Subject, injected_status};
+use informer_sim::HttpRequest;
+use std::io::{self, BufReader};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread;
+
+pub(super) struct Proxy {
+    pub(super) address: SocketAddr,
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    gateway: Arc<Gateway>,
+    rules: Mutex<Rules>,
+    stopped: AtomicBool,
+}
+
+struct Connection<'a> {
+    client: &'a TcpStream,
+    requests: Receiver<HttpRequest>,
+    watch: &'a Mutex<Watch>,
+}
+
+/// The upstream socket of a connection's last watch.
+#[derive(Default)]
+struct Watch {
+    socket: Option<TcpStream>,
+    is_client_gone: bool,
+}
+
+impl Proxy {
+    pub(super) fn start(gateway: Arc<Gateway>) -> io::Result<Proxy> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let shared = Arc::new(Shared { gateway, rules: Mutex::default(), stopped: AtomicBool::new(false) });
+        let proxy = Proxy { address: listener.local_addr()?, shared: Arc::clone(&shared) };
+        thread::Builder::new().name("testkit-proxy".into()).spawn(move || {
+            for client in listener.incoming().take_while(|_| !shared.is_stopped()).flatten() {
+                let shared = Arc::clone(&shared);
+                thread::spawn(move || shared.serve(&client));
+            }
+        })?;
+        Ok(proxy)
+    }
+
+    pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
+        lock(&self.shared.rules)
+    }
+}
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        self.shared.stopped.store(true, Ordering::SeqCst);
+        // Wakes the thread that accepts.
+        _ = TcpStream::connect(self.address);
+    }
+}
+
+impl Shared {
+    fn is_stopped(&self) -> bool {
+        self.stopped.load(Ordering::SeqCst)
+    }
+
+    fn serve(&self, client: &TcpStream) {
+        _ = client.set_nodelay(true);
+        let ((sender, requests), watch) = (mpsc::sync_channel(0), &Mutex::<Watch>::default());
+        thread::scope(|scope| {
+            scope.spawn(move || {
+                let mut reader = BufReader::new(client);
+                while read_request(&mut reader).is_ok_and(|request| sender.send(request).is_ok()) {}
+                lock(watch).update(|watch| watch.is_client_gone = true);
+            });
+            let connection = Connection { client, requests, watch };
+            for request in connection.requests.iter().take_while(|_| !self.is_stopped()) {
+                if self.handle(&connection, &request).is_err()
+                    || header(&request.headers, "connection") == Some("close")
+                {
+                    break;
+                }
+            }
+            _ = client.shutdown(Shutdown::Both);
+        });
+    }
+
+    /// An error closes the connection.
+    fn handle(&self, connection: &Connection<'_>, request: &HttpRequest) -> io::Result<()> {
+        let target = Target::of(request);
+        let subject = target.as_ref().map(|Target { resource, key, subresource, .. }| Subject {
+            method: &request.method,
+            resource,
+            subresource,
+            name: key.name(),
+        });
+        match subject.and_then(|subject| lock(&self.rules).due(subject, false)) {
+            Some(Effect::Fail(code)) => {
+                let mut headers = vec![("content-type".into(), "application/json".into())];
+                headers.extend((code == 429).then(|| ("retry-after".into(), "1".into())));
+                return respond(connection.client, code, &headers, injected_status(code).as_bytes());
+            }
+            Some(Effect::Delay(delay)) => {
+                if connection.requests.recv_timeout(delay).err() != Some(RecvTimeoutError::Timeout) {
+                    return Err(io::ErrorKind::ConnectionAborted.into());
+                }
+            }
+            Some(Effect::LoseResponse { .. }) | None => {}
+        }
+
+        let at_risk = target.as_ref().zip(subject).filter(|(_, subject)| {
+            !matches!(subject.method, "GET" | "HEAD") && lock(&self.rules).may_lose_response(*subject)
+        });
+        let before = at_risk.filter(|_| request.method != "POST").map(|(target, _)| self.gateway.metadata(target));
+        let mut response = self.gateway.forward(request)?;
+        if let Some((target, subject)) = at_risk.filter(|_| response.status < 300)
+            && before.map_or_else(|| is_stored(request, target), |before| before != self.gateway.metadata(target))
+            && lock(&self.rules).due(subject, true).is_some()
+        {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+
+        let (status, headers) = (response.status, std::mem::take(&mut response.headers));
+        if status == 403 {
+            let body = response.bytes()?;
+            self.gateway.note_denial(&body);
+            return respond(connection.client, status, &headers, &*body);
+        }
+        if is_watch(request) {
+            let socket = response.make_interruptible()?;
+            lock(connection.watch).update(|watch| watch.socket = Some(socket));
+        }
+        respond(connection.client, status, &headers, response)
+    }
+}
+
+impl Watch {
+    fn update(&mut self, change: impl FnOnce(&mut Watch)) {
+        change(self);
+        if let Some(socket) = self.socket.take_if(|_| self.is_client_gone) {
+            _ = socket.shutdown(Shutdown::Both);
+        }
+    }
+}
+
+/// True if a successful POST has changed something. Reviews and token requests store nothing.
+fn is_stored(request: &HttpRequest, target: &Target) -> bool {
+    !query_pairs(&request.query).any(|(name, _)| name == "dryRun")
+        && !matches!(&*target.resource.group, "authentication.k8s.io" | "authorization.k8s.io")
+        && target.subresource != "token"
+}

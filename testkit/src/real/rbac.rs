@@ -1,0 +1,96 @@
+//! ServiceAccount tokens, and the requests that RBAC denies.
+
+use super::gateway::Gateway;
+use super::{Real, poll};
+use crate::error::Error;
+use crate::objects::{key, path, text};
+use informer_core::Resource;
+use informer_runtime::config::Secret;
+use serde_json::{Value, json};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+const SERVICE_ACCOUNTS: Resource = Resource::namespaced("", "v1", "serviceaccounts", "ServiceAccount");
+
+/// Longer than any test.
+const TOKEN_SECONDS: u64 = 7 * 24 * 3_600;
+
+const MAX_DENIALS: usize = 100;
+
+/// The start of the names of the objects that [`Real::await_rbac`] creates.
+pub(super) const MARKER: &str = "informer-testkit-marker-";
+
+#[derive(Clone, Debug)]
+pub(crate) struct Identity {
+    pub(super) token: Secret,
+    pub(super) namespace: String,
+}
+
+impl Real {
+    pub(crate) fn service_account(&self, name: &str) -> Result<Identity, Error> {
+        let key = key(&SERVICE_ACCOUNTS, name);
+        let request = json!({"spec": {"expirationSeconds": TOKEN_SECONDS}});
+        let response = self.gateway.send_json("POST", &format!("{}/token", path(&SERVICE_ACCOUNTS, &key)), &request)?;
+        self.tokens.fetch_add(1, Ordering::SeqCst);
+        self.await_rbac()?;
+        Ok(Identity { token: text(&response, "/status/token").into(), namespace: key.namespace().into() })
+    }
+
+    /// Waits until the authorizer has seen every earlier change. It has one cache for each of the four RBAC kinds, so this
+    /// creates one more object of each, waits until they grant access, and deletes them.
+    pub(super) fn await_rbac(&self) -> Result<(), Error> {
+        static MARKERS: AtomicU64 = AtomicU64::new(0);
+        if self.tokens.load(Ordering::SeqCst) == 0 || !self.gateway.record().rbac_changed {
+            return Ok(());
+        }
+        for (kind, scope) in [("Role", "/namespaces/kube-system"), ("ClusterRole", "")] {
+            let name = format!("{MARKER}{}", MARKERS.fetch_add(1, Ordering::Relaxed));
+            let roles = format!("/apis/rbac.authorization.k8s.io/v1{scope}/{}", kind.to_lowercase());
+            let rules = json!([{"apiGroups": [""], "resources": [name], "verbs": ["get"]}]);
+            let (role, subjects) = (json!({"kind": kind, "name": name}), json!([{"kind": "User", "name": name}]));
+            let markers = [
+                (format!("{roles}s"), json!({"metadata": {"name": name}, "rules": rules})),
+                (
+                    format!("{roles}bindings"),
+                    json!({"metadata": {"name": name}, "roleRef": role, "subjects": subjects}),
+                ),
+            ];
+            markers.iter().try_for_each(|(path, body)| self.gateway.send_json("POST", path, body).map(drop))?;
+            let access = json!({"namespace": "kube-system", "resource": name, "verb": "get"});
+            let review = json!({"spec": {"user": name, "resourceAttributes": access}});
+            poll("the RBAC rules are in effect", || {
+                let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+                Ok((self.gateway.send_json("POST", path, &review)?["status"]["allowed"] == true).then_some(()))
+            })?;
+            for (path, _) in markers.iter().rev() {
+                self.gateway.send_json("DELETE", &format!("{path}/{name}"), &json!({}))?;
+            }
+        }
+        let mut record = self.gateway.record();
+        record.rbac_changed = false;
+        record.denied.clear();
+        Ok(())
+    }
+}
+
+impl Gateway {
+    /// Records a 403 response if it comes from RBAC, and not from admission or a quota.
+    pub(super) fn note_denial(&self, body: &[u8]) {
+        let status: Value = serde_json::from_slice(body).unwrap_or_default();
+        let (message, mut record) = (text(&status, "/message"), self.record());
+        let is_rbac = message.contains("\" cannot ") || message.contains("attempting to grant RBAC permissions");
+        if is_rbac && record.denied.len() < MAX_DENIALS {
+            record.denied.insert(format!("403 Forbidden: {message}"));
+        }
+    }
+
+    /// The denied requests since the last call, or since the last change to the rules.
+    pub(crate) fn take_denials(&self) -> Vec<String> {
+        std::mem::take(&mut self.record().denied).into_iter().collect()
+    }
+
+    pub(crate) fn take_lease_denial(&self) -> Option<String> {
+        let mut record = self.record();
+        let denial = record.denied.iter().find(|it| it.contains("resource \"leases\""))?.clone();
+        record.denied.take(&denial)
+    }
+}

@@ -14,7 +14,7 @@ use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -98,9 +98,8 @@ impl Cluster {
 
     fn simulate(seed: u64) -> Result<Cluster, Error> {
         let first_version = 1 + seed * 1_000;
-        let wall_clock = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let mut server = Server::new(informer_sim::Config { seed, first_version, wall_clock, ..Default::default() });
-        server.register_common();
+        let mut server =
+            informer_sim::__private::new_cluster(informer_sim::Config { seed, first_version, ..Default::default() });
         server.enable_garbage_collection();
         let served = Served::start(server, (Ipv4Addr::LOCALHOST, 0).into());
         let served = served.map_err(|error| Error::setup("cannot start the simulator", error))?;

@@ -92,17 +92,18 @@ fn deletions_that_need_garbage_collection_fail() {
     family("a", &[]);
     assert_fails(cluster.delete("configmaps", "a"), "default/a-child stays after its owner was deleted");
     family("b", &[]);
-    maps.delete(&Key::new("default", "b"), DeleteOptions::default()).unwrap();
+    _ = maps.delete(&Key::new("default", "b"), DeleteOptions::default()).unwrap();
     assert_fails(
         cluster.wait_idle(&factory),
         "default/b-child stays after its owner was deleted: a real test server has no garbage",
     );
     family("c", &[]);
-    maps.delete(
-        &Key::new("default", "c"),
-        DeleteOptions::default().with_propagation_policy(PropagationPolicy::Foreground),
-    )
-    .unwrap();
+    _ = maps
+        .delete(
+            &Key::new("default", "c"),
+            DeleteOptions::default().with_propagation_policy(PropagationPolicy::Foreground),
+        )
+        .unwrap();
     assert_fails(cluster.wait_idle(&factory), "default/c stays, because it was deleted with foreground");
     cluster.apply(&map("a", json!({"namespace": "web"}))).unwrap();
     assert_fails(cluster.delete("namespaces", "web"), "web stays Terminating");

@@ -138,7 +138,7 @@ fn async_controllers_can_be_explored() {
 
 fn wait_idle_delivers_every_event_to_filtered_informers(cluster: Cluster) {
     let factory: Factory = cluster.factory().unwrap();
-    let spec = || InformerSpec::<ConfigMap>::new().labels("tier=web".parse().unwrap());
+    let spec = || InformerSpec::<ConfigMap>::new().labels(&"tier=web".parse().unwrap());
     let (several, _namespaces) = factory.multi_namespace(spec(), ["default", "quiet"]).unwrap();
     let logs = [factory.informer_with(spec()), several].map(|informer| {
         let (sender, log) = mpsc::channel();

@@ -228,7 +228,9 @@ impl<'a> Wait<'a> {
             return Err(Error::Setup("the factory has stopped".into()));
         }
         if self.since.elapsed() >= self.cluster.timeout {
-            return Err(Error::Timeout(why.into()));
+            let informers = testing::with_shards(self.factory, |factory| factory.health().informers);
+            let failure = informers.into_iter().find_map(|informer| informer.failure);
+            return Err(Error::Timeout(failure.map_or(why.into(), |failure| format!("{why}; {failure}"))));
         }
         std::thread::sleep(BETWEEN_CHECKS);
         Ok(())

@@ -16,7 +16,6 @@ mod resources;
 
 pub(crate) use rbac::Identity;
 
-use crate::cluster::DEFAULT_TIMEOUT;
 use crate::error::Error;
 use crate::objects::{Objects, Refusal, items, key_of, path};
 use gateway::Gateway;
@@ -32,6 +31,9 @@ use std::fmt;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+/// How long a server may take to start or to act on a change. A start takes over a minute on an overloaded machine.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(crate) struct Real {
     proxy: Proxy,
@@ -147,7 +149,7 @@ fn poll<T>(what: &str, mut check: impl FnMut() -> Result<Option<T>, Error>) -> R
     loop {
         match check()? {
             Some(value) => return Ok(value),
-            None if since.elapsed() >= DEFAULT_TIMEOUT => return Err(Error::Timeout(format!("waiting until {what}"))),
+            None if since.elapsed() >= SERVER_TIMEOUT => return Err(Error::Timeout(format!("waiting until {what}"))),
             None => std::thread::sleep(Duration::from_millis(20)),
         }
     }

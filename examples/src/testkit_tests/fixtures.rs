@@ -49,6 +49,8 @@ fn large_files_are_applied(cluster: Cluster) {
     let map = |at| format!("---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: map-{at}}}\n");
     cluster.apply(&(0..2_000).map(map).collect::<String>()).unwrap();
     assert_eq!(names(&cluster, "configmaps").len(), 2_000);
+    let error = cluster.apply(&format!("{}data: {{a: {}}}", map(0), "x".repeat(8 << 20))).unwrap_err();
+    assert!(error.to_string().contains("too large: limit is 3145728"), "{error}");
 }
 
 fn objects_are_read_and_written(cluster: Cluster) {

@@ -119,7 +119,7 @@ fn mask(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|name, _| {
-                !["resourceVersion", "generation", "observedGeneration", "managedFields"].contains(&&**name)
+                !["uid", "resourceVersion", "generation", "observedGeneration", "managedFields"].contains(&&**name)
             });
             fields.values_mut().for_each(mask);
         }

@@ -15,6 +15,9 @@ use std::sync::{Mutex, MutexGuard};
 /// Asks for a list without specs and data.
 pub(super) const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
+/// kube-apiserver's limit. It may close the connection on a larger request before its response can be read.
+const MAX_BODY: usize = 3 << 20;
+
 pub(crate) struct Gateway {
     upstream: Upstream,
     /// The administrator's.
@@ -141,6 +144,9 @@ impl Gateway {
 
     /// Sends a request, as the administrator unless it has credentials. A body that is not JSON gives null.
     pub(super) fn call(&self, mut request: HttpRequest) -> Result<Value, Refusal> {
+        if request.body.len() > MAX_BODY {
+            return Err(Refusal { code: 413, message: format!("Request entity too large: limit is {MAX_BODY}") });
+        }
         let defaults = [("authorization", &*format!("Bearer {}", self.token)), ("content-type", "application/json")];
         for (name, value) in defaults.into_iter().chain([("user-agent", "testkit")]) {
             if header(&request.headers, name).is_none() {

@@ -1,7 +1,6 @@
 //! Blocking HTTP/1.1 for the proxy. Headers and bodies pass unchanged, so protobuf and gzip need no support.
 
-use super::lock;
-use crate::cluster::DEFAULT_TIMEOUT;
+use super::{SERVER_TIMEOUT, lock};
 use informer_sim::HttpRequest;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -74,7 +73,7 @@ impl Upstream {
         drop(idle);
         let socket = TcpStream::connect(self.address)?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(DEFAULT_TIMEOUT))?;
+        socket.set_read_timeout(Some(SERVER_TIMEOUT))?;
         let session = ClientConnection::new(Arc::clone(&self.tls), self.address.ip().into());
         Ok(BufReader::new(StreamOwned::new(session.map_err(io::Error::other)?, socket)))
     }

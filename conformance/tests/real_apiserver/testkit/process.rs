@@ -49,13 +49,13 @@ fn no_process_or_file_outlives_a_test() {
         let mut command = child("no_process_or_file_outlives_a_test", role, folder);
         command.env("INFORMER_TEST_SERVER", "real").process_group(0).stdin(Stdio::piped()).stdout(Stdio::null());
         let mut test = command.spawn().unwrap();
-        eventually("the servers run", || {
+        let runs = |name: &str| processes_in(folder).iter().any(|it| it == name);
+        let is_ready = || folder.join("started").exists() || role == "kill during the start";
+        // The child has its own timeout.
+        while !(is_ready() && runs("etcd") && runs("kube-apiserver")) {
             assert!(test.try_wait().unwrap().is_none(), "the child has failed");
-            let running = processes_in(folder);
-            let is_ready = folder.join("started").exists() || role == "kill during the start";
-            let all_run = ["sh", "etcd", "kube-apiserver"].iter().all(|name| running.iter().any(|it| it == name));
-            (is_ready && all_run).then_some(()).ok_or(running.join(" "))
-        });
+            std::thread::sleep(std::time::Duration::from_millis(50));
+        }
         if role.starts_with("kill") {
             let kill = Command::new("/bin/sh").args(["-c", &format!("kill -s KILL -- -{}", test.id())]).status();
             assert!(kill.unwrap().success());

@@ -2,12 +2,12 @@
 //!
 //! ```text
 //! peers/apiserver/build
-//! INFORMER_REAL_APISERVER=1 cargo test -p informer-conformance --test real_apiserver -- --nocapture --test-threads 1
+//! export KUBEBUILDER_ASSETS=$(peers/apiserver/build --where | cut -d' ' -f2-)
+//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --test-threads 1
 //! ```
 //!
-//! Where they are not built each test says so and passes, unless `INFORMER_REAL_APISERVER=1` says that they must be.
-//! `INFORMER_SLOW=1` adds the tests that take half a minute or minutes each; `INFORMER_FAULT_SEED=N` chooses another
-//! random schedule of network faults.
+//! The tests that need the server are ignored by default, and fail if they are run without it. Those named `slow_…` take
+//! half a minute or more each. `INFORMER_FAULT_SEED=N` chooses another random schedule of network faults.
 #![cfg(unix)]
 
 #[path = "real_apiserver/certificate.rs"]

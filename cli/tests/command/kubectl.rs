@@ -71,12 +71,11 @@ impl Drop for Kubectl {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn kubectl_works_against_serve() {
     let named = std::env::var_os("KUBECTL");
-    if named.is_none() && Command::new("kubectl").args(["version", "--client"]).output().is_err() {
-        println!("skipped: no kubectl in PATH, and KUBECTL is not set");
-        return;
-    }
+    let is_found = named.is_some() || Command::new("kubectl").args(["version", "--client"]).output().is_ok();
+    assert!(is_found, "kubectl is not in PATH, and KUBECTL is not set");
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("kubectl-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     let config = folder.join("config");

@@ -1,6 +1,6 @@
 //! The server comes back with another certificate.
 
-use crate::harness::{Cluster, cluster, eventually, is_slow_wanted};
+use crate::harness::{Cluster, cluster, eventually};
 use crate::network::quick;
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
@@ -38,8 +38,9 @@ fn refused(cluster: &Cluster, watchers: &[Watcher<ConfigMap>], certificate: &str
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_is_replaced() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("rotated");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     maps.create("a");
@@ -87,11 +88,9 @@ fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_
 }
 
 #[test]
-fn a_certificate_for_another_host_is_never_connected_to() {
-    if !is_slow_wanted("a certificate for another host") {
-        return;
-    }
-    let Some(cluster) = cluster() else { return };
+#[ignore = "needs a real API server, and is slow"]
+fn slow_a_certificate_for_another_host_is_never_connected_to() {
+    let cluster = cluster();
     let namespace = cluster.namespace("elsewhere");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     maps.create("a");

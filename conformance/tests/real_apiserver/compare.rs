@@ -672,8 +672,9 @@ fn differing(place: &str, real: Option<&Value>, simulated: Option<&Value>, out: 
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn the_simulated_server_answers_as_the_real_one_does() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     cluster.namespace("compare");
     let mut server = Server::new(informer_sim::Config::default());
     server.register_common();

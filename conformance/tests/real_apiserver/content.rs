@@ -72,8 +72,9 @@ fn definition(color: &Value) -> String {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn new_default_reaches_the_cache_by_relist_and_after_preload() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (admin, path) = (cluster.admin(), GADGETS.path(Some(&cluster.namespace(NAMESPACE))));
     admin.must("POST", DEFINITIONS, &definition(&json!({"type": "string"})));
     for (name, spec) in [("unset", json!({})), ("set", json!({"color": "<grün> & \"red\""}))] {
@@ -104,8 +105,9 @@ fn new_default_reaches_the_cache_by_relist_and_after_preload() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn state_saved_in_another_api_version_is_never_served_after_sync() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let [v1, v2] = ["v1", "v2"].map(|version| {
         Resource::namespaced("autoscaling", version, "horizontalpodautoscalers", "HorizontalPodAutoscaler")
     });

@@ -84,8 +84,9 @@ fn writers(config: &Config) -> impl Fn() -> Vec<Result<ConfigMap, Error>> + use<
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn informers_and_writers_survive_expiring_tokens_and_a_failing_plugin_behind_a_proxy() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     cluster.namespace(NAMESPACE);
     let folder = tempfile::tempdir().unwrap();
     let file = |name| folder.path().join(name);

@@ -7,8 +7,9 @@ use informer_core::Object;
 use informer_runtime::informer::InformerSpec;
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_definition_that_goes_takes_its_objects_along_and_comes_back_with_others() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("definition");
     define_widgets(&cluster);
     let mut widgets = Collection::new(&cluster, &Widget::resource(), &namespace, widget_template());

@@ -474,8 +474,9 @@ fn plays_the_table(config: Config) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn the_real_server_does_what_its_answer_to_a_deletion_is_taken_for() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     cluster.namespace(NAMESPACE);
     plays_the_table(cluster.config("admin"));
 }

@@ -7,8 +7,9 @@ use informer_runtime::api::adapter::imports::DiscoveryRequests;
 use std::collections::BTreeMap;
 
 #[test]
+#[ignore = "needs a real API server"]
 fn every_watchable_name_resolves_and_syncs() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     define_widgets(&cluster);
     let client = Client::connect(cluster.config("admin")).unwrap();
     let discovery = eventually("both forms of discovery agree, and list widgets", || {

@@ -181,15 +181,17 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn failover_to_a_leader_with_late_watches_rolls_nothing_back() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     assert_eq!(trial(&cluster, false, true), [""; 0]);
     assert_eq!(trial(&cluster, false, false)[..3], ["recreated", "image", "setting"]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn failover_of_a_shard_with_late_watches_rolls_nothing_back() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     assert_eq!(trial(&cluster, true, true), [""; 0]);
     assert_eq!(trial(&cluster, true, false), ["setting", "duplicate"]);
 }
@@ -210,8 +212,9 @@ fn pods_behind_a_proxy(cluster: &Cluster, namespace: &str, tuning: Tuning) -> (L
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn catch_up_of_a_large_quiet_cache_needs_no_list() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let mut tuning = Tuning::default();
     tuning.catch_up_relist_bytes = 0;
     let (proxy, factory, pods) = pods_behind_a_proxy(&cluster, "catch-up", tuning);
@@ -222,8 +225,9 @@ fn catch_up_of_a_large_quiet_cache_needs_no_list() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn read_own_writes_sees_an_eviction_and_a_collection_delete() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (proxy, _factory, pods) = pods_behind_a_proxy(&cluster, "own-eviction", Tuning::default());
     proxy.hold();
     let (sender, seen) = std::sync::mpsc::channel();
@@ -242,8 +246,9 @@ fn read_own_writes_sees_an_eviction_and_a_collection_delete() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn annotating_a_dead_holders_lease_does_not_prevent_takeover() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (admin, namespace) = (cluster.admin(), cluster.namespace("annotated-lease"));
     let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
     let names = ["lock", "lock-key-1-shard-0", "lock-key-1-member-0"];

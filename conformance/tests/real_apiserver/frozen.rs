@@ -19,8 +19,9 @@ fn noise(rng: &mut Rng) -> String {
 
 /// Three pairs of informers: on a watch, in the middle of a list, and in the middle of a streaming list.
 #[test]
+#[ignore = "needs a real API server"]
 fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_repeat() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("frozen-inside");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     let mut rng = Rng::new(1);

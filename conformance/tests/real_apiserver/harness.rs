@@ -1,6 +1,8 @@
 //! [`Cluster`]: one etcd and kube-apiserver for all tests of this process; they take turns.
 //!
 //! The servers end with the process (`--owner`). Their folder stays until the next run, for a look at the logs.
+//!
+//! Unlike `informer_testkit::Cluster::real`, these can be restarted and restored, and have HTTP/2 and client certificates.
 
 use crate::http::Endpoint;
 use crate::proxy::Proxy;
@@ -16,40 +18,18 @@ use std::time::{Duration, Instant};
 /// How long anything here may take that is bound to happen. Generous: no test passes or fails by speed.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Exit code of the scripts where something they need is not on this machine.
-const NOT_HERE: i32 = 3;
-
 /// The servers of one folder.
 pub(crate) struct Cluster {
     dir: PathBuf,
 }
 
-/// The cluster, for one test at a time, with its server up; `None`, and a line about it, where there is none.
-pub(crate) fn cluster() -> Option<MutexGuard<'static, Cluster>> {
-    static CLUSTER: OnceLock<Option<Mutex<Cluster>>> = OnceLock::new();
-    let shared = CLUSTER.get_or_init(|| Cluster::start().map(Mutex::new)).as_ref();
-    let Some(shared) = shared else {
-        println!("skipped: no real kube-apiserver here (peers/apiserver/build makes one)");
-        return None;
-    };
+/// The cluster, for one test at a time, with its server up. Panics if the server is not built.
+pub(crate) fn cluster() -> MutexGuard<'static, Cluster> {
+    static CLUSTER: OnceLock<Mutex<Cluster>> = OnceLock::new();
     // A test that failed may have left it down; what it asserted does not matter to this one.
-    let cluster = shared.lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster = CLUSTER.get_or_init(|| Mutex::new(Cluster::start())).lock().unwrap_or_else(PoisonError::into_inner);
     cluster.heal();
-    Some(cluster)
-}
-
-/// True where a missing server is a failure, and slow tests are wanted.
-pub(crate) fn is_required() -> bool {
-    std::env::var("INFORMER_REAL_APISERVER").is_ok_and(|value| value == "1")
-}
-
-/// True where slow tests are wanted, too; says what is skipped where they are not.
-pub(crate) fn is_slow_wanted(what: &str) -> bool {
-    let wanted = std::env::var("INFORMER_SLOW").is_ok_and(|value| value == "1");
-    if !wanted {
-        println!("skipped: {what} is slow, and only INFORMER_SLOW=1 asks for it");
-    }
-    wanted
+    cluster
 }
 
 fn scripts() -> PathBuf {
@@ -57,26 +37,12 @@ fn scripts() -> PathBuf {
 }
 
 impl Cluster {
-    fn start() -> Option<Self> {
-        let required = is_required();
-        let absent = |why: &str| {
-            assert!(!required, "INFORMER_REAL_APISERVER=1, but there is no real kube-apiserver: {why}");
-            None
-        };
-        match Command::new(scripts().join("build")).arg("--where").output() {
-            Err(error) => return absent(&error.to_string()),
-            Ok(output) if !output.status.success() => return absent(&String::from_utf8_lossy(&output.stderr)),
-            Ok(_) => {}
-        }
+    fn start() -> Self {
         let base = Path::new(env!("CARGO_TARGET_TMPDIR"));
         remove_old(base);
         let cluster = Cluster { dir: base.join(format!("real-apiserver-{}", id())) };
-        let output = cluster.run("start", &["--owner", &id().to_string()]);
-        match output.status.code() {
-            Some(0) => Some(cluster),
-            Some(NOT_HERE) => absent(&String::from_utf8_lossy(&output.stderr)),
-            _ => panic!("the real kube-apiserver does not start: {}", String::from_utf8_lossy(&output.stderr)),
-        }
+        cluster.must("start", &["--owner", &id().to_string()]);
+        cluster
     }
 
     fn run(&self, command: &str, arguments: &[&str]) -> Output {

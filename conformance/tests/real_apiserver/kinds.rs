@@ -79,8 +79,9 @@ fn agree(server: &Endpoint, informers: &[InformerHandle<DynamicObject>]) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn thirty_kinds_sync_at_once_on_tokio_and_leave_nothing_behind() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let before = held();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async {
@@ -99,8 +100,9 @@ fn thirty_kinds_sync_at_once_on_tokio_and_leave_nothing_behind() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn thirty_kinds_sync_at_once_on_threads_and_leave_nothing_behind() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let before = held();
     let client = informer_blocking::Client::connect(cluster.config("admin")).unwrap();
     let factory = informer_blocking::Factory::new(client);

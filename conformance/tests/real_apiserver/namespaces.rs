@@ -84,8 +84,9 @@ impl Operator {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn two_hundred_namespaces_with_one_forbidden() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let role = json!({
         "metadata": {"name": "tenant-reader"},
         "rules": [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list", "watch"]}],

@@ -1,6 +1,6 @@
 //! A network that refuses, resets, closes, stalls, drips, holds back and cuts, under changes all the time.
 
-use crate::harness::{cluster, eventually, is_slow_wanted};
+use crate::harness::{cluster, eventually};
 use crate::proxy::{Network, Proxy};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
@@ -103,7 +103,7 @@ fn schedule(rng: &mut Rng) -> Vec<Network> {
 }
 
 fn survives(namespace: &str, seed: u64, rounds: usize) {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     println!("INFORMER_FAULT_SEED={seed}");
     let namespace = cluster.namespace(namespace);
     let mut rng = Rng::new(seed);
@@ -178,26 +178,24 @@ fn settle(proxy: &Proxy, watchers: &[Watcher<ConfigMap>], churn: &Churn, cluster
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn whatever_the_network_does_the_view_is_right_once_it_is_good_again() {
     let seed = std::env::var("INFORMER_FAULT_SEED").ok().map_or(1, |seed| seed.parse().expect("INFORMER_FAULT_SEED"));
     survives("network", seed, 1);
 }
 
 #[test]
-fn many_schedules_of_network_faults_end_well() {
-    if is_slow_wanted("many schedules of network faults") {
-        for seed in 2..12 {
-            survives(&format!("network-{seed}"), seed, 2);
-        }
+#[ignore = "needs a real API server, and is slow"]
+fn slow_many_schedules_of_network_faults_end_well() {
+    for seed in 2..12 {
+        survives(&format!("network-{seed}"), seed, 2);
     }
 }
 
 #[test]
-fn a_network_that_cuts_every_connection_after_a_second_for_a_minute_loses_nothing() {
-    if !is_slow_wanted("a minute of cut connections") {
-        return;
-    }
-    let Some(cluster) = cluster() else { return };
+#[ignore = "needs a real API server, and is slow"]
+fn slow_a_network_that_cuts_every_connection_after_a_second_for_a_minute_loses_nothing() {
+    let cluster = cluster();
     let namespace = cluster.namespace("cut");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     let mut churn = Churn { maps, alive: BTreeSet::new(), rng: Rng::new(1), changes: 0 };
@@ -215,11 +213,9 @@ fn a_network_that_cuts_every_connection_after_a_second_for_a_minute_loses_nothin
 }
 
 #[test]
-fn a_connection_that_dies_without_a_word_is_found_with_the_default_deadlines() {
-    if !is_slow_wanted("a half-open connection with the default deadlines") {
-        return;
-    }
-    let Some(cluster) = cluster() else { return };
+#[ignore = "needs a real API server, and is slow"]
+fn slow_a_connection_that_dies_without_a_word_is_found_with_the_default_deadlines() {
+    let cluster = cluster();
     let namespace = cluster.namespace("half-open");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     let mut churn = Churn { maps, alive: BTreeSet::new(), rng: Rng::new(1), changes: 0 };

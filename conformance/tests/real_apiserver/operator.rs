@@ -20,8 +20,13 @@ use std::time::{Duration, Instant};
 use std::{env, fs};
 
 #[test]
+#[ignore = "needs a real API server"]
 fn operator_converges_through_kills_a_pause_and_a_server_restart() {
-    let Some(cluster) = cluster() else { return };
+    // `Program::command` starts a replica by running this test in a child process.
+    if let [Ok(identity), Ok(kubeconfig)] = ["REPLICA_IDENTITY", "REPLICA_KUBECONFIG"].map(env::var) {
+        return replica::run(identity, kubeconfig);
+    }
+    let cluster = cluster();
     let number = |name, default: usize| env::var(name).map_or(default, |value| value.parse().expect(name));
     let (count, mut rng) = (number("INFORMER_OPERATOR_APPS", 40), Rng::new(number("INFORMER_FAULT_SEED", 1) as u64));
     let (mut apps, kubeconfig) = install(&cluster, "operator-faults");
@@ -75,9 +80,10 @@ fn operator_converges_through_kills_a_pause_and_a_server_restart() {
 }
 
 #[test]
+#[ignore = "needs a real API server and Go"]
 fn client_go_and_the_manager_share_a_lease_and_never_lead_together() {
-    let Some(cluster) = cluster() else { return };
-    let Some(candidate) = build_candidate() else { return println!("skipped: Go is not installed") };
+    let cluster = cluster();
+    let candidate = build_candidate();
     let (_, kubeconfig) = install(&cluster, "operator-client-go");
     let mut fleet =
         Fleet::new(&cluster, "operator-client-go", &kubeconfig, [Program::Threads, Program::ClientGo(candidate)]);
@@ -146,11 +152,11 @@ fn writes(cluster: &Cluster) -> u64 {
         .sum()
 }
 
-fn build_candidate() -> Option<PathBuf> {
+fn build_candidate() -> PathBuf {
     let binary = Path::new(env!("CARGO_TARGET_TMPDIR")).join("client-go-candidate");
     let mut go = Command::new("go");
     go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../peers/client-go")).env("CGO_ENABLED", "0");
     go.args(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o"]).arg(&binary).arg("./cmd/candidate");
-    assert!(go.status().ok()?.success(), "the client-go candidate does not build");
-    Some(binary)
+    assert!(go.status().expect("Go is not in PATH").success(), "the client-go candidate does not build");
+    binary
 }

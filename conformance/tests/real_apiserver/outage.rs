@@ -17,8 +17,9 @@ const BOUND: Duration = Duration::from_secs(6);
 const MARGIN: Duration = Duration::from_secs(2);
 
 #[test]
+#[ignore = "needs a real API server"]
 fn an_outage_is_over_for_us_six_seconds_after_it_is_over_for_the_server() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("outage");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     maps.create("a");

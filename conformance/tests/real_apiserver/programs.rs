@@ -1,6 +1,6 @@
-//! The programs of this repository, as processes, against the real server. Built on the way, so only where it is required.
+//! The programs of this repository, as processes, against the real server. The tests build them.
 
-use crate::harness::{Cluster, PATIENCE, cluster, eventually, is_required};
+use crate::harness::{PATIENCE, cluster, eventually};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, list};
 use serde_json::{Value, json};
@@ -12,15 +12,6 @@ use std::time::{Duration, Instant};
 
 /// A program that takes longer than this hangs.
 const PROGRAM_PATIENCE: Duration = Duration::from_secs(600);
-
-fn required_cluster() -> Option<std::sync::MutexGuard<'static, Cluster>> {
-    let cluster = cluster()?;
-    if is_required() {
-        return Some(cluster);
-    }
-    println!("skipped: builds programs, which only INFORMER_REAL_APISERVER=1 asks for");
-    None
-}
 
 /// The command or an example, from the same build as this test.
 fn program(path: &str, arguments: &[&str]) -> Command {
@@ -59,7 +50,7 @@ fn runs_twice(controller: &str) {
 
 /// Runs the example twice: the second run must not trip over what the first one left.
 fn prints_twice(example: &str, success: &str) {
-    let Some(cluster) = required_cluster() else { return };
+    let cluster = cluster();
     let kubeconfig = cluster.kubeconfig("admin");
     let kubeconfig = kubeconfig.to_str().expect("the path is text");
     for run in 1..=2 {
@@ -86,16 +77,19 @@ fn collect(child: &mut Child) -> Arc<Mutex<Vec<String>>> {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn the_controller_on_tokio_does_its_job_twice() {
     runs_twice("controller_tokio");
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn the_controller_on_threads_does_its_job_twice() {
     runs_twice("controller_threads");
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn operator_demos_pass_twice() {
     for example in ["operator", "operator_threads"] {
         prints_twice(example, "every check passed");
@@ -104,7 +98,7 @@ fn operator_demos_pass_twice() {
 
 /// `informer watch`, stopped by SIGTERM after some changes.
 fn watches(runtime: &str) {
-    let Some(cluster) = required_cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace(&format!("cli-{runtime}"));
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     for name in ["a", "b", "c"] {
@@ -150,21 +144,25 @@ fn watches(runtime: &str) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn the_command_watches_on_tokio_until_it_is_ended() {
     watches("tokio");
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn the_command_watches_on_threads_until_it_is_ended() {
     watches("blocking");
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn controller_on_async_std_runs_twice() {
     runs_twice("controller_async_std");
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn watch_command_runs_on_smol() {
     watches("smol");
 }

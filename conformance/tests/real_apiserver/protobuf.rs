@@ -107,8 +107,9 @@ fn by_key<T>(lister: &Lister<T>, value: impl Fn(&T) -> Value) -> BTreeMap<String
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn sparse_objects_of_all_kinds_equal_their_json() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (admin, namespace) = (cluster.admin(), cluster.namespace("protobuf"));
     let factories = [ListStrategy::Paged, ListStrategy::Streaming]
         .map(|strategy| factory(&cluster, InformerDefaults::new().strategy(strategy)));
@@ -152,8 +153,9 @@ fn sparse_objects_of_all_kinds_equal_their_json() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn compact_pods_work_with_indexes_controllers_and_saved_state() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (admin, namespace) = (cluster.admin(), cluster.namespace("compact"));
     let (path, key) = (Pod::resource().path(Some(&namespace)), Key::new(&namespace, "a"));
     let spec = || InformerSpec::<Compact<Pod>>::new().namespace(&namespace).without_managed_fields();
@@ -206,8 +208,9 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn custom_resources_work_compact_and_metadata_only() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (admin, parts) = (cluster.admin(), Resource::cluster("forms.example.com", "v1", "parts", "Part"));
     let definition = json!({"metadata": {"name": "parts.forms.example.com"}, "spec": {
         "group": parts.group, "scope": "Cluster", "names": {"plural": "parts", "kind": "Part"},

@@ -13,8 +13,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 #[test]
+#[ignore = "needs a real API server"]
 fn restarts_behind_a_proxy_do_not_grow_the_backoff() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("recovery");
     define_widgets(&cluster);
     let widgets = Collection::new(&cluster, &Widget::resource(), &namespace, widget_template());
@@ -42,8 +43,9 @@ fn restarts_behind_a_proxy_do_not_grow_the_backoff() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn events_are_relisted_in_pages() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("uncached");
     let resource = Resource::namespaced("", "v1", "events", "Event");
     let template = json!({"metadata": {}, "involvedObject": {"namespace": namespace}});
@@ -78,18 +80,16 @@ fn events_are_relisted_in_pages() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn component_statuses_are_polled() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     // For this list the server contacts the scheduler and the controller manager on fixed ports. Reserving the ports
     // keeps it away from other programs on this machine.
     let reserved = [10257, 10259].map(|port| {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
         socket.bind(&SocketAddr::from(([127, 0, 0, 1], port)).into()).map(|()| socket)
     });
-    if reserved.iter().any(Result::is_err) {
-        println!("skipped: port 10257 or 10259 is in use");
-        return;
-    }
+    assert!(reserved.iter().all(Result::is_ok), "this test needs the ports 10257 and 10259 to be free");
     let resource = Resource::cluster("", "v1", "componentstatuses", "ComponentStatus");
     let mut tuning = Tuning::default();
     tuning.poll_interval = Duration::from_secs(1);

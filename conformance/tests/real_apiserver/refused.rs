@@ -21,7 +21,7 @@ fn failure_of<T: Send + Sync + 'static>(watcher: &Watcher<T>) -> String {
 
 /// Starts informers as `user`, and checks that the error of `synced` names what it must, in one line, on both runtimes.
 fn refused(user: &str, resource: &Resource, parts: &[&str]) {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let spec = || InformerSpec::<DynamicObject>::of(resource.clone());
     let watchers = Watcher::pair(&cluster.config(user), None, spec).unwrap_or_else(|error| panic!("{user}: {error}"));
     for watcher in watchers {
@@ -37,11 +37,13 @@ fn refused(user: &str, resource: &Resource, parts: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_token_that_is_unknown() {
     refused("wrong-token", &CONFIG_MAPS, &["configmaps", "401 Unauthorized", "check the token"]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_user_without_rights() {
     refused(
         "nobody",
@@ -56,39 +58,46 @@ fn a_user_without_rights() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_certificate_without_rights() {
     refused("nobody-cert", &CONFIG_MAPS, &["configmaps", "403 Forbidden", r#"User "nobody-by-certificate""#]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn nobody_at_all() {
     refused("anonymous", &CONFIG_MAPS, &["configmaps", "403 Forbidden", r#"User "system:anonymous""#]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_resource_that_is_not_there() {
     let gadgets = Resource::namespaced("nowhere.example.com", "v1", "gadgets", "Gadget");
     refused("admin", &gadgets, &["gadgets", "404 NotFound", "check that the resource is installed", "(here: gadgets)"]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_certificate_that_has_expired() {
     refused("expired-cert", &CONFIG_MAPS, &["configmaps", "401 Unauthorized", "client certificate"]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_certificate_of_another_authority() {
     refused("foreign-cert", &CONFIG_MAPS, &["configmaps", "401 Unauthorized", "client certificate"]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_server_that_is_not_who_it_should_be() {
     refused("wrong-ca", &CONFIG_MAPS, &["configmaps", "certificate", "certificate-authority"]);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_server_that_is_not_there() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     cluster.kill();
     let config = cluster.config("admin");
     let spec = || InformerSpec::<DynamicObject>::of(CONFIG_MAPS);

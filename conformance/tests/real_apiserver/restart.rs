@@ -14,8 +14,9 @@ fn spec() -> InformerSpec<ConfigMap> {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn nothing_is_lost_or_invented_when_the_server_restarts() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (namespace, other) = (cluster.namespace("restart"), cluster.namespace("restart-other"));
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     let elsewhere = Collection::new(&cluster, &CONFIG_MAPS, &other, map_template());
@@ -66,8 +67,9 @@ fn nothing_is_lost_or_invented_when_the_server_restarts() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn nothing_is_lost_or_invented_when_history_is_compacted_while_the_informer_is_cut_off() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("compaction");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     for number in 0..10 {
@@ -115,8 +117,9 @@ fn nothing_is_lost_or_invented_when_history_is_compacted_while_the_informer_is_c
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_server_that_takes_connections_and_does_not_answer_is_waited_for() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("frozen");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     maps.create("a");

@@ -1,6 +1,6 @@
 //! etcd is set back to a backup: versions that were given out are given out again, for other contents.
 
-use crate::harness::{Cluster, cluster, is_slow_wanted};
+use crate::harness::{Cluster, cluster};
 use crate::network::quick;
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher, list};
@@ -142,11 +142,9 @@ impl Story {
 }
 
 #[test]
-fn a_list_at_a_version_that_a_restore_took_back_finds_it() {
-    if !is_slow_wanted("a restore that a list finds") {
-        return;
-    }
-    let Some(cluster) = cluster() else { return };
+#[ignore = "needs a real API server, and is slow"]
+fn slow_a_list_at_a_version_that_a_restore_took_back_finds_it() {
+    let cluster = cluster();
     // A watch that ends this soon without news counts as refused, and then comes a list.
     let mut tuning = quick();
     tuning.short_watch = Duration::from_secs(5);
@@ -161,8 +159,9 @@ fn a_list_at_a_version_that_a_restore_took_back_finds_it() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_restore_that_no_watch_shows_is_found_by_asking_for_the_version() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let mut tuning = quick();
     tuning.version_probe = Duration::from_secs(2);
     let story = Story::told(&cluster, "restored-unseen", || InformerSpec::new().tuning(tuning.clone()));
@@ -171,8 +170,9 @@ fn a_restore_that_no_watch_shows_is_found_by_asking_for_the_version() {
 
 /// What the real server answers to a watch at a version that it has not given out yet: nothing, and no error.
 #[test]
+#[ignore = "needs a real API server"]
 fn a_watch_from_the_future_is_accepted_and_silent() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let namespace = cluster.namespace("future");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
     let now = maps.create("a");

@@ -30,10 +30,7 @@ struct Reconcile {
 }
 
 /// Reconciles every key continuously, until standard input closes.
-#[test]
-#[ignore = "a child process of the other tests in this module"]
-fn replica() {
-    let [Ok(kubeconfig), Ok(run)] = ["SHARDING_KUBECONFIG", "SHARDING_RUN"].map(std::env::var) else { return };
+fn replica(kubeconfig: String, run: String) {
     let client = Client::connect(Config::from_kubeconfig(kubeconfig, None).unwrap()).unwrap();
     let mut manager = Manager::new(client, ManagerOptions::new()).unwrap();
     let [lease, renew, retry] = [4_000, 3_000, 500].map(Duration::from_millis);
@@ -70,7 +67,7 @@ type History = Arc<Mutex<Vec<Reconcile>>>;
 
 fn spawn(cluster: &Cluster, run: &str, history: &History) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "sharding::replica", "--ignored", "--nocapture"]);
+    command.args(["--exact", "sharding::shards_fail_over_with_the_client_side_filter", "--ignored", "--nocapture"]);
     command.env("SHARDING_KUBECONFIG", cluster.kubeconfig("admin")).env("SHARDING_RUN", run);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let (output, history) = (BufReader::new(child.stdout.take().unwrap()), Arc::clone(history));
@@ -135,12 +132,18 @@ fn check_failover(cluster: &Cluster, run: &str, server_filters: bool) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn shards_fail_over_with_the_client_side_filter() {
-    let Some(cluster) = cluster() else { return };
+    // `spawn` starts a replica by running this test in a child process.
+    if let [Ok(kubeconfig), Ok(run)] = ["SHARDING_KUBECONFIG", "SHARDING_RUN"].map(std::env::var) {
+        return replica(kubeconfig, run);
+    }
+    let cluster = cluster();
     check_failover(&cluster, "gate-off", false);
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn shards_fail_over_with_the_servers_shard_selector() {
     /// The next test starts the server again, without the feature gate.
     struct KillOnDrop<'a>(&'a Cluster);
@@ -149,7 +152,7 @@ fn shards_fail_over_with_the_servers_shard_selector() {
             self.0.kill();
         }
     }
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     cluster.kill();
     cluster.start_server_with("--feature-gates=ShardedListAndWatch=true");
     let _reset = KillOnDrop(&cluster);

@@ -122,8 +122,9 @@ fn follow<T: Send + Sync + 'static>(
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn built_in_types_sync_and_follow_with_a_token() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     follow(
         &cluster,
         "admin",
@@ -136,8 +137,9 @@ fn built_in_types_sync_and_follow_with_a_token() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn built_in_types_sync_and_follow_with_a_client_certificate() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {}, "spec": {"containers": [{"name": "main", "image": "none"}]},
     });
@@ -147,8 +149,9 @@ fn built_in_types_sync_and_follow_with_a_client_certificate() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_custom_resource_syncs_and_follows_as_a_type_of_ones_own() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     define_widgets(&cluster);
     let spec = InformerSpec::<Widget>::new;
     follow(&cluster, "token-file", &Widget::resource(), "sync-widgets", widget_template(), spec, |widget: &Widget| {
@@ -157,8 +160,9 @@ fn a_custom_resource_syncs_and_follows_as_a_type_of_ones_own() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn a_custom_resource_syncs_and_follows_as_json() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     define_widgets(&cluster);
     let spec = || InformerSpec::<DynamicObject>::of(Widget::resource());
     follow(

@@ -76,16 +76,11 @@ fn with_leader(options: ManagerOptions, check: impl FnOnce(&ManagerHandle, &Serv
     run.join().unwrap().unwrap();
 }
 
-/// Returns the tool's standard output, or `None` if it is not installed.
-fn run_tool(command: &mut Command) -> Option<String> {
-    let result = command.output();
-    if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
-        println!("skipped: {:?} is not on the PATH", command.get_program());
-        return None;
-    }
-    let output = result.unwrap();
+/// Returns the tool's standard output.
+fn run_tool(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|error| panic!("cannot run {:?}: {error}", command.get_program()));
     assert!(output.status.success(), "{output:?}");
-    Some(String::from_utf8(output.stdout).unwrap())
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
@@ -193,6 +188,7 @@ fn process_metrics_are_exported_unless_the_registry_has_them() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn metrics_pass_promtool() {
     with_leader(options(), |manager, _| {
         let folder = Folder::new("promtool");
@@ -224,6 +220,7 @@ fn status_page_explains_failing_keys_as_text_without_object_contents() {
 /// `INFORMER_SCREENSHOT=$PWD/docs/status-page.png` also updates the picture in the manual.
 #[test]
 #[cfg(unix)]
+#[ignore = "needs Chromium"]
 fn status_page_renders_in_chromium() {
     use std::os::unix::fs::MetadataExt;
     with_leader(options().status_page(true), |manager, _| {
@@ -238,8 +235,6 @@ fn status_page_renders_in_chromium() {
         chromium.args((own_file.metadata().unwrap().uid() == 0).then_some("--no-sandbox"));
         chromium.args(env::var("INFORMER_SCREENSHOT").map(|file| format!("--screenshot={file}")));
         chromium.arg("--dump-dom").arg(format!("http://{}/status", manager.local_addr().unwrap()));
-        if let Some(dom) = run_tool(&mut chromium) {
-            check_page(&dom);
-        }
+        check_page(&run_tool(&mut chromium));
     });
 }

@@ -456,11 +456,9 @@ fn a_held_factory_takes_nothing_until_it_is_let_go() {
 }
 
 #[test]
+#[ignore = "needs an IPv6 loopback address"]
 fn a_server_on_ipv6_is_reached() {
-    let Ok(served) = Served::start(server(), "[::1]:0".parse().unwrap()) else {
-        eprintln!("this machine has no IPv6 loopback");
-        return;
-    };
+    let served = Served::start(server(), "[::1]:0".parse().unwrap()).expect("this machine has no IPv6 loopback");
     put(&served, "m", "1");
     let factory = factory(&served.url());
     let maps = factory.informer::<ConfigMap>();

@@ -239,16 +239,18 @@ fn missing_ca_file_does_not_fall_back_to_the_system_roots() {
 }
 
 #[tokio::test]
-async fn a_server_is_found_by_its_ipv6_address_and_by_name() {
+async fn a_server_is_found_by_name() {
     let served = serve();
     put(&served, "web/a", "1");
     let port = served.addr().port();
     let by_name = client_of(&format!("http://localhost:{port}"));
     assert_eq!(by_name.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
-    if StdListener::bind("[::1]:0").is_err() {
-        eprintln!("this machine has no IPv6 loopback");
-        return;
-    }
+}
+
+#[tokio::test]
+#[ignore = "needs an IPv6 loopback address"]
+async fn a_server_is_found_by_its_ipv6_address() {
+    StdListener::bind("[::1]:0").expect("this machine has no IPv6 loopback");
     let served = serve_with(SimConfig::default(), "[::1]:0", &[]);
     put(&served, "web/a", "6");
     let client = client_of(&format!("http://{}", served.addr()));

@@ -4,7 +4,7 @@
 use super::adapter::*;
 use super::{RUNTIME, in_runtime, ready, wait};
 use crate::client::fixtures::*;
-use crate::harness::{Cluster, PATIENCE, cluster, eventually, is_slow_wanted};
+use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::{events::v1::Event, policy::v1::PodDisruptionBudget, rbac::v1::ClusterRole};
@@ -23,8 +23,9 @@ fn setup(cluster: &Cluster, test: &str) -> (Client, String, Key) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn get_then_update_changes_nothing() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "update");
     define_gauges(&cluster);
     let body = r#"{"apiVersion": "client.example.com/v1", "kind": "Gauge", "metadata": {"generateName": "g-"},
@@ -50,8 +51,9 @@ fn get_then_update_changes_nothing() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn dynamic_objects_from_a_paged_list_have_a_kind_and_can_be_written() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let client = Client::connect(cluster.config("admin")).unwrap();
     let resource = Resource::cluster("flowcontrol.apiserver.k8s.io", "v1", "flowschemas", "");
     let api = client.api_of::<DynamicObject>(resource.clone());
@@ -68,8 +70,9 @@ fn dynamic_objects_from_a_paged_list_have_a_kind_and_can_be_written() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn warnings_are_reported_once_however_many_there_are() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (_, namespace, _) = setup(&cluster, "warnings");
     define_gauges(&cluster);
     let mut gauge = json!({"metadata": {"generateName": "w-"}});
@@ -93,8 +96,9 @@ fn warnings_are_reported_once_however_many_there_are() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn apply_tracks_field_ownership() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, _, key) = setup(&cluster, "apply");
     let maps = client.api::<ConfigMap>();
     let data = json!({"data": {"a": "1", "text": "\u{7f} \u{85} \u{2028} \u{1f600}\n"}});
@@ -114,8 +118,9 @@ fn apply_tracks_field_ownership() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn patches_and_subresources() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "patch");
     let (api, selector) = (client.api::<Deployment>(), json!({"matchLabels": {"app": "a"}}));
     wait(api.apply(&key, &json!({"spec": {"selector": selector, "template": pod("one")}}))).unwrap();
@@ -163,8 +168,9 @@ fn patches_and_subresources() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn lists_collection_deletes_and_dry_runs() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "list");
     let (maps, all) = (client.api::<ConfigMap>(), ListOptions::default().page_size(2));
     for (name, tier) in [("a", "x"), ("b", "y"), ("c", "x"), ("d", "x"), ("e", "x")] {
@@ -199,7 +205,7 @@ fn lists_collection_deletes_and_dry_runs() {
 #[allow(deprecated)]
 fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
     const OURS: &str = "example.com/ours";
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "finalizer");
     let maps = client.api::<ConfigMap>();
     let read = || Obj::of(wait(maps.get(&key)).unwrap()).unwrap();
@@ -234,8 +240,9 @@ fn finalizer_is_removed_only_after_cleanup_and_keeps_the_others() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn finalizer_cleanup_that_writes_to_its_object_runs_once() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "cleanup");
     let pods = client.api::<Pod>();
     let mut body = pod("one");
@@ -267,8 +274,9 @@ fn finalizer_cleanup_that_writes_to_its_object_runs_once() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn finalizers_that_a_transform_dropped_are_kept_and_finalized() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "hidden");
     define_gauges(&cluster);
     for resource in [ConfigMap::resource(), Gauge::resource()] {
@@ -293,8 +301,9 @@ fn finalizers_that_a_transform_dropped_are_kept_and_finalized() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn metadata_only_objects_keep_their_kind_and_never_replace_the_data() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "metadata");
     let (secrets, partials) = (client.api::<Secret>(), client.api::<MetadataOnly<Secret>>());
     let whole = wait(secrets.apply(&key, &json!({"data": {"k": "dg=="}}))).unwrap();
@@ -327,8 +336,9 @@ fn metadata_only_objects_keep_their_kind_and_never_replace_the_data() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn collection_larger_than_one_response_is_listed_and_deleted() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "large");
     let (sender, requests) = mpsc::channel();
     let client = client.timeout(10 * PATIENCE).with_request_hook(Arc::new(move |_| sender.send(()).unwrap()));
@@ -346,8 +356,9 @@ fn collection_larger_than_one_response_is_listed_and_deleted() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn recorder_of_a_standby_limits_a_flood_and_is_flushed_at_shutdown() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "flood");
     let [noisy, quiet] =
         ["a", "b"].map(|name| wait(client.api::<ConfigMap>().create(&namespace, &named(name))).unwrap());
@@ -369,8 +380,9 @@ fn recorder_of_a_standby_limits_a_flood_and_is_flushed_at_shutdown() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn recorder_writes_series_and_counts_rejected_events() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "events");
     let map = wait(client.api::<ConfigMap>().create(&namespace, &named("a"))).unwrap();
     let role: ClusterRole = wait(client.get(&"system:basic-user".parse().unwrap())).unwrap();
@@ -394,8 +406,9 @@ fn recorder_writes_series_and_counts_rejected_events() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn hooks_report_writes_and_fences_stop_them() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "hooks");
     // Closes between the check at the start of the call and the check on the connection.
     let open = AtomicBool::new(true);
@@ -428,11 +441,9 @@ fn hooks_report_writes_and_fences_stop_them() {
 }
 
 #[test]
-fn default_timeout_outlasts_a_fail_open_webhook() {
-    if !is_slow_wanted("a webhook that times out") {
-        return;
-    }
-    let Some(cluster) = cluster() else { return };
+#[ignore = "needs a real API server, and is slow"]
+fn slow_default_timeout_outlasts_a_fail_open_webhook() {
+    let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "webhook");
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     silent.set_nonblocking(true).unwrap();

@@ -19,7 +19,7 @@ type Log = BTreeMap<String, Value>;
 
 /// Plays the same steps on both servers, and compares their logs.
 fn compare(play: impl Fn(&Endpoint, &mut Log)) {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let server = informer_sim::__private::new_cluster(informer_sim::Config::default());
     let served = Served::start(server, "127.0.0.1:0".parse().unwrap()).unwrap();
     let [real, simulated] = [cluster.admin(), Endpoint(Config::from_url(&served.url()).unwrap())].map(|server| {
@@ -54,6 +54,7 @@ fn wait_for(server: &Endpoint, path: &str, status: u16) {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn crds_get_the_same_verdicts() {
     compare(|server, log| {
         for case in DefinitionCase::all() {
@@ -68,6 +69,7 @@ fn crds_get_the_same_verdicts() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn crd_versions_are_served_alike() {
     const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/things.versions.example.com";
     let [beta, v1, v2] =
@@ -157,6 +159,7 @@ fn stored_resources(server: &Endpoint) -> Vec<(String, Value)> {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn builtin_kinds_are_stored_alike() {
     let pod = r#"{"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}}"#;
     let samples = include_str!("kinds.txt").replace(": POD", &format!(": {pod}"));
@@ -201,6 +204,7 @@ fn status_of(object: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn namespaces_and_the_version_look_alike() {
     compare(|server, log| {
         let mut send = |method: &str, path: &str, body: &str| {
@@ -227,6 +231,7 @@ fn namespaces_and_the_version_look_alike() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn autoscaler_versions_show_the_same_object() {
     compare(|server, log| {
         let [v1, v2] =

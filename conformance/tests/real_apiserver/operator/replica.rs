@@ -40,16 +40,14 @@ impl Program {
             return command;
         }
         let mut command = Command::new(env::current_exe().unwrap());
-        command.args(["--exact", "operator::replica::child_process", "--ignored", "--nocapture", "--quiet"]);
+        let host = "operator::operator_converges_through_kills_a_pause_and_a_server_restart";
+        command.args(["--exact", host, "--ignored", "--nocapture", "--quiet"]);
         command.env("REPLICA_IDENTITY", identity).env("REPLICA_KUBECONFIG", kubeconfig);
         command
     }
 }
 
-#[test]
-#[ignore = "the operator tests run this as their child process"]
-fn child_process() {
-    let (Ok(identity), Ok(kubeconfig)) = (env::var("REPLICA_IDENTITY"), env::var("REPLICA_KUBECONFIG")) else { return };
+pub(super) fn run(identity: String, kubeconfig: String) {
     let config = Config::from_kubeconfig(kubeconfig, None).unwrap();
     let namespace = config.namespace.clone();
     let secrets = InformerSpec::<Secret>::new().namespace(&namespace).without_managed_fields();

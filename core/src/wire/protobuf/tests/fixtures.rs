@@ -12,20 +12,18 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::{env, format, fs, println};
 
-fn testdata(version: &str) -> Option<PathBuf> {
+fn testdata(version: &str) -> PathBuf {
     let under = |variable, path| Some(Path::new(&env::var_os(variable)?).join(path));
     let cache = under("GOMODCACHE", "").or_else(|| under("GOPATH", "pkg/mod")).or_else(|| under("HOME", "go/pkg/mod"));
     let folder = cache.unwrap_or_default().join(format!("k8s.io/api@{version}/testdata/HEAD"));
-    if !folder.is_dir() {
-        println!("skipped: k8s.io/api {version} is not in the Go module cache");
-        return None;
-    }
-    Some(folder)
+    assert!(folder.is_dir(), "k8s.io/api {version} is not in the Go module cache; run peers/protobuf/generate --check");
+    folder
 }
 
 #[test]
+#[ignore = "needs the Go module k8s.io/api"]
 fn every_kind_equals_its_json() {
-    for folder in ["v0.33.0", "v0.34.0", "v0.35.0", "v0.36.1", "v0.37.2"].into_iter().filter_map(testdata) {
+    for folder in ["v0.33.0", "v0.34.0", "v0.35.0", "v0.36.1", "v0.37.2"].map(testdata) {
         let files = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
         let mut compared = 0;
         for file in files.filter(|file| file.extension().is_some_and(|extension| extension == "pb")) {
@@ -47,6 +45,7 @@ fn every_kind_equals_its_json() {
 }
 
 #[test]
+#[ignore = "needs the Go module k8s.io/api"]
 fn typed_objects_equal_their_json() {
     fn compare<T: Object + PartialEq + core::fmt::Debug>(folder: &Path) {
         let [protobuf, json] =
@@ -65,7 +64,7 @@ fn typed_objects_equal_their_json() {
         }
         validation::check_mutations::<T>(without_metadata);
     }
-    let Some(folder) = testdata("v0.36.1") else { return };
+    let folder = testdata("v0.36.1");
     compare::<Pod>(&folder);
     compare::<Secret>(&folder);
     compare::<Service>(&folder);

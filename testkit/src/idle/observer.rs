@@ -114,8 +114,9 @@ fn changes(server: &Server, from: u64) -> BTreeMap<String, usize> {
 
 /// Removes what changes with every write of a periodic reconcile.
 fn mask(value: &mut Value) {
-    static TIME: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+)").expect("the pattern is valid"));
+    // RFC 3339, or Unix time in seconds down to nanoseconds.
+    const PATTERN: &str = r"\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+)|\b[12]\d{9}(?:\d{3}){0,3}(?:\.\d+)?\b";
+    static TIME: LazyLock<Regex> = LazyLock::new(|| Regex::new(PATTERN).expect("the pattern is valid"));
     match value {
         Value::Object(fields) => {
             fields.retain(|name, _| {
@@ -124,7 +125,8 @@ fn mask(value: &mut Value) {
             fields.values_mut().for_each(mask);
         }
         Value::Array(items) => items.iter_mut().for_each(mask),
-        Value::String(text) if text.contains(':') => *text = TIME.replace_all(text, "<time>").into(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        Value::String(text) => *text = TIME.replace_all(text, "<time>").into(),
+        Value::Number(number) if TIME.is_match(&number.to_string()) => *value = "<time>".into(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }

@@ -1,15 +1,20 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
+pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
+pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, with_context_client};
 pub use crate::controller::declarative::{
     Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,
 };
 pub use crate::factory::catch_up::FactoryCatchUp;
-pub use crate::manager::lifecycle::before_run;
+pub use crate::informer::condition::ConditionWait;
+pub use crate::leader::host::{Host, Job, run_blocking};
+pub use crate::manager::task::{Task, TaskBody};
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
+use crate::controller::ControllerBuilder;
 use crate::factory::FactoryOptions;
 use std::any::Any;
 use std::sync::Arc;
@@ -27,4 +32,9 @@ pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sy
 /// Lets a client write regardless of the Lease and of the reconcile that it came from.
 pub fn remove_fences(settings: &mut ClientSettings) {
     (settings.fences, settings.scope) = Default::default();
+}
+
+/// Gives a controller the defaults of `informer-kube`.
+pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {
+    builder.for_kube()
 }

@@ -5,13 +5,14 @@ mod behind;
 mod call;
 mod config;
 mod feed;
+mod kind;
 
 pub use api::ApiError;
 pub use behind::{Behind, Wanted, Why};
 pub use config::{ConfigError, ConfigErrorKind};
 pub use feed::Refusal;
+pub use kind::ErrorKind;
 
-use informer_core::Escaped;
 use informer_core::factory::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
@@ -19,6 +20,7 @@ use informer_core::reflector::Failure;
 use informer_core::saved::SavedError;
 use informer_core::selector::SelectorError;
 use informer_core::store::IndexError;
+use informer_core::{Escaped, Key};
 use std::borrow::Cow;
 use std::fmt;
 
@@ -32,6 +34,18 @@ pub enum Error {
     NotSynced(Vec<Lagging>),
     /// A cache did not reach the awaited resource version, or its informer stopped first.
     Behind(Box<Behind>),
+    /// A cached object did not meet the condition of `wait_until`.
+    #[non_exhaustive]
+    ConditionNotMet {
+        /// What the informer reads.
+        subject: String,
+        /// The object.
+        key: Key,
+        /// Why the wait ended.
+        why: Why,
+        /// The last state of the object, and the informer's last failure.
+        details: String,
+    },
     /// The call would wait for something that cannot happen before it returns.
     WouldDeadlock {
         /// The call.
@@ -43,7 +57,8 @@ pub enum Error {
     Stopped,
     /// The stop took longer than allowed; this many threads, tasks or calls of user code still run.
     StillRunning(usize),
-    /// An informer of this type and scope exists with other options.
+    /// An informer of this type and scope exists with other options. This is a mistake in the program and not a 409
+    /// response, so [`is_conflict`](Self::is_conflict) is false and a retry cannot help.
     Conflict(Conflict),
     /// An index does not exist, already exists, or could not be built.
     Index(IndexError),
@@ -60,8 +75,7 @@ pub enum Error {
     },
     /// The API server returned an error response.
     Api(Box<ApiError>),
-    /// The request was not sent, or got no usable response. See [`Error::is_not_sent`] and
-    /// [`Error::is_outcome_unknown`].
+    /// The request was not sent, or got no usable response. [`Error::kind`] says which.
     Transport {
         /// The request, as in `GET /api/v1/pods`.
         request: String,
@@ -76,6 +90,8 @@ pub enum Error {
     InvalidSpec(String),
     /// A reconciler's context refused a child, a status or a tracked read, for this reason.
     Context(String),
+    /// A child or tracked read needs this [optional](crate::informer::InformerSpec::optional) resource, which is not installed.
+    NotInstalled(String),
 }
 
 /// One informer that is not synced, and why.
@@ -124,7 +140,15 @@ impl Error {
         matches!(self, Error::Api(refused) if refused.is_not_found())
     }
 
-    /// True for a 409 response: for example, the object has changed since it was read, or already exists.
+    /// True if `apply_child` or a tracked read failed because its [optional](crate::informer::InformerSpec::optional) resource is
+    /// not installed. The reconciler can continue without it, and runs again when the resource appears.
+    #[doc(alias = "IsNoMatchError")]
+    pub fn is_not_installed(&self) -> bool {
+        matches!(self, Error::NotInstalled(_))
+    }
+
+    /// True for a 409 response: for example, the object has changed since it was read, or already exists. False
+    /// for [`Error::Conflict`], which is about the options of an informer.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_conflict())
     }
@@ -146,6 +170,14 @@ impl fmt::Display for Error {
                 Ok(())
             }
             Error::Behind(behind) => behind.fmt(f),
+            Error::ConditionNotMet { subject, key, why, details } => Escaped::write(f, |f| {
+                let why = match why {
+                    Why::Late => "timed out",
+                    Why::NotStarted => "the informer is not started",
+                    Why::Stopped | Why::Unreachable(_) => "the informer was stopped",
+                };
+                write!(f, "{key} in {subject} has not met the condition: {why}; {details}")
+            }),
             Error::WouldDeadlock { what, place } => {
                 write!(f, "{what} was called inside {place}, and would wait for itself: call it from elsewhere")
             }
@@ -155,6 +187,7 @@ impl fmt::Display for Error {
             }
             Error::Conflict(conflict) => conflict.fmt(f),
             Error::Context(message) => write!(f, "{}", informer_core::Escaped(message)),
+            Error::NotInstalled(resource) => write!(f, "the resource {resource} is not installed"),
             Error::InvalidSpec(message) => f.write_str(message),
             Error::Index(error) => error.fmt(f),
             Error::Unreadable(error) => error.fmt(f),
@@ -187,12 +220,14 @@ impl std::error::Error for Error {
             // The reason is the text of the source.
             Error::Transport { .. }
             | Error::NotSynced(_)
+            | Error::ConditionNotMet { .. }
             | Error::WouldDeadlock { .. }
             | Error::Stopped
             | Error::StillRunning(_)
             | Error::Offline(_)
             | Error::InvalidSpec(_)
             | Error::Context(_)
+            | Error::NotInstalled(_)
             | Error::ScopedSource(_)
             | Error::NotFed { .. } => None,
         }
@@ -330,6 +365,12 @@ mod tests {
             Error::NotSynced(Vec::new()),
             Error::Behind(Box::new(behind)),
             Error::WouldDeadlock { what: "stop", place: "a handler".into() },
+            Error::ConditionNotMet {
+                subject: "pods".into(),
+                key: Key::new("a", "b"),
+                why: Why::Late,
+                details: "".into(),
+            },
             Error::Stopped,
             Error::StillRunning(1),
             Error::Conflict(conflict),
@@ -341,6 +382,7 @@ mod tests {
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
             Error::Context("cannot apply Secret web/a: its parent is being deleted".into()),
+            Error::NotInstalled("widgets.example.com".into()),
             Error::NotFed { informer: "pods".into(), why: Refusal::NoList },
             ApiError::from_response(&get, 404, b"404 page not found").into(),
             get.read_object::<DynamicObject>(200, b"7").unwrap_err(),
@@ -350,6 +392,7 @@ mod tests {
             Error::Config(_) => 0,
             Error::NotSynced(_) => 1,
             Error::Behind(_) => 2,
+            Error::ConditionNotMet { .. } => 16,
             Error::WouldDeadlock { .. } => 3,
             Error::Stopped => 4,
             Error::StillRunning(_) => 5,
@@ -363,9 +406,10 @@ mod tests {
             Error::ScopedSource(_) => 13,
             Error::InvalidSpec(_) => 14,
             Error::Context(_) => 15,
+            Error::NotInstalled(_) => 16,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=15).collect());
+        assert_eq!(seen, (0..=16).collect());
         all
     }
 

@@ -1,11 +1,12 @@
-//! The parts of a manager that are the same on every runtime: options, start and stop order, probes and metrics.
+//! The parts of a manager that are the same on every runtime: options, start and stop order, tasks, probes and metrics.
 
+mod checks;
 mod exit;
 mod handle;
 mod hooks;
 #[cfg(feature = "http-server")]
 mod http;
-pub(crate) mod lifecycle;
+mod lifecycle;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod options;
@@ -13,6 +14,8 @@ mod options;
 mod recorder;
 mod signals;
 mod supervisor;
+pub(crate) mod task;
+mod tasks;
 
 pub use exit::{ManagerError, StopReason};
 pub use handle::ManagerHandle;
@@ -21,3 +24,4 @@ pub use hooks::Hooks;
 #[doc(hidden)]
 pub use lifecycle::{ManagerCore, ManagerStep};
 pub use options::ManagerOptions;
+pub use task::RunWhen;

@@ -64,6 +64,7 @@ on_both_servers!(
     idle_can_be_awaited_on_a_single_thread,
     wait_idle_delivers_every_event_to_filtered_informers,
     wait_idle_tells_periodic_from_endless_writes,
+    wait_idle_follows_an_optional_kind,
     fault_rules_match_the_same_requests,
     mistakes_in_a_test_get_an_error_that_names_them,
 );
@@ -185,6 +186,23 @@ fn wait_idle_tells_periodic_from_endless_writes(cluster: Cluster) {
     cluster.apply(&MAP.replace("''", "endless")).unwrap();
     let error = cluster.max_writes(20).wait_idle(&factory).unwrap_err();
     assert!(error.to_string().contains("configmaps default/a was written"), "{error}");
+}
+
+fn wait_idle_follows_an_optional_kind(cluster: Cluster) {
+    let factory: Factory = cluster.factory().unwrap();
+    let resource = Resource::namespaced("example.com", "v1", "databases", "Database");
+    let databases = factory.informer_with(InformerSpec::<DynamicObject>::of(resource).optional());
+    let state = || {
+        cluster.wait_idle(&factory).unwrap();
+        (databases.is_installed(), databases.lister().len())
+    };
+    assert_eq!(state(), (false, 0));
+    cluster.apply_file("src/bugs/crd.yaml").unwrap();
+    assert_eq!(state(), (true, 0));
+    cluster.apply("{apiVersion: example.com/v1, kind: Database, metadata: {name: a}}").unwrap();
+    assert_eq!(state(), (true, 1));
+    cluster.delete("customresourcedefinitions", "databases.example.com").unwrap();
+    assert_eq!(state(), (false, 0));
 }
 
 fn fault_rules_match_the_same_requests(cluster: Cluster) {

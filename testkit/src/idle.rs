@@ -176,10 +176,10 @@ impl<'a> Wait<'a> {
         for probe in testing::with_shards(self.factory, testing::probe_informers) {
             let mut progress = self.reply(&probe)?;
             if let Some(resource) = progress.resource.take() {
-                if !self.observer.is_current(&probe, &resource, &progress.version, version, self.factory)? {
+                if !self.observer.is_current(&probe, &resource, &progress, version, self.factory)? {
                     return busy(&format!("informer {} has not caught up with the server", probe.subject()));
                 }
-                watched.push(resource);
+                watched.extend((progress.installed != Some(false)).then_some(resource));
             }
             if !progress.delivered {
                 return busy(&format!("informer {} has not synced, or has a busy handler", probe.subject()));

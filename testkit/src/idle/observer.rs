@@ -6,7 +6,7 @@ use crate::real::Real;
 use crate::state::{self, State};
 use informer_core::Resource;
 use informer_runtime::factory::FactoryCore;
-use informer_runtime::testing::Probe;
+use informer_runtime::testing::{Probe, Progress};
 use informer_sim::Server;
 use regex_lite::Regex;
 use serde_json::Value;
@@ -42,25 +42,27 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// True if an informer that has reported the version `reached` has every change up to [`version`](Self::version).
+    /// True if an informer that has reported this progress has every change up to [`version`](Self::version).
     pub(super) fn is_current(
         &self,
         informer: &Probe,
         resource: &Resource,
-        reached: &str,
+        progress: &Progress,
         version: Option<u64>,
         factory: &FactoryCore,
     ) -> Result<bool, Error> {
         let cluster = match self {
             Observer::Simulated { cluster, .. } => cluster,
-            Observer::Real { real, .. } => return real.is_current(informer, factory.config()),
+            Observer::Real { real, .. } => return real.is_current(informer, progress.installed, factory.config()),
         };
         cluster.server(|server| {
             let id = |it: &Resource| (it.api_version(), it.plural.clone());
             if !server.resources().any(|it| it.plural == resource.plural && id(it) == id(resource)) {
-                return Err(Error::Setup(format!("{resource} is watched but not served")));
+                let is_known = progress.installed.map(|installed| !installed);
+                return is_known.ok_or_else(|| Error::Setup(format!("{resource} is watched but not served")));
             }
-            let is_current = Some(reached.parse().unwrap_or(0)) >= server.held_at(resource).or(version);
+            let is_current = progress.installed != Some(false)
+                && Some(progress.version.parse().unwrap_or(0)) >= server.held_at(resource).or(version);
             if !is_current {
                 // Without a bookmark, an informer cannot know that the newest writes do not concern it.
                 server.send_bookmarks();

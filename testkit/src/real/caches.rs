@@ -16,12 +16,15 @@ use informer_sim::HttpRequest;
 use std::collections::BTreeMap;
 
 impl Real {
-    /// Fails if the client of `config` may not list and watch what the informer reads.
-    pub(crate) fn is_current(&self, informer: &Probe, config: &Config) -> Result<bool, Error> {
+    /// Fails if the client of `config` may not list and watch what the informer reads. `installed` is what an optional
+    /// informer knows of its resource.
+    pub(crate) fn is_current(&self, informer: &Probe, installed: Option<bool>, config: &Config) -> Result<bool, Error> {
         let (mut versions, scopes) = (BTreeMap::new(), informer.scopes());
         for scope in &scopes {
             let list = match self.list_as(scope, config) {
+                Ok(_) if installed == Some(false) => return Ok(false),
                 Ok(list) => list,
+                Err(Refusal { code: 404, .. }) if installed.is_some() => return Ok(installed == Some(false)),
                 Err(Refusal { code: 429 | 503 | 504, .. }) => return Ok(false),
                 Err(Refusal { code: 404, .. }) => {
                     return Err(Error::Setup(format!("{} is watched but not served", scope.resource)));

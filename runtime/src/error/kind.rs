@@ -72,6 +72,7 @@ impl Error {
             | Error::NotFed { .. }
             | Error::ScopedSource(_)
             | Error::InvalidSpec(_)
+            | Error::NotInstalled(_)
             | Error::Context(_) => ErrorKind::Refused,
         }
     }

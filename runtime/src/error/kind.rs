@@ -1,6 +1,7 @@
 //! [`ErrorKind`]: the category of an [`Error`].
 
 use super::{Error, Why};
+use informer_core::__private::may_be_applied;
 
 /// The category of an [`Error`], for a `match`. A later release may move some errors to a new, more specific kind.
 ///
@@ -25,14 +26,17 @@ pub enum ErrorKind {
     Invalid,
     /// 429, after the client's own retries. See [`Error::retry_after`].
     TooManyRequests,
-    /// Any other error response below 500.
+    /// Any other error response below 500, and a 500 for a malformed apply or an unreachable admission webhook.
     Rejected,
-    /// The request may or may not have taken effect: it timed out, its connection broke, or the status was 5xx.
+    /// The request may or may not have taken effect: it timed out, its connection broke, or it got a 5xx that
+    /// does not rule that out.
     OutcomeUnknown,
     /// The request succeeded, but its response does not fit the expected type.
     ResponseUndecodable,
     /// The kubeconfig, a certificate or the environment is invalid.
     Config,
+    /// An [optional](crate::informer::InformerSpec::optional) resource is not installed.
+    NotInstalled,
     /// A cache has not synced, or has not reached a resource version.
     NotSynced,
     /// The timeout expired before an object met a condition, or before a stop was complete.
@@ -55,11 +59,12 @@ impl Error {
                 403 => ErrorKind::Forbidden,
                 409 => ErrorKind::Conflict,
                 429 => ErrorKind::TooManyRequests,
-                500.. => ErrorKind::OutcomeUnknown,
+                _ if may_be_applied(&error.status) => ErrorKind::OutcomeUnknown,
                 _ => ErrorKind::Rejected,
             },
             Error::Transport { reason, .. } => super::call::transport_kind(reason),
             Error::Config(_) => ErrorKind::Config,
+            Error::NotInstalled(_) => ErrorKind::NotInstalled,
             Error::Behind(behind) if behind.why == Why::Stopped => ErrorKind::Stopped,
             Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
             Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,
@@ -72,7 +77,6 @@ impl Error {
             | Error::NotFed { .. }
             | Error::ScopedSource(_)
             | Error::InvalidSpec(_)
-            | Error::NotInstalled(_)
             | Error::Context(_) => ErrorKind::Refused,
         }
     }

@@ -39,6 +39,8 @@ pub enum ErrorKind {
     NotInstalled,
     /// A cache has not synced, or has not reached a resource version.
     NotSynced,
+    /// A child or a tracked read needs an optional resource that is not installed.
+    NotInstalled,
     /// The timeout expired before an object met a condition, or before a stop was complete.
     TimedOut,
     /// The factory or the informer was stopped.

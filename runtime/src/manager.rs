@@ -13,6 +13,7 @@ mod options;
 #[cfg(feature = "metrics")]
 mod recorder;
 mod signals;
+mod supervisor;
 pub(crate) mod task;
 mod tasks;
 

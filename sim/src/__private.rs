@@ -1,5 +1,6 @@
 //! Plumbing for `informer-testkit` and the `informer` command. Not part of the public API.
 
+pub use crate::fault::{Effect, Rules, Subject, injected_status};
 use crate::{Config, Server};
 use informer_core::Resource;
 

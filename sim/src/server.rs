@@ -29,7 +29,7 @@ mod write;
 use crate::body::{Left, ListBody, WatchBody, WatchEnd, push_error};
 use crate::common::{BUILTINS, Tier};
 use crate::config::{Config, Options};
-use crate::fault::{Fault, is_background};
+use crate::fault::{Rules, is_background};
 use crate::message::{CallId, HttpRequest, Input, Output};
 use crate::object::{Draft, StoredObject};
 use crate::shape::Shape;
@@ -78,7 +78,7 @@ pub struct Server {
     /// The tables of [`Tier::Rare`].
     rare: Range<usize>,
     follows_system_clock: bool,
-    faults: Vec<Fault>,
+    faults: Rules,
     client_writes: u64,
     collector: Option<garbage::Collector>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
@@ -151,7 +151,7 @@ impl Server {
             replaceable: BTreeSet::new(),
             rare: 0..0,
             follows_system_clock: false,
-            faults: Vec::new(),
+            faults: Rules::default(),
             client_writes: 0,
             collector: None,
             dry_run: false,

@@ -53,8 +53,9 @@ fn start(
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn leader_task_has_one_writer_at_a_time_across_failovers() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     cluster.namespace(NAMESPACE);
     let observer = Factory::new(Client::connect(cluster.config("admin")).unwrap());
     let journal = observer.informer_with(spec());

@@ -140,8 +140,9 @@ impl Scene {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn optional_kind_follows_its_crd_across_restarts_without_permission_on_crds() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let scene = Scene::start(&cluster, "optional-restarts", "reader");
     let restart = || {
         cluster.kill();
@@ -170,8 +171,9 @@ fn optional_kind_follows_its_crd_across_restarts_without_permission_on_crds() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn optional_kind_that_is_no_longer_served_keeps_its_objects() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     for user in ["admin", "reader"] {
         let scene = Scene::start(&cluster, &format!("optional-{user}"), user);
         scene.expect(&["not installed"]);
@@ -198,8 +200,9 @@ fn optional_kind_that_is_no_longer_served_keeps_its_objects() {
 }
 
 #[test]
+#[ignore = "needs a real API server"]
 fn optional_saved_objects_are_deleted_if_their_crd_was_removed_meanwhile() {
-    let Some(cluster) = cluster() else { return };
+    let cluster = cluster();
     let scene = Scene::start(&cluster, "optional-saved", "admin");
     scene.expect(&["not installed"]);
     scene.serve(true, false);

@@ -5,8 +5,10 @@ pub use crate::controller::context::{context_client, with_context_client};
 pub use crate::controller::declarative::{
     Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,
 };
+pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::manager::lifecycle::before_run;
+pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;

@@ -9,6 +9,7 @@ mod builder;
 mod caches;
 pub(crate) mod context;
 pub(crate) mod declarative;
+pub(crate) mod failing_keys;
 mod failures;
 mod inferred_owner;
 mod own_writes;

@@ -14,6 +14,7 @@
 mod client;
 mod context;
 mod controller;
+mod exploration;
 mod factory;
 mod informer;
 mod items;

@@ -17,6 +17,7 @@ mod discovery;
 mod faults;
 mod garbage;
 mod inspect;
+pub(crate) mod observe;
 mod patch;
 mod prepare;
 mod read;
@@ -73,6 +74,7 @@ pub struct Server {
     replaceable: BTreeSet<usize>,
     faults: Vec<Fault>,
     client_writes: u64,
+    observation: observe::Observation,
     collector: Option<garbage::Collector>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
     dry_run: bool,
@@ -142,6 +144,7 @@ impl Server {
             replaceable: BTreeSet::new(),
             faults: Vec::new(),
             client_writes: 0,
+            observation: Default::default(),
             collector: None,
             dry_run: false,
             warnings: Vec::new(),
@@ -357,7 +360,7 @@ impl Server {
 
     /// Asks again what waited for a version that has come.
     fn settle(&mut self) {
-        self.collect_garbage();
+        self.write_as(observe::Author::GarbageCollector, Server::collect_garbage);
         let ripe: Vec<CallId> = self
             .waiting
             .iter()
@@ -376,7 +379,7 @@ impl Server {
 
     fn serve(&mut self, id: CallId, request: HttpRequest) {
         let before = self.version;
-        let answer = self.route(&request);
+        let answer = self.write_as(observe::Author::Client, |server| server.route(&request));
         self.dry_run = false;
         if self.version > before {
             let background = self.target(&request.path).is_ok_and(|it| is_background(&self.tables[it.table].resource));
@@ -450,7 +453,9 @@ impl Server {
         self.version += 1;
         self.track_owners(at, key, new.as_ref());
         self.mirror_event(at, key, new.as_ref());
-        self.append(at, key, new)
+        let stored = self.append(at, key, new);
+        self.report_write(at);
+        stored
     }
 
     /// The two Event APIs show the same objects, so a write to one is also a write to the other.

@@ -16,6 +16,7 @@ pub(super) struct Failure {
     pub(super) trigger: u16,
     pub(super) attempts: u32,
     pub(super) message: String,
+    pub(super) panicked: bool,
     pub(super) due: Option<Time>,
     at: Time,
 }
@@ -40,6 +41,7 @@ impl Failures {
             trigger: previous.filter(|_| trigger == TIMER).map_or(trigger, |previous| previous.trigger),
             attempts: finished.attempt,
             message: message.chars().take(MAX_MESSAGE_CHARS).collect(),
+            panicked: matches!(finished.verdict, Verdict::Panicked(_)),
             due: finished.due,
             at: finished.at,
         };

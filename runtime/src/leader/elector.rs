@@ -84,6 +84,11 @@ impl Elector {
         Elector { label: Some((key, value.into())), ..self }
     }
 
+    /// Replaces the durations. The election must not have started.
+    pub(crate) fn set_timing(&self, timing: informer_core::leader::Timing) {
+        self.state.lock().election = Election::new(&self.identity, timing, random_seed());
+    }
+
     /// The Lease's namespace and name.
     pub fn key(&self) -> &Key {
         &self.key

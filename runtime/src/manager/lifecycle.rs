@@ -7,6 +7,8 @@
 //!                      └───────────┴─► Aborting ─► done
 //! ```
 
+pub(crate) mod exploration;
+
 use super::exit::{ManagerError, StopReason};
 use super::handle::{ManagerHandle, Shared};
 use super::hooks::Hooks;

@@ -144,6 +144,7 @@ macro_rules! manager {
         }
 
         $crate::manager_sharding!($($async $await)?);
+        $crate::manager_exploration!($($async)?);
 
         impl fmt::Debug for Manager {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

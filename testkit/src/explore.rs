@@ -1,76 +1,80 @@
 //! [`Explorer`]: finds controller bugs by comparing runs that have one fault each with runs that have none.
 
 mod baseline;
+mod history;
+mod invariant;
+mod journal;
 mod plan;
+mod random;
+mod replica;
+mod report;
+mod rollback;
+mod rules;
 mod run;
+mod search;
+
+pub use invariant::Objects;
+pub use report::{Finding, Report};
 
 use crate::cluster::{Cluster, DEFAULT_TIMEOUT};
 use crate::error::{BoxError, Error};
-use baseline::Baseline;
-use informer_core::Escaped;
+use informer_runtime::__private::AnyManager;
 use informer_runtime::testing::AnyFactory;
+use invariant::Invariant;
 use plan::Plan;
-use run::{Run, Stop, Workload};
+use replica::Replica;
+use rules::Rules;
+use run::{Start, Workload};
+use search::Search;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
-
-/// Runs without a fault. Fields that differ between them, such as random passwords, are not compared.
-const CLEAN_RUNS: u64 = 3;
 
 /// Runs a controller through a workload once for each point at which a fault can happen.
 ///
-/// The faults are a lost response, a crash after a write, a lagging cache, a restart with a stale cache, and changes that
-/// the controller never sees. After each step the objects must equal those of a run without faults, and no object may
-/// have been deleted that such a run keeps. The method follows Sieve (OSDI 2022).
+/// The faults are a lost response, a crash, a lagging cache, a restart or failover with a stale cache, and changes that
+/// the controller never sees. After each step the objects must equal those of a run without faults, the same objects must
+/// have been deleted, and no field may have gone back to an earlier value. No key may still fail at the end. The method
+/// follows Sieve (OSDI 2022), and `docs/exploration.md` has the exact rules.
 ///
 /// `F` is the `Factory` of any runtime. The calling thread blocks, so on tokio enter a multi-threaded runtime first.
 #[must_use = "call `run`"]
 pub struct Explorer<F> {
     workload: Workload<F>,
-    ignored: Vec<(String, String)>,
+    rules: Rules,
     skipped: Vec<String>,
-    transient: bool,
-}
-
-/// A run whose result differs from the runs without faults.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Finding {
-    /// Identifies the fault for [`Explorer::replay`], as in `crash/2/1`.
-    pub id: String,
-    /// The fault in words.
-    pub fault: String,
-    /// The first object that differs, as in `configmaps default/web`.
-    pub object: String,
-    /// How it differs. The values in a Secret are left out.
-    pub difference: String,
-}
-
-/// The result of an exploration.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-#[must_use = "check the findings"]
-pub struct Report {
-    /// One for each run that differed.
-    pub findings: Vec<Finding>,
-    /// How many runs with a fault were compared.
-    pub runs: usize,
-    /// The ids of faults that could not happen: the write did not occur, or a step needs the controller to have acted.
-    pub inapplicable: Vec<String>,
 }
 
 impl<F: AnyFactory> Explorer<F> {
     /// `start` sets up the controllers on a new factory. It is called for every run and restart, and must create all
     /// in-memory state afresh. Its result is kept until the controllers have stopped.
     pub fn new<R: 'static>(start: impl Fn(&F) -> Result<R, BoxError> + 'static) -> Self {
+        Explorer::starting(Box::new(move |factory, timeout| Replica::plain(factory, &start, timeout)))
+    }
+
+    /// Explores a `Manager` of any runtime. `build` creates it from the `Client`, and sets up its controllers. It is called
+    /// for every replica and restart, and the explorer calls `run`.
+    ///
+    /// With leader election, a standby whose cache lags takes over after each step. The explorer replaces the Lease's
+    /// durations and the manager's timeouts, and turns off its signal handling. Sharded controllers are not supported.
+    pub fn manager<C, M>(build: impl Fn(C) -> Result<M, BoxError> + 'static) -> Self
+    where
+        M: AnyManager<Client = C, Factory = F>,
+    {
+        Explorer::starting(Box::new(move |host, timeout| Replica::managed(host, &build, timeout)))
+    }
+
+    fn starting(start: Start<F>) -> Self {
         let workload = Workload {
-            start: Box::new(move |factory| Ok(Box::new(start(factory)?))),
+            start,
+            resets: Vec::new(),
             manifests: Vec::new(),
             steps: vec![("start".into(), Box::new(|_| Ok(())))],
+            invariants: Vec::new(),
             timeout: DEFAULT_TIMEOUT,
             max_writes: 300,
         };
-        Explorer { workload, ignored: Vec::new(), skipped: Vec::new(), transient: false }
+        Explorer { workload, rules: Rules::default(), skipped: Vec::new() }
     }
 
     /// Adds CRDs and objects that are [applied](Cluster::apply) before the controller starts.
@@ -88,10 +92,38 @@ impl<F: AnyFactory> Explorer<F> {
         self
     }
 
+    /// Adds a rule that must hold after every write, whoever makes it, and whenever the controller is idle. An error or a
+    /// panic of `check` is a finding, and its text is shown. An [`Error`] of this crate ends the exploration instead.
+    ///
+    /// `check` runs before any client learns of the write, so it can compare the objects with state outside the cluster.
+    /// It must not use a client, nor a lock that the controller or a step holds during an API call.
+    pub fn invariant(
+        mut self,
+        name: &str,
+        check: impl Fn(&Objects) -> Result<(), BoxError> + Send + Sync + 'static,
+    ) -> Self {
+        self.workload.invariants.push(Invariant { name: name.into(), check: Arc::new(check) });
+        self
+    }
+
+    /// Calls `reset` before each run, but not when the controller restarts within a run. Use it to clear state outside
+    /// the cluster, such as a fake cloud. Runs do not overlap, and no controller is running at that time.
+    pub fn before_each_run(mut self, reset: impl Fn() + 'static) -> Self {
+        self.workload.resets.push(Box::new(reset));
+        self
+    }
+
+    /// Lets the keys that start with `key` fail, give up or panic, which is otherwise a finding. Write `namespace/name`,
+    /// a name in the namespace `default`, or a [name with its resource](Finding::object).
+    pub fn expect_failure(mut self, key: &str) -> Self {
+        self.rules.expected_failures.push(key.into());
+        self
+    }
+
     /// Does not compare the fields whose path starts with `field` in the objects whose [name](Finding::object) starts
     /// with `object`, as in `ignore("widgets", "status.attempts")`. An empty `field` ignores the objects altogether.
     pub fn ignore(mut self, object: &str, field: &str) -> Self {
-        self.ignored.push((object.into(), field.into()));
+        self.rules.ignored.push((object.into(), field.into()));
         self
     }
 
@@ -104,7 +136,7 @@ impl<F: AnyFactory> Explorer<F> {
     /// Also reports extra objects that are created and deleted again within one step. Most controllers that read from a
     /// cache make some; they matter if creating one has an effect, as with a Job.
     pub fn report_transient_objects(mut self) -> Self {
-        self.transient = true;
+        self.rules.transient = true;
         self
     }
 
@@ -124,10 +156,14 @@ impl<F: AnyFactory> Explorer<F> {
     ///
     /// # Errors
     ///
-    /// If the workload cannot be run, if it creates different objects from run to run without any fault, or on a timeout.
+    /// If the workload cannot be run, if it creates different objects from run to run without any fault, on a timeout,
+    /// or if `INFORMER_TEST_SERVER` is `real`.
     pub fn run(&self) -> Result<Report, Error> {
         let is_wanted = |plan: &Plan| !self.skipped.iter().any(|id| format!("{plan}/").starts_with(id));
-        self.explore(|baseline| baseline.plans().into_iter().filter(is_wanted).collect())
+        let has_invariants = !self.workload.invariants.is_empty();
+        Search::run(&self.workload, &self.rules, |baseline| {
+            baseline.plans(has_invariants).into_iter().filter(is_wanted).collect()
+        })
     }
 
     /// Tries only the fault with this [id](Finding::id). It happens at the same point of the workload; the scheduling
@@ -139,52 +175,7 @@ impl<F: AnyFactory> Explorer<F> {
     pub fn replay(&self, id: &str) -> Result<Report, Error> {
         let plan = Plan::parse(id).filter(|plan| plan.last < self.workload.steps.len());
         let plan = plan.ok_or_else(|| Error::Setup(format!("{id:?} is not the id of a fault in this workload")))?;
-        self.explore(|_| vec![plan])
-    }
-
-    fn explore(&self, plans: impl FnOnce(&Baseline<'_>) -> Vec<Plan>) -> Result<Report, Error> {
-        let (mut report, mut clean) = (Report::default(), Vec::new());
-        for seed in 0..CLEAN_RUNS {
-            let mut steps = Vec::new();
-            let result = Run::new(&self.workload, seed)?.play(&Plan::CLEAN, |_, outcome| {
-                steps.push(outcome);
-                Ok(())
-            });
-            if let Err(stop) = result {
-                self.record(&Plan::CLEAN, stop, &mut report)?;
-                return Ok(report);
-            }
-            clean.push(steps);
-        }
-        let baseline = Baseline::learn(clean, &self.ignored, self.transient)?;
-        for plan in plans(&baseline) {
-            let result = Run::new(&self.workload, 0)?.play(&plan, |steps, outcome| {
-                let name = &self.workload.steps[*steps.end()].0;
-                let Some((object, how)) = baseline.compare(steps, &outcome) else { return Ok(()) };
-                Err(Stop::Differs { object, how: format!("after {name:?}, {how}") })
-            });
-            report.runs += usize::from(!matches!(result, Err(Stop::Inapplicable)));
-            result.or_else(|stop| self.record(&plan, stop, &mut report))?;
-        }
-        Ok(report)
-    }
-
-    fn record(&self, plan: &Plan, stop: Stop, report: &mut Report) -> Result<(), Error> {
-        let (object, difference) = match stop {
-            Stop::Differs { object, how } => (object, how),
-            Stop::Failed(Error::NeverSettles { object, .. }) => {
-                (object, format!("it is still being written after {} writes in one step", self.workload.max_writes))
-            }
-            Stop::Failed(Error::Setup(text)) => return Err(Error::Setup(format!("run {plan}: {text}"))),
-            Stop::Failed(Error::Timeout(text)) => return Err(Error::Timeout(format!("run {plan}: {text}"))),
-            Stop::Inapplicable => {
-                report.inapplicable.push(plan.to_string());
-                return Ok(());
-            }
-        };
-        let fault = plan.describe(|step| &self.workload.steps[step].0);
-        report.findings.push(Finding { id: plan.to_string(), fault, object, difference });
-        Ok(())
+        Search::run(&self.workload, &self.rules, |_| vec![plan])
     }
 }
 
@@ -192,26 +183,5 @@ impl<F> fmt::Debug for Explorer<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps: Vec<&String> = self.workload.steps.iter().map(|(name, _)| name).collect();
         f.debug_struct("Explorer").field("steps", &steps).finish_non_exhaustive()
-    }
-}
-
-impl Report {
-    /// Panics with all findings, if there are any.
-    #[track_caller]
-    pub fn assert_clean(&self) {
-        assert!(self.findings.is_empty(), "{self}");
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "findings: {}, runs with a fault: {}", self.findings.len(), self.runs)?;
-        self.findings.iter().try_for_each(|finding| write!(f, "\n{finding}"))
-    }
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "[{}] {}\n    {}: {}", self.id, self.fault, Escaped(&self.object), Escaped(&self.difference))
     }
 }

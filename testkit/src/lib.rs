@@ -3,7 +3,7 @@
 //! - [`Cluster`] starts a simulated API server with objects from YAML, injects [`Fault`]s, and waits until controllers
 //!   are idle, so that tests need no sleeps.
 //! - [`Explorer`] runs a controller through a workload many times, each time with one crash, lost response, stale cache
-//!   or missed change, and reports the runs whose result differs.
+//!   or missed change, and reports the runs whose result or history differs. `docs/exploration.md` describes it.
 //!
 //! The manual's page `docs/testing.md` has examples, and lists what the simulator does not model.
 
@@ -15,6 +15,6 @@ mod state;
 
 pub use cluster::Cluster;
 pub use error::{BoxError, Error};
-pub use explore::{Explorer, Finding, Report};
+pub use explore::{Explorer, Finding, Objects, Report};
 pub use idle::Idle;
 pub use informer_sim::{Fault, Server};

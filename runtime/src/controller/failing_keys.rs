@@ -27,7 +27,12 @@ pub fn failing_keys(factory: &FactoryCore) -> Vec<FailingKey> {
         let state = controller.state.lock();
         let Some(primary) = state.caches.all.first() else { continue };
         let mut add = |key: &Key, message: String, panicked| {
-            keys.push(FailingKey { resource: primary.scope().resource.to_string(), key: key.clone(), message, panicked });
+            keys.push(FailingKey {
+                resource: primary.scope().resource.to_string(),
+                key: key.clone(),
+                message,
+                panicked,
+            });
         };
         state.failing.iter().for_each(|(key, failure)| add(key, failure.message.clone(), failure.panicked));
         // The decode error is left out, because it may quote the object.

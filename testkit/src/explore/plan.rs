@@ -1,6 +1,7 @@
 //! [`Plan`]: the one fault of a run, with its id and description.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 /// A fault during the steps `first..=last`. Step 0 is the start of the controller.
 #[derive(Clone, Debug)]
@@ -20,11 +21,20 @@ pub(super) enum Kind {
     Crash {
         write: u64,
     },
+    /// The write is never applied, so only effects outside the cluster distinguish this from a crash after the previous one.
+    CrashBefore {
+        write: u64,
+    },
     Lag {
         resource: String,
     },
     /// A restart after the step, with a cache that lacks the resource's last `behind` changes.
     Stale {
+        resource: String,
+        behind: usize,
+    },
+    /// The same for a standby, which takes over after the step.
+    Failover {
         resource: String,
         behind: usize,
     },
@@ -39,6 +49,10 @@ impl Plan {
         Plan { first: step, last: step, fault }
     }
 
+    pub(super) fn steps(&self) -> RangeInclusive<usize> {
+        self.first..=self.last
+    }
+
     pub(super) fn parse(id: &str) -> Option<Plan> {
         let parts: Vec<&str> = id.split('/').collect();
         let [name, step, ref rest @ ..] = *parts else { return (id == "clean").then_some(Plan::CLEAN) };
@@ -47,8 +61,10 @@ impl Plan {
         let fault = match (name, rest) {
             ("lost-response", [write]) => Kind::LostResponse { write: count(write)? as u64 },
             ("crash", [write]) => Kind::Crash { write: count(write)? as u64 },
+            ("crash-before", [write]) => Kind::CrashBefore { write: count(write)? as u64 },
             ("lag", &[resource]) => Kind::Lag { resource: resource.into() },
             ("stale", &[resource, behind]) => Kind::Stale { resource: resource.into(), behind: count(behind)? },
+            ("failover", &[resource, behind]) => Kind::Failover { resource: resource.into(), behind: count(behind)? },
             ("missed" | "down", [last]) => {
                 let fault = if name == "down" { Kind::Down } else { Kind::Missed };
                 return Some(Plan { first: step, last: count(last).filter(|&last| last >= step)?, fault });
@@ -59,14 +75,18 @@ impl Plan {
     }
 
     pub(super) fn describe<'a>(&self, name: impl Fn(usize) -> &'a str) -> String {
-        let steps = (self.first..=self.last).map(|step| format!("{:?}", name(step))).collect::<Vec<_>>().join(" and ");
+        let steps = self.steps().map(|step| format!("{:?}", name(step))).collect::<Vec<_>>().join(" and ");
         match &self.fault {
             Kind::Clean => "no fault".into(),
             Kind::LostResponse { write } => format!("the response to write {write} during {steps} is lost"),
             Kind::Crash { write } => format!("the controller crashes after write {write} during {steps}"),
+            Kind::CrashBefore { write } => format!("the controller crashes just before write {write} during {steps}"),
             Kind::Lag { resource } => format!("the cache of {resource} lags during {steps}"),
             Kind::Stale { resource, behind } => {
                 format!("the controller restarts after {steps} with its cache of {resource} {behind} change(s) behind")
+            }
+            Kind::Failover { resource, behind } => {
+                format!("a standby takes over after {steps} with its cache of {resource} {behind} change(s) behind")
             }
             Kind::Missed => format!("the watches miss {steps}, and get only the result"),
             Kind::Down => format!("the controller is down during {steps}"),
@@ -81,8 +101,10 @@ impl fmt::Display for Plan {
             Kind::Clean => f.write_str("clean"),
             Kind::LostResponse { write } => write!(f, "lost-response/{first}/{write}"),
             Kind::Crash { write } => write!(f, "crash/{first}/{write}"),
+            Kind::CrashBefore { write } => write!(f, "crash-before/{first}/{write}"),
             Kind::Lag { resource } => write!(f, "lag/{first}/{resource}"),
             Kind::Stale { resource, behind } => write!(f, "stale/{first}/{resource}/{behind}"),
+            Kind::Failover { resource, behind } => write!(f, "failover/{first}/{resource}/{behind}"),
             Kind::Missed => write!(f, "missed/{first}/{last}"),
             Kind::Down => write!(f, "down/{first}/{last}"),
         }

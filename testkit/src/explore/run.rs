@@ -1,48 +1,38 @@
 //! [`Run`]: plays a workload on a new server with one fault.
 
+use super::history::{History, Outcome};
+use super::invariant::Invariant;
+use super::journal::Journal;
 use super::plan::{Kind, Plan};
-use crate::cluster::{Cluster, find, parse};
-use crate::error::{BoxError, Error};
-use crate::state::{self, State};
+use super::replica::{Replica, Subject};
+use crate::cluster::{Cluster, find};
+use crate::error::Error;
+use crate::state;
 use informer_core::Resource;
+use informer_runtime::__private::failing_keys;
 use informer_runtime::testing::AnyFactory;
-use informer_sim::{Fault, Server};
-use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use informer_sim::{CallId, Fault, Input, Server};
+use serde_json::json;
 use std::time::Duration;
 
 /// A correct controller may loop for as long as its cache is behind, so a hold ends after this many writes.
 const WRITES_WHILE_HELD: u64 = 30;
 
-type Start<F> = Box<dyn Fn(&F) -> Result<Box<dyn Any>, BoxError>>;
+pub(super) type Start<F> = Box<dyn Fn(F, Duration) -> Result<Replica<F>, Error>>;
 type Step = Box<dyn Fn(&Cluster) -> Result<(), Error>>;
 
 pub(super) struct Workload<F> {
     pub(super) start: Start<F>,
+    pub(super) resets: Vec<Box<dyn Fn()>>,
     pub(super) manifests: Vec<String>,
     pub(super) steps: Vec<(String, Step)>,
+    pub(super) invariants: Vec<Invariant>,
     pub(super) timeout: Duration,
     pub(super) max_writes: usize,
 }
 
-/// What some steps led to.
-#[derive(Default)]
-pub(super) struct Outcome {
-    pub(super) state: State,
-    /// Creates, by label.
-    pub(super) created: BTreeMap<String, usize>,
-    /// Deletes of objects that existed when the controller was last idle, by label.
-    pub(super) deleted: BTreeMap<String, usize>,
-    /// The controller's requests that changed something.
-    pub(super) writes: u64,
-    /// The number of changes of each watched resource.
-    pub(super) changes: BTreeMap<String, usize>,
-}
-
-/// Why a run ended early.
+/// Why a run cannot go on.
 pub(super) enum Stop {
-    Differs { object: String, how: String },
     Inapplicable,
     Failed(Error),
 }
@@ -55,38 +45,83 @@ impl From<Error> for Stop {
 
 pub(super) struct Run<'a, F: AnyFactory> {
     workload: &'a Workload<F>,
-    controller: Option<(F, Box<dyn Any>)>,
+    plan: &'a Plan,
+    /// The next step.
+    step: usize,
+    active: Option<Replica<F>>,
+    standby: Option<Standby<F>>,
     cluster: Cluster,
     watched: Vec<Resource>,
-    /// The server's version when the controller was last idle before a stale restart.
-    restarted_at: u64,
+    history: History,
+    pub(super) subject: Subject,
+    pub(super) journal: Journal,
+    /// The journal's length when the step of the fault began.
+    pub(super) fault_at: usize,
+    /// The journal's length when the controller was last idle before a stale restart or a failover.
+    restarted_at: usize,
+}
+
+struct Standby<F> {
+    replica: Replica<F>,
+    /// Its watches, and the server's version when they were paused.
+    watches: Vec<CallId>,
+    paused_at: u64,
 }
 
 impl<'a, F: AnyFactory> Run<'a, F> {
-    pub(super) fn new(workload: &'a Workload<F>, seed: u64) -> Result<Self, Error> {
+    pub(super) fn new(workload: &'a Workload<F>, plan: &'a Plan, seed: u64) -> Result<Self, Error> {
+        workload.resets.iter().for_each(|reset| reset());
         let cluster = Cluster::seeded(seed)?.timeout(workload.timeout).max_writes(workload.max_writes);
         workload.manifests.iter().try_for_each(|yaml| cluster.apply(yaml))?;
-        Ok(Run { workload, controller: None, cluster, watched: Vec::new(), restarted_at: u64::MAX })
+        Ok(Run {
+            workload,
+            plan,
+            step: 0,
+            active: None,
+            standby: None,
+            journal: cluster.server(|server| Journal::attach(server, &workload.invariants, workload.timeout)),
+            cluster,
+            watched: Vec::new(),
+            history: History::default(),
+            subject: Subject::default(),
+            fault_at: 0,
+            restarted_at: usize::MAX,
+        })
     }
 
-    /// Plays all steps, and passes each outcome from the fault onward to `check`.
-    pub(super) fn play(
-        mut self,
-        plan: &Plan,
-        mut check: impl FnMut(RangeInclusive<usize>, Outcome) -> Result<(), Stop>,
-    ) -> Result<(), Stop> {
-        let mut step = 0;
-        while step < self.workload.steps.len() {
-            let (version, writes) = self.cluster.server(|server| (server.version(), server.client_writes()));
-            let part = if step == plan.first { plan } else { &Plan::at(step, Kind::Clean) };
-            self.disturb(part)?;
-            self.settle(|_| false)?;
-            if step >= plan.first {
-                check(step..=part.last, self.cluster.server(|server| self.outcome(server, version, writes)))?;
-            }
-            step = part.last + 1;
+    /// Plays the next step, or all steps of the fault. Returns them with their outcome, or `None` after the last.
+    pub(super) fn advance(&mut self) -> Result<Option<(Plan, Outcome)>, Stop> {
+        if self.step == self.workload.steps.len() {
+            self.stop()?;
+            return Ok(None);
         }
-        Ok(self.stop()?)
+        if self.step == 1 && matches!(self.plan.fault, Kind::Failover { .. }) {
+            self.start_standby()?;
+        }
+        let since = self.journal.len();
+        let (version, earlier_writes) = self.cluster.server(|server| (server.version(), server.client_writes()));
+        let mut part = Plan::at(self.step, Kind::Clean);
+        if self.step == self.plan.first {
+            (part, self.fault_at) = (self.plan.clone(), since);
+        }
+        self.disturb(&part)?;
+        self.settle(|_| false)?;
+        self.step = part.last + 1;
+
+        let failing = self.active.as_ref().map(|replica| failing_keys(replica.core())).unwrap_or_default();
+        let outcome = self.cluster.server(|server| {
+            self.journal.writes(since).iter().for_each(|(at, write)| self.history.add(*at, write));
+            let is_watched =
+                |resource: &&Resource| self.watched.iter().any(|it| it.to_string() == resource.to_string());
+            let changes = |resource: &Resource| (resource.to_string(), server.changes_after(resource, version).len());
+            Outcome {
+                failing,
+                writes: server.client_writes() - earlier_writes,
+                changes: state::resources(server).filter(is_watched).map(changes).collect(),
+                ..self.history.outcome(server, since, self.restarted_at)
+            }
+        });
+        Ok(Some((part, outcome)))
     }
 
     /// Carries out the plan's steps under its fault, and then ends the fault.
@@ -95,12 +130,22 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         let hold = |resource: &Resource| {
             cluster.server(|server| server.hold_watches(resource)).map_err(|error| Error::setup(resource, error))
         };
+        let is_used_up = |server: &Server| server.pending_faults() == 0;
         match &plan.fault {
             Kind::Clean => self.act(plan)?,
-            Kind::LostResponse { write } => self.act_until(plan, Fault::lose_response().nth(*write))?,
+            Kind::LostResponse { write } => {
+                cluster.inject(Fault::lose_response().nth(*write).ignoring_background_writes());
+                self.act_until(plan, is_used_up)?;
+            }
             Kind::Crash { write } => {
-                self.act_until(plan, Fault::cut_off().nth(*write))?;
-                self.stop()?;
+                cluster.inject(Fault::cut_off().nth(*write).ignoring_background_writes());
+                self.act_until(plan, is_used_up)?;
+                self.crash()?;
+            }
+            Kind::CrashBefore { write } => {
+                cluster.server(|server| self.journal.refuse_writes_after(server, write - 1));
+                self.act_until(plan, Journal::has_refused_a_write)?;
+                self.crash()?;
             }
             Kind::Lag { resource } => {
                 hold(&cluster.server(|server| find(server, resource))?)?;
@@ -108,16 +153,17 @@ impl<'a, F: AnyFactory> Run<'a, F> {
                 self.settle_and_release()?;
             }
             Kind::Stale { resource, behind } => {
-                self.act(plan)?;
-                self.settle(|_| false)?;
-                self.stop()?;
-                cluster.server(|server| {
-                    let resource = find(server, resource)?;
-                    let changes = server.changes_after(&resource, 0);
-                    let (first_missing, ..) = changes.iter().nth_back(behind - 1).ok_or(Stop::Inapplicable)?;
-                    self.restarted_at = server.version();
-                    server.serve_stale(&resource, first_missing - 1).map_err(|_| Stop::Inapplicable)
-                })?;
+                let (resource, version) = self.act_and_look_back(plan, resource, *behind)?;
+                if !self.subject.can_restart_stale() {
+                    return Err(Stop::Inapplicable);
+                }
+                self.crash()?;
+                cluster.server(|server| server.serve_stale(&resource, version)).map_err(|_| Stop::Inapplicable)?;
+                self.settle_and_release()?;
+            }
+            Kind::Failover { resource, behind } => {
+                let (resource, version) = self.act_and_look_back(plan, resource, *behind)?;
+                self.fail_over(&resource, version)?;
                 self.settle_and_release()?;
             }
             Kind::Missed => {
@@ -126,7 +172,7 @@ impl<'a, F: AnyFactory> Run<'a, F> {
                 cluster.server(Server::release_watches_coalesced);
             }
             Kind::Down => {
-                self.stop()?;
+                self.crash()?;
                 self.act(plan)?;
             }
         }
@@ -134,7 +180,8 @@ impl<'a, F: AnyFactory> Run<'a, F> {
     }
 
     fn act(&self, plan: &Plan) -> Result<(), Stop> {
-        for (at, (name, change)) in self.workload.steps[plan.first..=plan.last].iter().enumerate() {
+        for (at, (name, change)) in self.workload.steps[plan.steps()].iter().enumerate() {
+            self.journal.note(format!("step {name:?}"));
             change(&self.cluster).map_err(|error| match at {
                 0 => Error::setup(format_args!("step {name:?}"), error).into(),
                 _ => Stop::Inapplicable,
@@ -143,76 +190,113 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         Ok(())
     }
 
-    /// Acts, and waits until `fault` has happened.
-    fn act_until(&mut self, plan: &Plan, fault: Fault) -> Result<(), Stop> {
-        self.cluster.inject(fault.ignoring_background_writes());
+    /// Acts, and waits until the fault has happened.
+    fn act_until(&mut self, plan: &Plan, has_happened: fn(&Server) -> bool) -> Result<(), Stop> {
         self.act(plan)?;
-        self.settle(|server| server.pending_faults() == 0)?;
-        if self.cluster.server(|server| server.pending_faults()) == 0 { Ok(()) } else { Err(Stop::Inapplicable) }
+        self.settle(has_happened)?;
+        if self.cluster.server(|server| has_happened(server)) { Ok(()) } else { Err(Stop::Inapplicable) }
+    }
+
+    /// Acts, waits for the controller, and returns the version before the resource's last `behind` changes.
+    fn act_and_look_back(&mut self, plan: &Plan, resource: &str, behind: usize) -> Result<(Resource, u64), Stop> {
+        self.act(plan)?;
+        self.settle(|_| false)?;
+        self.restarted_at = self.journal.len();
+        self.cluster.server(|server| {
+            let resource = find(server, resource)?;
+            let changes = server.changes_after(&resource, 0);
+            let (first_missing, ..) = changes.iter().nth_back(behind - 1).ok_or(Stop::Inapplicable)?;
+            Ok((resource, first_missing - 1))
+        })
+    }
+
+    /// Starts a second manager, and pauses its watches. The leader must be idle.
+    fn start_standby(&mut self) -> Result<(), Stop> {
+        let leader = self.active.as_ref().filter(|_| self.subject.has_election).ok_or(Stop::Inapplicable)?;
+        let of_leader = self.open_watches(leader)?;
+        let replica = (self.workload.start)(self.cluster.factory()?, self.workload.timeout)?;
+        let watches = replica.wait_caches(&self.cluster).and_then(|()| self.open_watches(&replica));
+        let standby = self.standby.insert(Standby { replica, watches: Vec::new(), paused_at: 0 });
+        standby.watches = watches?.into_iter().filter(|id| !of_leader.contains(id)).collect();
+        self.cluster.server(|server| {
+            standby.paused_at = server.version();
+            standby.watches.iter().for_each(|&id| server.handle(server.now(), Input::Pause { id }));
+        });
+        Ok(())
+    }
+
+    /// The server's watches, once those of `replica` are open. Only a watch can tell its caches of a new version.
+    fn open_watches(&self, replica: &Replica<F>) -> Result<Vec<CallId>, Error> {
+        let version = self.cluster.server(|server| server.version());
+        let (metadata, spec) = (json!({"name": "informer-explorer"}), json!({"holderIdentity": version.to_string()}));
+        let lease =
+            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec});
+        self.cluster.apply(&lease.to_string())?;
+        replica.wait_caches(&self.cluster)?;
+        Ok(self.cluster.server(|server| server.open_watches()))
+    }
+
+    /// Lets the standby catch up, but with `resource` only until `version`. Then the leader shuts down gracefully.
+    fn fail_over(&mut self, resource: &Resource, version: u64) -> Result<(), Stop> {
+        let standby = self.standby.as_ref().filter(|it| it.paused_at <= version).ok_or(Stop::Inapplicable)?;
+        self.cluster.server(|server| {
+            server.hold_watches_at(resource, version);
+            standby.watches.iter().for_each(|&id| server.handle(server.now(), Input::Resume { id }));
+        });
+        standby.replica.wait_caches(&self.cluster)?;
+        self.journal.note("the leader stops, and the standby takes over");
+        let leader = std::mem::replace(&mut self.active, self.standby.take().map(|standby| standby.replica));
+        Ok(leader.map_or(Ok(()), Replica::stop)?)
     }
 
     fn settle_and_release(&mut self) -> Result<(), Error> {
-        let limit = self.cluster.server(|server| server.version()) + WRITES_WHILE_HELD;
-        match self.settle(|server| server.version() > limit) {
-            Ok(()) | Err(Error::NeverSettles { .. }) => self.cluster.server(Server::release_watches),
+        let limit = self.cluster.server(|server| server.client_writes()) + WRITES_WHILE_HELD;
+        match self.settle(|server| server.client_writes() > limit) {
+            Ok(()) | Err(Error::NeverSettles { .. }) => {}
             Err(error) => return Err(error),
         }
+        self.journal.note("the watches catch up");
+        self.cluster.server(Server::release_watches);
         Ok(())
     }
 
     /// Starts the controller if it is down, and waits for it.
     fn settle(&mut self, give_up: impl Fn(&Server) -> bool) -> Result<(), Error> {
-        let (factory, _) = match &mut self.controller {
+        let replica = match &mut self.active {
             Some(running) => running,
             down @ None => {
-                let factory = self.cluster.factory()?;
-                let kept = (self.workload.start)(&factory).map_err(|it| Error::setup("starting the controller", it))?;
-                if factory.core().controllers().is_empty() {
-                    return Err(Error::Setup("no controller was started on the factory that was passed in".into()));
-                }
-                down.insert((factory, kept))
+                self.journal.note("the controller starts");
+                down.insert((self.workload.start)(self.cluster.factory()?, self.workload.timeout)?)
             }
         };
-        factory.start_informers();
-        self.watched = self.cluster.settle(factory.core(), give_up)?.watched;
+        self.subject = replica.subject();
+        replica.wait_reconciling()?;
+        self.watched = self.cluster.settle(replica.core(), give_up)?.watched;
+        // The state outside the cluster may have changed since the last write.
+        self.cluster.server(|server| self.journal.check_invariants(server));
         Ok(())
     }
 
-    /// Lets running reconciles end against a server that refuses them, so that no request of theirs arrives later.
-    fn stop(&mut self) -> Result<(), Error> {
-        let Some((factory, kept)) = self.controller.take() else { return Ok(()) };
-        self.cluster.inject(Fault::fail(503).always());
-        factory.core().request_stop();
-        let stopped = factory.core().lives().wait_none(self.workload.timeout);
-        drop((kept, factory));
-        self.cluster.server(Server::clear_faults);
-        stopped.map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))
+    fn crash(&mut self) -> Result<(), Error> {
+        let lease = self.active.as_ref().and_then(Replica::lease).cloned();
+        self.stop()?;
+        self.journal.note("the controller stops");
+        // This stands for the expiry of the Lease.
+        let free = json!({"spec": {"holderIdentity": ""}});
+        lease.map_or(Ok(()), |lease| self.cluster.patch("leases", lease.as_str(), &free))
     }
 
-    fn outcome(&self, server: &Server, since: u64, earlier_writes: u64) -> Outcome {
-        let (state, mut names) = state::capture(server);
-        let mut outcome = Outcome { state, writes: server.client_writes() - earlier_writes, ..Outcome::default() };
-        for resource in state::resources(server) {
-            let changes = server.changes_after(resource, since);
-            if self.watched.iter().any(|it| it.plural == resource.plural && it.group == resource.group) {
-                outcome.changes.insert(resource.to_string(), changes.len());
-            }
-            let mut recent = BTreeSet::new();
-            for (version, old, new) in &changes {
-                let restarted = *version > self.restarted_at;
-                let (object, counts) = match (old, new) {
-                    (None, Some(new)) => {
-                        recent.insert((new.uid(), restarted));
-                        (new, &mut outcome.created)
-                    }
-                    (Some(old), None) if !recent.contains(&(old.uid(), restarted)) => (old, &mut outcome.deleted),
-                    _ => continue,
-                };
-                names.add_generated(&parse(object));
-                *counts.entry(names.label(resource, object.key())).or_default() += 1;
-            }
-        }
-        outcome
+    /// Lets running reconciles end against a server that refuses them, so that no request of theirs arrives later.
+    /// Events and Leases are accepted, because a manager would retry them for seconds.
+    fn stop(&mut self) -> Result<(), Error> {
+        self.cluster.server(|server| {
+            server.clear_faults();
+            server.inject(Fault::fail(503).always().ignoring_background_writes());
+        });
+        let replicas = [self.standby.take().map(|standby| standby.replica), self.active.take()];
+        let [standby, active] = replicas.map(|replica| replica.map_or(Ok(()), Replica::stop));
+        self.cluster.server(Server::clear_faults);
+        standby.and(active)
     }
 }
 

@@ -1,0 +1,116 @@
+//! Compares random values, such as generated passwords, by whether they change and whether they equal each other.
+
+use super::baseline::{Baseline, Difference};
+use super::history::{Outcome, Place};
+use super::plan::Plan;
+use crate::state::TIME;
+use base64::Engine as _;
+use std::collections::BTreeSet;
+
+/// Parts of the names of fields that are computed from others, and so follow every passing change of their inputs.
+const DIGEST_NAMES: [&str; 9] =
+    ["informer-child", "hash", "checksum", "digest", "sha1", "sha256", "fingerprint", "revision", "version"];
+
+/// A decimal number with this many digits is too long for a counter, a duration or a resource version.
+const RANDOM_DIGITS: usize = 10;
+
+/// The fields that have another value in each run without faults, and do not look like a clock or a counter.
+pub(super) fn find(runs: &[Vec<Outcome>]) -> BTreeSet<Place> {
+    let mut random = BTreeSet::new();
+    for (step, outcome) in runs[0].iter().enumerate() {
+        for place in outcome.fields.keys() {
+            let value = |run: &Vec<Outcome>| match is_secret_data(place) {
+                true => text(&run[step], place).filter(|text| !is_timestamp(text)),
+                false => run[step].fields.get(place)?.masked.clone(),
+            };
+            let values: BTreeSet<String> = runs.iter().filter_map(value).collect();
+            if values.len() == runs.len() && (is_secret_data(place) || looks_random(&values)) {
+                random.insert(place.clone());
+            }
+        }
+    }
+    random
+}
+
+fn is_secret_data((label, path): &Place) -> bool {
+    label.starts_with("secrets ") && path.starts_with("data.")
+}
+
+/// Finer Unix times are left out, because tests make passwords from them.
+fn is_timestamp(text: &str) -> bool {
+    let is_fine = text.len() > 13 && text.bytes().all(|byte| byte.is_ascii_digit());
+    !is_fine && crate::state::Names::default().mask(text) == TIME
+}
+
+/// Clocks, durations and counters differ only in their digits, and perhaps in a unit.
+fn looks_random(values: &BTreeSet<String>) -> bool {
+    let without_digits = |value: &String| value.replace(|c: char| c.is_ascii_digit() || c == '.', "");
+    let has_long_number = |value: &String| {
+        let mut numbers = value.split(|c: char| !c.is_ascii_digit() && c != '.');
+        !value.contains(TIME) && numbers.any(|number| number.len() >= RANDOM_DIGITS && !number.contains('.'))
+    };
+    values.iter().map(without_digits).collect::<BTreeSet<_>>().len() >= 3 || values.iter().all(has_long_number)
+}
+
+/// A value without its JSON quotes and, in a Secret, without its encoding.
+fn text(outcome: &Outcome, place: &Place) -> Option<String> {
+    let json = outcome.fields.get(place)?.value.as_ref()?;
+    let text = serde_json::from_str(json).unwrap_or_else(|_| json.clone());
+    let bytes = is_secret_data(place).then(|| base64::engine::general_purpose::STANDARD.decode(&text).ok()).flatten();
+    Some(bytes.map_or(text, |bytes| bytes.into_iter().map(char::from).collect()))
+}
+
+fn is_overwritten(outcome: &Outcome, place: &Place) -> bool {
+    outcome.fields.get(place).is_some_and(|field| field.overwritten)
+}
+
+impl Baseline<'_> {
+    /// A random value that was generated again, although the runs without faults keep it.
+    pub(super) fn regenerated(&self, plan: &Plan, outcome: &Outcome) -> Option<Difference> {
+        let may_change = |place: &Place| {
+            let changes = |steps: &[Outcome]| steps.iter().any(|outcome| is_overwritten(outcome, place));
+            if is_secret_data(place) {
+                // A few runs without faults may have hit the same bug through a race.
+                return self.runs.iter().filter(|run| changes(&run[plan.steps()])).count() * 2 > self.runs.len();
+            }
+            // Elsewhere, a value that ever changes may be new with each write, as a trace id is.
+            let path = place.1.to_lowercase();
+            DIGEST_NAMES.iter().any(|name| path.contains(name)) || self.runs.iter().any(|run| changes(run))
+        };
+        let place = self.random.iter().find(|place| is_overwritten(outcome, place) && !may_change(place))?;
+        Some(Difference::in_field(place, "was overwritten with a new random value"))
+    }
+
+    /// A random value that is missing, was not renewed, or does not relate to the others as it should.
+    pub(super) fn random_difference(&self, plan: &Plan, outcome: &Outcome) -> Option<Difference> {
+        let clean: Vec<&Outcome> = self.runs.iter().map(|run| &run[plan.last]).collect();
+        let mut present = Vec::new();
+        for place in &self.random {
+            let usual: Vec<String> = clean.iter().filter_map(|outcome| text(outcome, place)).collect();
+            // Changes may cancel out when the controller sees two steps at once.
+            let must_change = plan.first == plan.last
+                && clean.iter().all(|it| it.fields.get(place).is_some_and(|it| it.existed && it.overwritten));
+            match text(outcome, place) {
+                None if usual.len() == clean.len() => return Some(Difference::in_field(place, "is missing")),
+                Some(_) if usual.is_empty() => return Some(Difference::in_field(place, "exists but should not")),
+                Some(_) if must_change && !is_overwritten(outcome, place) => {
+                    return Some(Difference::in_field(place, "keeps its random value instead of getting a new one"));
+                }
+                Some(found) if usual.len() == clean.len() => present.push((place, usual, found)),
+                Some(_) | None => {}
+            }
+        }
+        let pairs = present.iter().flat_map(|a| present.iter().map(move |b| (a, b)));
+        pairs.into_iter().find_map(|((place, usual, found), ((label, path), other_usual, other))| {
+            let always = |holds: fn(&String, &String) -> bool| usual.iter().zip(other_usual).all(|(a, b)| holds(a, b));
+            let how = if always(|a, b| a == b) {
+                (found != other).then_some("differs from")
+            } else if always(|a, b| a.contains(b)) {
+                (!found.contains(other)).then_some("does not contain")
+            } else {
+                (found == other && always(|a, b| a != b)).then_some("equals")
+            };
+            Some(Difference::in_field(place, &format!("{} {path} of {label}, unlike in runs without faults", how?)))
+        })
+    }
+}

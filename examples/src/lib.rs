@@ -9,6 +9,8 @@
 #![forbid(unsafe_code)]
 
 pub mod bugs;
+#[cfg(test)]
+mod explorer_tests;
 pub mod reconcile;
 #[cfg(test)]
 mod testkit_tests;

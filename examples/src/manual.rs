@@ -21,6 +21,7 @@ page!(informers, "informers.md");
 page!(metrics, "metrics.md");
 page!(operator, "operator.md");
 page!(testing, "testing.md");
+page!(exploration, "exploration.md");
 page!(large_clusters, "large-clusters.md");
 page!(sharding, "sharding.md");
 page!(children, "children.md");

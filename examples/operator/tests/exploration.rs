@@ -1,15 +1,18 @@
-//! Reruns the operator with crashes, lost responses and stale caches.
+//! Reruns the operator with crashes, lost responses, stale caches and failovers.
 
+use example_operator::tasks::setup;
 use informer_testkit::Explorer;
+use informer_tokio::prelude::*;
 use serde_json::json;
 
-#[test]
-fn the_example_operator_passes_exploration() {
-    const APP: &str = "{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s, args: [x]}}";
-    const SECRET: &str = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {password: old}}";
+const APP: &str =
+    "{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s, args: [x]}}";
+const SECRET: &str = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {password: old}}";
+
+fn assert_passes(explorer: Explorer<Factory>) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let _entered = runtime.enter();
-    let report = Explorer::new(|factory| Ok(example_operator::tasks::setup(factory, "default")))
+    let report = explorer
         .manifest(include_str!("../../deploy/crd.yaml"))
         .manifest(SECRET)
         .step("create", |cluster| cluster.apply(APP))
@@ -23,4 +26,18 @@ fn the_example_operator_passes_exploration() {
         .unwrap();
     report.assert_clean();
     assert!(report.runs > 50, "{report}");
+}
+
+#[test]
+fn the_example_operator_passes_exploration() {
+    assert_passes(Explorer::new(|factory| Ok(setup(factory, "default"))));
+}
+
+#[test]
+fn the_example_operator_passes_exploration_as_a_manager() {
+    assert_passes(Explorer::manager(|client| {
+        let manager = Manager::new(client, ManagerOptions::new().leader_election(LeaderElection::new("app-operator")))?;
+        setup(manager.factory(), "default");
+        Ok(manager)
+    }));
 }

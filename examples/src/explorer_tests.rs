@@ -164,11 +164,16 @@ fn found<'a>(report: &'a Report, id: &str, object: &str, difference: &str) -> &'
 
 /// Explores, and checks that runs were compared and that none is a finding.
 #[track_caller]
-fn passes<F: informer_runtime::testing::AnyFactory>(explorer: Explorer<F>) -> Report {
+fn clean_report(explorer: Explorer<Factory>) -> Report {
     let report = explorer.run().unwrap();
     report.assert_clean();
     assert!(report.runs > report.inapplicable.len(), "{report}");
     report
+}
+
+#[track_caller]
+fn passes(explorer: Explorer<Factory>) {
+    _ = clean_report(explorer);
 }
 
 #[track_caller]

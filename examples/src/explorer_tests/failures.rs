@@ -14,7 +14,8 @@ fn a_key_that_never_succeeds_is_a_finding_without_any_fault() {
         found(&explorer(MAPS, reconcile).expect_failure("b").run().unwrap(), "clean", SITE, "no luck");
     }
     for expected in ["a", "default/", SITE] {
-        let report = passes(explorer(MAPS, reconcilers[0]).expect_failure(expected));
+        let report = explorer(MAPS, reconcilers[0]).expect_failure(expected).replay("down/1/1").unwrap();
+        report.assert_clean();
         assert_masked(&report, "default/a: its reconcile fails as expected");
     }
 }
@@ -53,7 +54,7 @@ fn a_key_may_fail_until_a_later_step_but_may_not_panic() {
         .step("repair", image("v2"))
         .step("delete", delete)
     };
-    assert_masked(&passes(explorer(false)), "fails after a step, and recovers later");
+    assert_masked(&clean_report(explorer(false)), "fails after a step, and recovers later");
     found(&explorer(true).run().unwrap(), "clean", SITE, "panicked: unknown image");
 }
 

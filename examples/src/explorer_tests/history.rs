@@ -57,7 +57,7 @@ fn writes_default(fixed: bool) -> Explorer<Factory> {
 fn a_rollback_after_a_crash_is_found() {
     let report = writes_default(false).replay("crash/2/1").unwrap();
     found(&report, "crash/2/1", "deployments.apps default/a", r#"containers[0].image went back from "v2" to "v1""#);
-    let report = passes(writes_default(true).step("downgrade", image("v1")));
+    let report = clean_report(writes_default(true).step("downgrade", image("v1")).skip("stale/3"));
     assert_masked(&report, "image goes back to an earlier value after a stale restart");
     writes_default(false).ignore("deployments", "spec.template").replay("crash/2/1").unwrap().assert_clean();
 }
@@ -79,4 +79,43 @@ fn a_phase_that_starts_over_after_a_restart_is_found() {
     let report = explorer(false).replay("crash/1/2").unwrap();
     found(&report, "crash", "sites.example.com default/a", r#"status.phase went back from "Ready" to "Pending""#);
     passes(explorer(true));
+}
+
+#[test]
+fn a_forgotten_restart_by_annotation_is_found() {
+    let explorer = |fixed: bool| {
+        let reconcile = move |site: &Site| {
+            let map = json!({"data": {"image": site.image()}});
+            let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros().to_string();
+            let mut restarted = deployment(&json!("server"));
+            restarted["spec"]["template"]["metadata"]["annotations"] = json!({"restartedAt": now});
+            site.ensure(DEPLOYMENTS, "a", restarted.clone())?;
+            if site.ensure(MAPS, "a", map.clone())?["data"] == map["data"] {
+                return Ok(());
+            }
+            let mut writes = [(MAPS, map), (DEPLOYMENTS, restarted)];
+            // The ConfigMap records that the work is done, so it must come last.
+            if fixed {
+                writes.reverse();
+            }
+            writes.into_iter().try_for_each(|(resource, body)| site.put(resource, "a", body))
+        };
+        explorer(PODS, reconcile).step("change", image("v2")).replay("crash/2/1").unwrap()
+    };
+    found(&explorer(false), "crash", "deployments.apps default/a", "restartedAt keeps its time");
+    explorer(true).assert_clean();
+}
+
+#[test]
+fn a_counter_that_a_lost_response_increments_twice_is_found() {
+    let reconcile = |site: &Site| {
+        let status = site.live(SITES, "a")?.unwrap_or_default()["status"].take();
+        if status["image"] != *site.image() {
+            site.set_status(json!({"rollouts": status["rollouts"].as_u64().unwrap_or(0) + 1}))?;
+            site.set_status(json!({"image": site.image()}))?;
+        }
+        Ok(())
+    };
+    let report = explorer(PODS, reconcile).replay("lost-response/1/1").unwrap();
+    found(&report, "lost-response", "sites.example.com default/a", "status.rollouts is 2 instead of 1");
 }

@@ -60,7 +60,7 @@ fn a_manager_with_the_freshness_wait_is_clean() {
     let explorer = operator(|| options(true));
     let report = explorer.replay("failover/2/sites.example.com/1").unwrap();
     assert_eq!((report.runs, report.findings.len()), (1, 0), "{report}");
-    let report = passes(explorer);
+    let report = clean_report(explorer);
     assert!(!report.inapplicable.iter().any(|id| id.starts_with("failover")), "{report}");
 }
 

@@ -36,7 +36,10 @@ fn a_password_that_a_stale_cache_overwrites_is_found_and_never_shown() {
     assert!(finding.writes.contains(&"controller: update secrets default/a: data.password".into()), "{finding}");
     let text = format!("{report} {report:?}");
     assert!(generated.lock().unwrap().iter().all(|password| !text.contains(password)), "{text}");
-    assert_masked(&passes(explorer(true).step("change", image("v2"))), "secrets default/a: data.password is random");
+    assert_masked(
+        &clean_report(explorer(true).step("change", image("v2"))),
+        "secrets default/a: data.password is random",
+    );
 }
 
 #[test]

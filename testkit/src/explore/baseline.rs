@@ -2,6 +2,7 @@
 
 use super::history::{Outcome, Place};
 use super::plan::{Kind, Plan};
+use super::random::without_digits;
 use super::replica::Subject;
 use super::rules::Rules;
 use crate::error::Error;
@@ -29,7 +30,8 @@ pub(super) struct Difference {
     /// The path is empty if the whole object is meant.
     pub(super) place: Place,
     pub(super) how: String,
-    pub(super) is_rollback: bool,
+    /// Timing alone can cause it, whatever the fault: a rollback, or a number in a status, which may be an elapsed time.
+    pub(super) may_be_chance: bool,
 }
 
 #[derive(Clone, PartialEq)]
@@ -129,6 +131,7 @@ impl<'a> Baseline<'a> {
         let transient = || self.excess("created", part, outcome, |outcome| &outcome.created);
         let difference = (pairs.iter().find_map(difference))
             .or_else(|| self.omitted_delete(part, outcome))
+            .or_else(|| self.omitted_time(part, outcome))
             .or_else(|| self.random_difference(part, outcome))
             .or_else(|| transient().filter(|_| self.rules.transient))
             .or_else(|| self.rules.failure(outcome, part.last + 1 == self.runs[0].len(), None));
@@ -158,6 +161,21 @@ impl<'a> Baseline<'a> {
             (count < usual)
                 .then(|| Difference::new(label, format!("it was deleted {count} time(s) instead of {usual}")))
         })
+    }
+
+    /// A time in a spec that was not renewed, such as the annotation that restarts a Deployment. Whole seconds may stay
+    /// the same by chance.
+    fn omitted_time(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
+        let has_fraction =
+            |value: &str| value.contains('.') || !value.contains(':') && value.len() >= "1800000000000".len();
+        let is_renewed = |run: &Vec<Outcome>, place| run[part.last].fields.get(place).is_some_and(|it| it.overwritten);
+        let (place, _) = outcome.fields.iter().find(|&(place, field)| {
+            let is_time = field.masked.as_deref().is_some_and(|it| it.trim_matches('"') == TIME);
+            (part.first == part.last && place.1.starts_with("spec.") && !self.rules.ignores(&place.0, &place.1))
+                && (is_time && field.value.as_deref().is_some_and(has_fraction) && field.existed && !field.overwritten)
+                && self.runs.iter().all(|run| is_renewed(run, place))
+        })?;
+        Some(Difference::in_field(place, "keeps its time instead of getting a new one"))
     }
 
     /// One line for each field that is not compared by its value.
@@ -204,11 +222,11 @@ impl<'a> Baseline<'a> {
 
 impl Difference {
     pub(super) fn new(label: &str, how: String) -> Self {
-        Difference { place: (label.into(), String::new()), how, is_rollback: false }
+        Difference { place: (label.into(), String::new()), how, may_be_chance: false }
     }
 
     pub(super) fn in_field(place: &Place, how: &str) -> Self {
-        Difference { place: place.clone(), how: format!("{} {how}", place.1), is_rollback: false }
+        Difference { place: place.clone(), how: format!("{} {how}", place.1), may_be_chance: false }
     }
 }
 
@@ -250,5 +268,7 @@ fn difference((label, expected, found): &Pair<'_>) -> Option<Difference> {
         true => "differs".into(),
         false => format!("is {} instead of {}", quote(found.get(path)), quote(expected.get(path))),
     };
-    Some(Difference::in_field(&(label.to_string(), path.clone()), &how))
+    let [expected, found] = [expected, found].map(|fields| fields.get(path).map(|value| without_digits(value)));
+    let may_be_chance = path.starts_with("status.") && expected == found;
+    Some(Difference { may_be_chance, ..Difference::in_field(&(label.to_string(), path.clone()), &how) })
 }

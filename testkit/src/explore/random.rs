@@ -44,12 +44,16 @@ fn is_timestamp(text: &str) -> bool {
 
 /// Clocks, durations and counters differ only in their digits, and perhaps in a unit.
 fn looks_random(values: &BTreeSet<String>) -> bool {
-    let without_digits = |value: &String| value.replace(|c: char| c.is_ascii_digit() || c == '.', "");
     let has_long_number = |value: &String| {
         let mut numbers = value.split(|c: char| !c.is_ascii_digit() && c != '.');
         !value.contains(TIME) && numbers.any(|number| number.len() >= RANDOM_DIGITS && !number.contains('.'))
     };
-    values.iter().map(without_digits).collect::<BTreeSet<_>>().len() >= 3 || values.iter().all(has_long_number)
+    values.iter().map(|value| without_digits(value)).collect::<BTreeSet<_>>().len() >= 3
+        || values.iter().all(has_long_number)
+}
+
+pub(super) fn without_digits(value: &str) -> String {
+    value.replace(|c: char| c.is_ascii_digit() || c == '.', "")
 }
 
 /// A value without its JSON quotes and, in a Secret, without its encoding.

@@ -25,7 +25,7 @@ impl Baseline<'_> {
             true => "went back to an earlier value".into(),
             false => format!("went back from {} to {}", quote(from.as_ref()), quote(to.as_ref())),
         };
-        Some(Difference { is_rollback: true, ..Difference::in_field(place, &how) })
+        Some(Difference { may_be_chance: true, ..Difference::in_field(place, &how) })
     }
 
     /// Conditions report passing states, and so does a status field that ever goes back without a fault.

@@ -16,6 +16,9 @@ const FIRST_CLEAN_RUNS: usize = 3;
 /// The limit of such runs, including those that confirm a difference.
 const MAX_CLEAN_RUNS: usize = 12;
 
+/// In how many runs in a row a difference that may be chance must appear.
+const SIGHTINGS: usize = 3;
+
 pub(super) struct Search<'a, F> {
     workload: &'a Workload<F>,
     baseline: Baseline<'a>,
@@ -85,11 +88,16 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         if self.baseline.reorders_steps(plan) {
             return Ok(Some(Played { is_inapplicable: true, ..Played::default() }));
         }
-        let mut saw_rollback = false;
-        // Each repetition follows a new run without faults, or the first rollback.
+        let mut unconfirmed = Vec::<Place>::new();
+        // Each repetition follows a new run without faults, or adds to `unconfirmed`.
         loop {
             let played = self.play_fault(plan)?;
-            let Some((part, outcome, difference)) = &played.evidence else { return Ok(Some(played)) };
+            let Some((part, outcome, difference)) = &played.evidence else {
+                let line =
+                    |(label, path)| format!("{label}: {path} differed in {plan}, but not when that was repeated");
+                self.masked.extend(unconfirmed.into_iter().map(line));
+                return Ok(Some(played));
+            };
             // A clock value that has moved on since the first runs also differs in a run that is made now.
             if self.baseline.runs.len() < MAX_CLEAN_RUNS && self.rechecked.insert(difference.place.clone()) {
                 if !self.add_clean_run()? {
@@ -99,10 +107,10 @@ impl<'a, F: AnyFactory> Search<'a, F> {
                     continue;
                 }
             }
-            // Any cache can lag by chance, so a rollback must happen twice to be blamed on the fault.
-            if !difference.is_rollback || std::mem::replace(&mut saw_rollback, true) {
+            if !difference.may_be_chance || unconfirmed.len() + 1 == SIGHTINGS {
                 return Ok(Some(played));
             }
+            unconfirmed.push(difference.place.clone());
         }
     }
 

@@ -62,3 +62,19 @@ fn mistakes_in_an_invariant_are_errors_and_not_findings() {
     let error = explorer(PODS, |_| Ok(())).invariant("typo", misspelled).run().unwrap_err();
     assert!(error.to_string().contains(r#"invariant "typo": resource "pdos" is not served"#), "{error}");
 }
+
+#[test]
+fn a_lock_held_during_an_api_call_is_an_error_and_not_a_deadlock() {
+    let cloud = Arc::new(Mutex::new(()));
+    let checked = Arc::clone(&cloud);
+    let reconcile = move |site: &Site| {
+        let _cloud = cloud.lock().unwrap();
+        site.set_status(json!({"phase": "Ready"}))
+    };
+    let explorer = explorer(PODS, reconcile).invariant("locks", move |_| {
+        drop(checked.lock());
+        Ok(())
+    });
+    let error = explorer.run().unwrap_err();
+    assert!(error.to_string().contains("nor a lock that is held during an API call"), "{error}");
+}

@@ -11,7 +11,9 @@ pub use crate::cache::own_writes::OwnWrites;
 pub use crate::cache::pages::{Page, PageToken, Pages};
 pub use crate::clock::WallClock;
 pub use crate::config::{ConfigError, ConfigErrorKind, HttpVersion, Impersonation, Pings, Secret, TokenSource};
+pub use crate::controller::SourceHandle;
 pub use crate::controller::{AppliedChild, Context, GATE_PATIENCE};
+pub use crate::error::ErrorKind;
 pub use crate::error::Refusal;
 pub use crate::events::acked::{Item, ItemOptions};
 pub use crate::factory::{FactoryOptions, Leased};
@@ -21,6 +23,7 @@ pub use crate::informer::source::{SourceError, SourceEvent};
 pub use crate::informer::{Health, InformerHealth};
 pub use crate::informer::{InformerDefaults, InformerHandle, InformerSpec, Namespaces};
 pub use crate::leader::LeaderElection;
+pub use crate::manager::RunWhen;
 pub use crate::manager::{ManagerError, ManagerHandle, ManagerOptions, StopReason};
 pub use crate::observe::ElectionEvent;
 pub use crate::observe::{Awaited, Gate, Observed, Observer};
@@ -39,6 +42,7 @@ pub use informer_core::fifo::QueueKind;
 pub use informer_core::informer::{NamespaceStatus, Notice};
 pub use informer_core::listener::{Cause, Delivery, Notification, Overflow, Recreated, RingStats};
 pub use informer_core::lister::{Objects, TokenError};
+pub use informer_core::object::Foreign;
 pub use informer_core::object::MetadataOnly;
 pub use informer_core::object::{
     AsObject, Condition, ManagedFields, Metadata, OwnerError, OwnersMut, StatusCondition, controller_reference,

@@ -2,7 +2,6 @@
 
 use super::caches::SourceCaches;
 use super::declarative::{ChildKind, Declarative, ReadSource, child_kind};
-use super::inferred_owner::InferredOwner;
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
@@ -13,10 +12,10 @@ use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
-use crate::sync::{Arc, Mutex, Signal};
+use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::Admission;
-use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, controller_of};
+use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
 use informer_core::{Key, Object};
@@ -52,10 +51,13 @@ pub struct ControllerBuilder<T> {
     workers: usize,
     limiter: RateLimiter<Key>,
     deadline: Option<Duration>,
+    debounce: Duration,
     own_writes_timeout: Option<Duration>,
     reconcile_undecodable: bool,
     cuts_short: bool,
+    is_for_kube: bool,
     field_manager: Option<Arc<str>>,
+    writes_generation: bool,
     kinds: Vec<Box<dyn ChildKind>>,
     reads: Vec<Arc<ReadSource>>,
 }
@@ -71,10 +73,13 @@ impl<T: Object> ControllerBuilder<T> {
             workers: ControllerConfig::WORKERS,
             limiter: RateLimiter::default(),
             deadline: None,
+            debounce: Duration::ZERO,
             own_writes_timeout: None,
             reconcile_undecodable: false,
             cuts_short: false,
+            is_for_kube: false,
             field_manager: None,
+            writes_generation: true,
             kinds: Vec::new(),
             reads: Vec::new(),
         }
@@ -103,14 +108,8 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     fn owned_source<U: Object>(mut self, informer: &InformerHandle<U>, predicates: Predicates<U>) -> Self {
-        let (owner, owners) = (self.primary.resource().clone(), self.primary.lister());
-        self.sources.push(plan(informer, move |informer, sink| {
-            if owner.kind.is_empty() {
-                source::secondary(informer, sink, predicates, InferredOwner::new(owner, owners))
-            } else {
-                source::secondary(informer, sink, predicates, controller_of(&owner))
-            }
-        }));
+        let owners = Arc::clone(&self.primary.0);
+        self.sources.push(plan(informer, |informer, sink| source::owned(informer, sink, predicates, owners)));
         self
     }
 
@@ -135,6 +134,12 @@ impl<T: Object> ControllerBuilder<T> {
     /// Sets the name under which children and status are written.
     pub fn field_manager(mut self, name: &str) -> Self {
         self.field_manager = Some(name.into());
+        self
+    }
+
+    /// Leaves `status.observedGeneration` to another controller.
+    pub fn without_observed_generation(mut self) -> Self {
+        self.writes_generation = false;
         self
     }
 
@@ -175,6 +180,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Delays a key after its first event.
+    pub fn debounce(mut self, delay: Duration) -> Self {
+        self.debounce = delay;
+        self
+    }
+
     /// Reconciles keys whose object cannot be decoded.
     pub fn reconcile_undecodable(mut self) -> Self {
         self.reconcile_undecodable = true;
@@ -183,7 +194,14 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Holds a key until the caches contain the writes of its last reconcile.
     pub fn read_own_writes(mut self, timeout: Duration) -> Self {
-        self.own_writes_timeout = Some(timeout).filter(|timeout| !timeout.is_zero());
+        self.own_writes_timeout = Some(timeout);
+        self
+    }
+
+    /// For a kube-runtime reconciler: `read_own_writes` is on unless it was set, and retries and `owns` behave as there.
+    pub(crate) fn for_kube(mut self) -> Self {
+        self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
+        self.is_for_kube = true;
         self
     }
 
@@ -195,14 +213,18 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(mut self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
+        self.own_writes_timeout.take_if(|timeout| timeout.is_zero());
         if !self.kinds.is_empty() {
             self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
         }
         let declarative = self.take_declarative(factory);
         let mut config = ControllerConfig::new(random_seed()).workers(self.workers).limiter(self.limiter.bucket_only());
-        (config.reconcile_deadline, config.cuts_short) = (self.deadline, self.cuts_short);
+        (config.reconcile_deadline, config.cuts_short, config.debounce) =
+            (self.deadline, self.cuts_short, self.debounce);
+        let predicates = Arc::new(self.predicates);
+        let selection = source::selection(&self.primary, &predicates, self.reconcile_undecodable);
         let primary = plan(&self.primary, move |informer, sink| {
-            source::primary(informer, sink, self.predicates, self.reconcile_undecodable)
+            source::primary(informer, sink, predicates, self.reconcile_undecodable)
         });
         let (source_names, caches, attach): (Vec<_>, Vec<_>, Vec<_>) =
             [primary].into_iter().chain(self.sources).collect();
@@ -219,7 +241,11 @@ impl<T: Object> ControllerBuilder<T> {
             // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
+            selection,
+            debounces: !self.debounce.is_zero(),
+            adapter: OnceLock::new(),
             limiter: Quiet::new(self.limiter),
+            is_for_kube: self.is_for_kube,
             scope: Arc::new(ControllerScope {
                 controller: controller.clone(),
                 declarative: declarative.as_ref().map(Arc::downgrade).unwrap_or_default(),
@@ -238,7 +264,7 @@ impl<T: Object> ControllerBuilder<T> {
             deadline: self.deadline,
             watch: Signal::new(),
         });
-        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger });
+        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger, added: None });
         let (sources, loops): (Vec<_>, Vec<_>) =
             attach.into_iter().zip(sinks).map(|(attach, sink)| attach(sink)).unzip();
         for source in &sources {
@@ -261,6 +287,7 @@ impl<T: Object> ControllerBuilder<T> {
                 .any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager),
             primary,
             field_manager: self.field_manager.take(),
+            writes_generation: self.writes_generation,
             kinds: std::mem::take(&mut self.kinds),
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,

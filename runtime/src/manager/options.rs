@@ -71,7 +71,7 @@ impl ManagerOptions {
         self
     }
 
-    /// Sets how long a shutdown waits for running reconciles before it cancels them. The default is 30 s.
+    /// Sets how long a shutdown waits for running reconciles and tasks before it cancels them. The default is 30 s.
     #[doc(alias = "GracefulShutdownTimeout")]
     pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
         self.shutdown_timeout = timeout;

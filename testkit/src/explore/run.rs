@@ -148,7 +148,7 @@ impl<'a, F: AnyFactory> Run<'a, F> {
                 self.crash()?;
             }
             Kind::Lag { resource } => {
-                hold(&cluster.server(|server| find(server, resource))?)?;
+                hold(&cluster.server(|server| self.find_watched(server, resource))?)?;
                 self.act(plan)?;
                 self.settle_and_release()?;
             }
@@ -203,11 +203,16 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         self.settle(|_| false)?;
         self.restarted_at = self.journal.len();
         self.cluster.server(|server| {
-            let resource = find(server, resource)?;
+            let resource = self.find_watched(server, resource)?;
             let changes = server.changes_after(&resource, 0);
             let (first_missing, ..) = changes.iter().nth_back(behind - 1).ok_or(Stop::Inapplicable)?;
             Ok((resource, first_missing - 1))
         })
+    }
+
+    /// Prefers the version of the resource that the controller watches.
+    fn find_watched(&self, server: &Server, name: &str) -> Result<Resource, Error> {
+        self.watched.iter().find(|it| it.to_string() == name).cloned().map_or_else(|| find(server, name), Ok)
     }
 
     /// Starts a second manager, and pauses its watches. The leader must be idle.

@@ -25,6 +25,7 @@ page!(metrics, "metrics.md");
 page!(operator, "operator.md");
 page!(tasks, "tasks.md");
 page!(testing, "testing.md");
+page!(exploration, "exploration.md");
 page!(simulator, "simulator.md");
 page!(large_clusters, "large-clusters.md");
 page!(sharding, "sharding.md");

@@ -1,6 +1,7 @@
 //! Plumbing for `informer-testkit` and the `informer` command. Not part of the public API.
 
 pub use crate::fault::{Effect, Rules, Subject, injected_status};
+pub use crate::server::observe::{Author, Write};
 use crate::{Config, Server};
 use informer_core::Resource;
 

@@ -18,6 +18,7 @@ mod discovery;
 mod faults;
 mod garbage;
 mod inspect;
+pub(crate) mod observe;
 mod patch;
 mod prepare;
 mod read;
@@ -80,6 +81,7 @@ pub struct Server {
     follows_system_clock: bool,
     faults: Rules,
     client_writes: u64,
+    observation: observe::Observation,
     collector: Option<garbage::Collector>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
     dry_run: bool,
@@ -153,6 +155,7 @@ impl Server {
             follows_system_clock: false,
             faults: Rules::default(),
             client_writes: 0,
+            observation: Default::default(),
             collector: None,
             dry_run: false,
             warnings: Vec::new(),
@@ -401,7 +404,7 @@ impl Server {
 
     /// Asks again what waited for a version that has come.
     fn settle(&mut self) {
-        self.collect_garbage();
+        self.write_as(observe::Author::GarbageCollector, Server::collect_garbage);
         let ripe: Vec<CallId> = self
             .waiting
             .iter()
@@ -420,7 +423,7 @@ impl Server {
 
     fn serve(&mut self, id: CallId, request: HttpRequest) {
         let before = self.version;
-        let answer = self.route(&request);
+        let answer = self.write_as(observe::Author::Client, |server| server.route(&request));
         self.dry_run = false;
         if self.version > before {
             let background = self.target(&request.path).is_ok_and(|it| is_background(&self.tables[it.table].resource));
@@ -493,7 +496,9 @@ impl Server {
     fn commit(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         self.version += 1;
         self.mirror_event(at, key, new.as_ref());
-        self.commit_versions(at, key, new)
+        let stored = self.commit_versions(at, key, new);
+        self.report_write(self.storage_of(at));
+        stored
     }
 
     /// The two Event APIs show the same objects, so a write to one is also a write to the other.

@@ -5,6 +5,7 @@
 //!           └───────────┴─────────────────────▲
 //! ```
 
+pub(crate) mod exploration;
 mod shutdown;
 
 use super::checks::Checks;

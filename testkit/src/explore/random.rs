@@ -36,20 +36,23 @@ fn is_secret_data((label, path): &Place) -> bool {
     label.starts_with("secrets ") && path.starts_with("data.")
 }
 
-/// Finer Unix times are left out, because tests make passwords from them.
+/// Unix times finer than milliseconds are left out, because tests make passwords from them.
 fn is_timestamp(text: &str) -> bool {
-    let is_fine = text.len() > 13 && text.bytes().all(|byte| byte.is_ascii_digit());
-    !is_fine && crate::state::Names::default().mask(text) == TIME
+    match text.bytes().all(|byte| byte.is_ascii_digit()) {
+        true => matches!(text.len(), 10 | 13),
+        false => crate::state::Names::default().mask(text) == TIME,
+    }
 }
 
-/// Clocks, durations and counters differ only in their digits, and perhaps in a unit.
+/// Clocks, durations and counters differ only in their last digits, and perhaps in a unit.
 fn looks_random(values: &BTreeSet<String>) -> bool {
-    let has_long_number = |value: &String| {
+    let start_of_long_number = |value: &String| {
         let mut numbers = value.split(|c: char| !c.is_ascii_digit() && c != '.');
-        !value.contains(TIME) && numbers.any(|number| number.len() >= RANDOM_DIGITS && !number.contains('.'))
+        let number = numbers.find(|number| number.len() >= RANDOM_DIGITS && !number.contains('.'));
+        number.filter(|_| !value.contains(TIME)).map(|number| number[..RANDOM_DIGITS / 2].to_owned())
     };
     values.iter().map(|value| without_digits(value)).collect::<BTreeSet<_>>().len() >= 3
-        || values.iter().all(has_long_number)
+        || values.iter().filter_map(start_of_long_number).collect::<BTreeSet<_>>().len() >= 3
 }
 
 pub(super) fn without_digits(value: &str) -> String {
@@ -116,5 +119,23 @@ impl Baseline<'_> {
             };
             Some(Difference::in_field(place, &format!("{} {path} of {label}, unlike in runs without faults", how?)))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clocks_and_counters_do_not_look_random() {
+        for (values, is_random) in [
+            (["2113582016", "2113582019", "2113582023"], false),
+            (["until 2113599999123", "until 2113600001456", "until 2113600003789"], false),
+            (["980µs", "1.2ms", "1.31ms"], false),
+            (["id-8231776540912", "id-1900345871123", "id-5512098734456"], true),
+            (["3fa9c01b", "77de2a90", "b04c11ef"], true),
+        ] {
+            assert_eq!(looks_random(&values.map(String::from).into()), is_random, "{values:?}");
+        }
     }
 }

@@ -3,8 +3,9 @@
 use super::request::ApiRequest;
 use informer_core::object::StringMap;
 use informer_core::wire::Verb;
-use informer_core::{Key, ObjectMeta, Resource, Uid, Version};
+use informer_core::{Key, Resource, Uid, Version};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,12 +61,17 @@ struct Body {
     details: serde_json::Value,
 }
 
+/// It has no flattened `ObjectMeta`, because serde would then build a tree of every response's `managedFields`.
 #[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
 struct Metadata {
+    name: String,
+    uid: String,
+    resource_version: String,
+    deletion_timestamp: Option<IgnoredAny>,
     deletion_grace_period_seconds: Option<i64>,
-    #[serde(flatten)]
-    common: ObjectMeta,
+    finalizers: Option<Vec<IgnoredAny>>,
+    labels: Option<StringMap>,
 }
 
 impl ApiRequest {
@@ -79,9 +85,9 @@ impl Written {
         if request.written_resource().is_none() || !(200..300).contains(&code) {
             return None;
         }
-        let Body { metadata, details } = serde_json::from_slice(body).ok()?;
-        let Metadata { deletion_grace_period_seconds, common: meta } = metadata;
-        let finalized = deletion_grace_period_seconds == Some(0) && meta.finalizers.is_empty();
+        let Body { metadata: meta, details } = serde_json::from_slice(body).ok()?;
+        let finalized =
+            meta.deletion_grace_period_seconds == Some(0) && meta.finalizers.is_none_or(|all| all.is_empty());
         let is_delete = request.verb == Verb::Delete || request.subresource == "eviction" || finalized;
         let name = non_empty(&request.name).or(non_empty(&meta.name))?;
         let version = non_empty(&meta.resource_version).map(Version::new);
@@ -92,7 +98,7 @@ impl Written {
             version,
             is_delete,
             is_gone: finalized || (request.verb == Verb::Delete && meta.deletion_timestamp.is_none()),
-            labels: matches!(&*request.subresource, "" | "status").then(|| meta.labels.clone()),
+            labels: matches!(&*request.subresource, "" | "status").then(|| meta.labels.unwrap_or_default()),
         })
     }
 }

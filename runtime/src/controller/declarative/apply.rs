@@ -3,7 +3,7 @@
 use super::applied::{AppliedChild, State};
 use super::kinds::{ChildKind, Target};
 use super::records::{ChildRecord, Seen};
-use super::session::{Header, MAX_CONFLICTS, Pending, SendRequest, Session, decode};
+use super::session::{Header, MAX_CONFLICTS, Pending, Revision, SendRequest, Session, decode};
 use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;
@@ -121,7 +121,7 @@ impl<'a> Apply<'a> {
             self.record(|record| record.last = None);
             stored = match self.session.patch(self.kind.resource(), key, patch_type, &body).await {
                 Ok(response) if patch_type == PatchType::Apply => {
-                    let Header { metadata } = decode(&response)?;
+                    let Header::<Revision> { metadata } = decode(&response)?;
                     was_changed |= metadata.resource_version != target.version;
                     self.verified(&metadata.uid, &metadata.resource_version, metadata.generation, was_changed);
                     return Ok(self.applied(State::Response(response), was_changed));

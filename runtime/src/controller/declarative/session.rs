@@ -61,8 +61,17 @@ pub(super) struct Session {
 
 /// The part of a response that is decoded.
 #[derive(Deserialize)]
-pub(super) struct Header {
-    pub(super) metadata: ObjectMeta,
+pub(super) struct Header<M = ObjectMeta> {
+    pub(super) metadata: M,
+}
+
+/// All that is needed of the response to a write.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct Revision {
+    pub(super) uid: String,
+    pub(super) resource_version: String,
+    pub(super) generation: Option<i64>,
 }
 
 pub(super) fn decode<R: DeserializeOwned>(body: &[u8]) -> Result<R, Error> {

@@ -2,7 +2,7 @@
 
 use super::kinds::Cached;
 use super::records::Seen;
-use super::session::{Header, MAX_CONFLICTS, Pending, SendRequest, Session, decode};
+use super::session::{Header, MAX_CONFLICTS, Pending, Revision, SendRequest, Session, decode};
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
@@ -80,7 +80,7 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
                     Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
                     Err(Error::Api(refused)) if refused.status.code == 404 => was_not_found = true,
                     response => {
-                        let Header { metadata } = decode(&response?)?;
+                        let Header::<Revision> { metadata } = decode(&response?)?;
                         remember(&metadata.resource_version, Some(fingerprint));
                         return Ok(metadata.resource_version != version);
                     }

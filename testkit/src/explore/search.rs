@@ -43,10 +43,6 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         rules: &'a Rules,
         plans: impl FnOnce(&Baseline<'_>) -> Vec<Plan>,
     ) -> Result<Report, Error> {
-        if std::env::var_os("INFORMER_TEST_SERVER").is_some_and(|server| server == "real") {
-            let why = "exploration needs the simulator, but INFORMER_TEST_SERVER=real selects a real API server";
-            return Err(Error::Setup(format!("{why}; unset the variable for this test, or skip the test")));
-        }
         let (baseline, (rechecked, masked, report)) = (Baseline::new(rules), Default::default());
         let mut search = Search { workload, baseline, rechecked, masked, report };
         for _ in 0..FIRST_CLEAN_RUNS {

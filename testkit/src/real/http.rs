@@ -156,9 +156,18 @@ pub(super) fn read_request(client: &mut impl BufRead) -> io::Result<HttpRequest>
 }
 
 /// Sends each piece of the body as soon as it has been read.
-pub(super) fn respond(mut client: &TcpStream, status: u16, headers: &Headers, mut body: impl Read) -> io::Result<()> {
+pub(super) fn respond(
+    mut client: &TcpStream,
+    request: &HttpRequest,
+    status: u16,
+    headers: &Headers,
+    mut body: impl Read,
+) -> io::Result<()> {
     let line = format!("HTTP/1.1 {status} {}", informer_core::wire::standard_reason(status));
-    client.write_all(head(&line, headers, "transfer-encoding: chunked").as_bytes())?;
+    let connection = if is_last(request) { "close" } else { "keep-alive" };
+    client.write_all(
+        head(&line, headers, &format!("transfer-encoding: chunked\r\nconnection: {connection}")).as_bytes(),
+    )?;
     let mut buffer = [0; 16_384];
     loop {
         let count = body.read(&mut buffer)?;
@@ -167,6 +176,11 @@ pub(super) fn respond(mut client: &TcpStream, status: u16, headers: &Headers, mu
             return Ok(());
         }
     }
+}
+
+/// True if the connection closes after this request.
+pub(super) fn is_last(request: &HttpRequest) -> bool {
+    header(&request.headers, "connection") == Some("close")
 }
 
 pub(super) fn header<'a>(headers: &'a Headers, name: &str) -> Option<&'a str> {

@@ -4,7 +4,7 @@
 //! during a delay or a watch.
 
 use super::gateway::{Gateway, Target, is_watch};
-use super::http::{header, read_request, respond};
+use super::http::{is_last, read_request, respond};
 use super::lock;
 use informer_core::wire::query_pairs;
 use informer_sim::__private::{Effect, Rules, Subject, injected_status};
@@ -83,9 +83,7 @@ impl Shared {
             });
             let connection = Connection { client, requests, watch };
             for request in connection.requests.iter().take_while(|_| !self.is_stopped()) {
-                if self.handle(&connection, &request).is_err()
-                    || header(&request.headers, "connection") == Some("close")
-                {
+                if self.handle(&connection, &request).is_err() || is_last(&request) {
                     break;
                 }
             }
@@ -106,7 +104,7 @@ impl Shared {
             Some(Effect::Fail(code)) => {
                 let mut headers = vec![("content-type".into(), "application/json".into())];
                 headers.extend((code == 429).then(|| ("retry-after".into(), "1".into())));
-                return respond(connection.client, code, &headers, injected_status(code).as_bytes());
+                return respond(connection.client, request, code, &headers, injected_status(code).as_bytes());
             }
             Some(Effect::Delay(delay)) => {
                 if connection.requests.recv_timeout(delay).err() != Some(RecvTimeoutError::Timeout) {
@@ -132,13 +130,13 @@ impl Shared {
         if status == 403 {
             let body = response.bytes()?;
             self.gateway.note_denial(&body);
-            return respond(connection.client, status, &headers, &*body);
+            return respond(connection.client, request, status, &headers, &*body);
         }
         if is_watch(request) {
             let socket = response.make_interruptible()?;
             lock(connection.watch).update(|watch| watch.socket = Some(socket));
         }
-        respond(connection.client, status, &headers, response)
+        respond(connection.client, request, status, &headers, response)
     }
 }
 

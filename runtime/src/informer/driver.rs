@@ -288,6 +288,17 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
+    /// A CRD that is deleted and created again between two requests causes no 404, only a relist of an empty cache. A list for
+    /// catching up does not count, because the reconciles that follow could ask for the next one.
+    fn may_be_reinstalled(&self) -> bool {
+        let status = &self.inner.status;
+        self.is_optional
+            && status.synced.load(Ordering::Acquire)
+            && !status.is_absent()
+            && status.freshness.confirmed.load(Ordering::SeqCst) >= self.round
+            && self.inner.store.inspect(|store| store.is_empty())
+    }
+
     #[allow(clippy::wildcard_enum_match_arm)] // a new notice is for observers until a status wants it
     fn notice(&self, notice: &Notice) {
         let status = &self.inner.status;
@@ -596,10 +607,14 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             }
         }
         let is_list = commit.is_list();
+        let may_be_reinstalled = is_list && self.may_be_reinstalled();
         let mut committed = self.inner.store.commit(commit);
         self.inner.status.store_moved();
         if is_list {
             self.inner.status.lists.fetch_add(1, Ordering::Relaxed);
+        }
+        if may_be_reinstalled {
+            self.attached.iter().for_each(|channel| channel.install_changed());
         }
         if !committed.quarantine_changes().is_empty() {
             self.attached.iter().for_each(|channel| channel.quarantine_changed(committed.quarantine_changes()));

@@ -15,15 +15,19 @@ fn child(resource: &Resource, name: &str) -> Value {
     json!({"apiVersion": resource.api_version(), "kind": resource.kind, "metadata": {"name": name}})
 }
 
+fn monitors_definition() -> String {
+    let schema = json!({"openAPIV3Schema": {"type": "object"}});
+    let mut crd = child(&CRDS, "monitors.example.com");
+    crd["spec"] = json!({
+        "group": "example.com", "scope": "Namespaced", "names": {"kind": "Monitor", "plural": "monitors"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+    });
+    crd.to_string()
+}
+
 impl Cluster {
     fn install_monitors(&self) {
-        let schema = json!({"openAPIV3Schema": {"type": "object"}});
-        let mut crd = child(&CRDS, "monitors.example.com");
-        crd["spec"] = json!({
-            "group": "example.com", "scope": "Namespaced", "names": {"kind": "Monitor", "plural": "monitors"},
-            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
-        });
-        self.served.with(|server, _| server.put(&CRDS, &crd.to_string()).unwrap());
+        self.served.with(|server, _| server.put(&CRDS, &monitors_definition()).unwrap());
     }
 
     fn remove_monitors(&self) {
@@ -79,6 +83,29 @@ fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
         }
         handle.stop();
         run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
+fn optional_kind_that_is_reinstalled_between_two_requests_reruns_the_keys() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        cluster.install_monitors();
+        let (informer, runs) = (cluster.factory.informer_with(monitors()), Log::default());
+        let log = runs.clone();
+        cluster.sites().owns(&informer).start(move |key, _| {
+            log.add(key.to_string());
+            reconcile!(Ok(Outcome::done()))
+        });
+        cluster.factory.start();
+        until(|| runs.len() == 1);
+        // Under one lock, so that no request finds the kind missing.
+        cluster.served.with(|server, _| {
+            server.delete(&CRDS, &Key::new("", "monitors.example.com")).unwrap();
+            server.put(&CRDS, &monitors_definition()).unwrap();
+        });
+        until(|| runs.len() >= 2);
+        assert_eq!(cluster.reported("not installed"), 0);
     });
 }
 

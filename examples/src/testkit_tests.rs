@@ -61,6 +61,7 @@ macro_rules! count_on {
 on_both_servers!(
     wait_idle_covers_chained_reconciles_retries_and_held_keys,
     a_blocked_mapper_is_not_idle,
+    each_panic_is_a_problem_once,
     idle_can_be_awaited_on_a_single_thread,
     wait_idle_delivers_every_event_to_filtered_informers,
     wait_idle_tells_periodic_from_endless_writes,
@@ -93,6 +94,24 @@ fn wait_idle_covers_chained_reconciles_retries_and_held_keys(cluster: Cluster) {
     cluster.inject(Fault::fail(403).always());
     cluster.apply(MAP).unwrap();
     assert!(cluster.wait_idle(&factory).unwrap().problems[0].contains("fault injected by the test"));
+}
+
+fn each_panic_is_a_problem_once(cluster: Cluster) {
+    let factory: Factory = cluster.factory().unwrap();
+    let maps = factory.informer_with(in_default());
+    let controller = Controller::new(maps).when_fn(|event| event.key().name() != "c" || panic!("in a predicate"));
+    let _controller = controller.start(|key, cx| {
+        assert!(key.name() == "a" && cx.attempt() > 1, "no luck");
+        Ok(Outcome::done())
+    });
+    for name in ["name: a", "name: b", "name: c"] {
+        cluster.apply(&MAP.replace("name: a", name)).unwrap();
+    }
+    let problems = cluster.wait_idle(&factory).unwrap().problems;
+    assert!(problems[0].starts_with("default/b: attempt "), "{problems:?}");
+    let predicate = "default/c: a predicate or mapper of configmaps panicked: in a predicate";
+    assert_eq!(problems[1..], ["default/a: a reconcile panicked: no luck", predicate]);
+    assert_eq!(cluster.wait_idle(&factory).unwrap().problems.len(), 1);
 }
 
 fn a_blocked_mapper_is_not_idle(cluster: Cluster) {
@@ -132,8 +151,8 @@ fn async_controllers_can_be_explored() {
     let on_smol = Explorer::new(|factory| Ok(count_on!(informer_smol, factory))).step("create", |it| it.apply(MAP));
     for report in [on_tokio.run().unwrap(), on_smol.run().unwrap()] {
         report.assert_clean();
-        // Two faults for each of three writes, a stale cache for each of four changes, and lag, missed and down.
-        assert_eq!(report.runs, 13);
+        // Three faults for each of three writes, a stale cache for each of four changes, and lag, missed and down.
+        assert_eq!(report.runs, 16);
     }
 }
 
@@ -234,9 +253,14 @@ fn fault_rules_match_the_same_requests(cluster: Cluster) {
         (json!("2"), None, 0)
     );
 
+    cluster.inject(Fault::fail(500).resource("configmapz").always());
+    cluster.inject(Fault::fail(500).resource("configmaps").always());
+    assert_eq!((cluster.pending_faults(), set("3").is_err(), cluster.pending_faults()), (2, true, 1));
+    cluster.clear_faults();
+
     cluster.inject(Fault::cut_off());
     assert!(set("3").is_err() && set("4").unwrap_err().to_string().contains("503"));
-    assert_eq!(count(&cluster), "3");
+    assert_eq!((count(&cluster), cluster.pending_faults()), (json!("3"), 0));
     cluster.clear_faults();
 
     cluster.inject(Fault::delay(Duration::from_secs(3_600)));

@@ -9,15 +9,17 @@ pub use crate::controller::declarative::{
 };
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::factory::catch_up::FactoryCatchUp;
+pub use crate::factory::supervisor::is_sharded;
 pub use crate::informer::condition::ConditionWait;
 pub use crate::leader::host::{Host, Job, run_blocking};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
 pub use crate::manager::task::{Task, TaskBody};
+pub use crate::observe::panics::PanicSite;
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
 use crate::controller::ControllerBuilder;
-use crate::factory::FactoryOptions;
+use crate::factory::{FactoryCore, FactoryOptions};
 use std::any::Any;
 use std::sync::Arc;
 
@@ -39,4 +41,9 @@ pub fn remove_fences(settings: &mut ClientSettings) {
 /// Gives a controller the defaults of `informer-kube`.
 pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {
     builder.for_kube()
+}
+
+/// The panics of reconcilers, predicates, mappers and handlers since the last call, with their texts.
+pub fn take_panics(factory: &FactoryCore) -> Vec<(PanicSite, String)> {
+    factory.panics().take()
 }

@@ -25,6 +25,7 @@ use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{Namespaces, checked_names};
 use crate::informer::source::Source;
 use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
+use crate::observe::panics::PanicLog;
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
@@ -78,6 +79,7 @@ impl FactoryCore {
                 wake: Signal::new(),
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
+                panics: Arc::default(),
                 on_response: options.on_response,
                 seed: options.seed.unwrap_or_else(random_seed),
                 defaults: options.defaults,
@@ -140,6 +142,10 @@ impl FactoryCore {
 
     pub(crate) fn observer(&self) -> Option<Observer> {
         self.shared.observer.clone()
+    }
+
+    pub(crate) fn panics(&self) -> &Arc<PanicLog> {
+        &self.shared.panics
     }
 
     /// Reports an event to the observer.

@@ -2,6 +2,7 @@
 
 mod election;
 mod event;
+pub(crate) mod panics;
 pub(crate) mod tracing;
 
 pub use crate::clock::WallClock;

@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::error::Error;
 use crate::factory::FactoryCore;
-use crate::factory::supervisor::Supervisor;
+use crate::factory::supervisor::{Supervisor, is_sharded};
 use crate::informer::AnyCache;
 pub use crate::informer::probe::Progress;
 use crate::informer::probe::Reply;
@@ -31,8 +31,7 @@ pub fn is_managed(factory: &FactoryCore) -> bool {
 
 /// True if the factory has no informer, controller or sharded controller.
 pub fn is_empty(factory: &FactoryCore) -> bool {
-    let is_sharded = supervisor(factory).is_some_and(|manager| manager.is_sharded());
-    !is_sharded && factory.registry().statuses().is_empty() && factory.controllers().is_empty()
+    !is_sharded(factory) && factory.registry().statuses().is_empty() && factory.controllers().is_empty()
 }
 
 /// Why the factory's manager does not run all of this replica's controllers yet. `since` is when the wait began.

@@ -23,6 +23,7 @@ pub struct Fault {
     skip: u64,
     /// `None` for ever.
     remaining: Option<u64>,
+    has_fired: bool,
 }
 
 /// What a rule does to a request.
@@ -41,7 +42,8 @@ pub enum Effect {
 
 impl Fault {
     fn new(effect: Effect) -> Self {
-        Fault { effect, method: None, resource: None, name: None, background: true, skip: 0, remaining: Some(1) }
+        let (method, resource, name) = Default::default();
+        Fault { effect, method, resource, name, background: true, skip: 0, remaining: Some(1), has_fired: false }
     }
 
     /// Responds with this HTTP status and does not carry out the request. A 429 has `Retry-After: 1`.
@@ -166,6 +168,12 @@ impl Rules {
         self.0.iter().filter_map(|fault| fault.remaining).fold(0, u64::saturating_add)
     }
 
+    /// Like [`pending`](Self::pending), plus one for each `always` rule that has not affected a request.
+    pub fn outstanding(&self) -> u64 {
+        let unused = self.0.iter().filter(|fault| fault.remaining.is_none() && !fault.has_fired);
+        self.pending().saturating_add(unused.count() as u64)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -181,11 +189,12 @@ impl Rules {
         for fault in &mut self.0 {
             if fault.applies(subject, after_write) && fault.count() && due.is_none() {
                 fault.remaining = fault.remaining.map(|count| count - 1);
+                fault.has_fired = true;
                 due = Some(fault.effect);
             }
         }
         if due == Some(Effect::LoseResponse { then_refuse: true }) {
-            self.0.insert(0, Fault::fail(503).always());
+            self.0.insert(0, Fault { has_fired: true, ..Fault::fail(503).always() });
         }
         due
     }

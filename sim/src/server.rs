@@ -22,6 +22,7 @@ pub(crate) mod observe;
 mod patch;
 mod prepare;
 mod read;
+mod rejection;
 mod route;
 mod subresource;
 mod versions;
@@ -80,6 +81,7 @@ pub struct Server {
     rare: Range<usize>,
     follows_system_clock: bool,
     faults: Rules,
+    rejection: rejection::Rejection,
     client_writes: u64,
     observation: observe::Observation,
     collector: Option<garbage::Collector>,
@@ -154,6 +156,7 @@ impl Server {
             rare: 0..0,
             follows_system_clock: false,
             faults: Rules::default(),
+            rejection: Default::default(),
             client_writes: 0,
             observation: Default::default(),
             collector: None,
@@ -422,6 +425,9 @@ impl Server {
     }
 
     fn serve(&mut self, id: CallId, request: HttpRequest) {
+        if self.rejects(&request) {
+            return self.answer(id, &request, Err(Status::injected(500)));
+        }
         let before = self.version;
         let answer = self.write_as(observe::Author::Client, |server| server.route(&request));
         self.dry_run = false;
@@ -555,6 +561,7 @@ impl Server {
     /// Stores an object under a new version.
     fn store(&mut self, at: usize, draft: &Draft<'_>) -> Arc<StoredObject> {
         if self.dry_run {
+            self.rejection.note_skipped_write();
             let old = self.tables[at].get(Key::new(&draft.namespace, &draft.name).as_str());
             return Arc::new(draft.finish(&self.tables[at].shape, old.map_or(0, |old| old.version())));
         }

@@ -181,12 +181,12 @@ impl Cluster {
         }
     }
 
-    /// How many more requests the fault rules will affect, not counting [`always`](Fault::always) rules. Assert that it
-    /// is 0 to be sure that a test's faults happened.
+    /// How many more requests the fault rules will affect. An [`always`](Fault::always) rule counts as one until it has
+    /// affected a request. Assert that this is 0 to be sure that a test's faults happened.
     pub fn pending_faults(&self) -> u64 {
         match &self.backend {
-            Backend::Simulated(_) => self.server(|server| server.pending_faults()),
-            Backend::Real(real) => real.rules().pending(),
+            Backend::Simulated(_) => self.server(|server| server.outstanding_faults()),
+            Backend::Real(real) => real.rules().outstanding(),
         }
     }
 

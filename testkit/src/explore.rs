@@ -12,6 +12,7 @@ mod rollback;
 mod rules;
 mod run;
 mod search;
+mod times;
 
 pub use invariant::Objects;
 pub use report::{Finding, Report};
@@ -32,10 +33,10 @@ use std::time::Duration;
 
 /// Runs a controller through a workload once for each point at which a fault can happen.
 ///
-/// The faults are a lost response, a crash, a lagging cache, a restart or failover with a stale cache, and changes that
-/// the controller never sees. After each step the objects must equal those of a run without faults, the same objects must
-/// have been deleted, and no field may have gone back to an earlier value. No key may still fail at the end. The method
-/// follows Sieve (OSDI 2022), and `docs/exploration.md` has the exact rules.
+/// The faults are a rejected write, a lost response, a crash, a lagging cache, a restart or failover with a stale cache, and
+/// changes that the controller never sees. After each step the objects must equal those of a run without faults, the same
+/// objects must have been deleted, and no field may have gone back to an earlier value. Nothing may panic, and no key may
+/// still fail at the end. The method follows Sieve (OSDI 2022), and `docs/exploration.md` has the exact rules.
 ///
 /// `F` is the `Factory` of any runtime. The calling thread blocks, so on tokio enter a multi-threaded runtime first.
 #[must_use = "call `run`"]
@@ -156,9 +157,16 @@ impl<F: AnyFactory> Explorer<F> {
     ///
     /// # Errors
     ///
-    /// If the workload cannot be run, if it creates different objects from run to run without any fault, on a timeout,
-    /// or if `INFORMER_TEST_SERVER` is `real`.
+    /// If the workload cannot be run, if it creates different objects from run to run without any fault, if it causes
+    /// no reconcile, if a [skipped](Self::skip) id names no kind of fault, on a timeout, or if `INFORMER_TEST_SERVER` is
+    /// `real`.
     pub fn run(&self) -> Result<Report, Error> {
+        if let Some(id) =
+            self.skipped.iter().find(|id| !plan::KINDS.iter().any(|kind| id.split('/').next() == Some(kind)))
+        {
+            let what = format!("cannot skip {:?}", id.trim_end_matches('/'));
+            return Err(Error::setup(what, format_args!("the kinds of fault are {}", plan::KINDS.join(", "))));
+        }
         let is_wanted = |plan: &Plan| !self.skipped.iter().any(|id| format!("{plan}/").starts_with(id));
         let has_invariants = !self.workload.invariants.is_empty();
         Search::run(&self.workload, &self.rules, |baseline| {

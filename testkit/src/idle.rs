@@ -8,8 +8,10 @@ mod observer;
 
 use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
+use crate::panics;
 use informer_core::Resource;
 use informer_core::time::Time;
+use informer_runtime::__private::{failing_keys, is_sharded};
 use informer_runtime::controller::ControllerCore;
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::testing::{self, AnyFactory, Probe, Progress};
@@ -29,7 +31,8 @@ const QUIET_ROUNDS: usize = 3;
 #[non_exhaustive]
 pub struct Idle {
     /// Keys whose last reconcile failed or that are held back, each with the reason. At most 100 for each controller.
-    /// On a real server, the requests that RBAC has denied since the last wait follow.
+    /// The panics of reconcilers, predicates, mappers and handlers since the last wait follow, even if a retry succeeded,
+    /// and on a real server the requests that RBAC has denied since then.
     pub problems: Vec<String>,
     pub(crate) watched: Vec<Resource>,
 }
@@ -89,8 +92,21 @@ impl Cluster {
 
     fn wait(&self, factory: &FactoryCore, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
         let mut idle = Wait::new(self, factory, Some(factory.clock().now())).run(give_up)?;
+        let failing = testing::with_shards(factory, failing_keys);
+        for panic in panics::take(factory) {
+            let site = &panic.site;
+            let is_listed = site.handler.is_none()
+                && failing
+                    .iter()
+                    .any(|it| it.panicked && it.resource == site.resource && site.key.as_ref() == Some(&it.key));
+            let subject = site.key.as_ref().map_or(&*site.resource, |key| key.as_str());
+            idle.problems.extend((!is_listed).then(|| format!("{subject}: {panic}")));
+        }
         if let Backend::Real(real) = &self.backend {
             real.check_garbage()?;
+            if testing::is_managed(factory) {
+                real.gateway.check_lease_renewal(factory.config())?;
+            }
             idle.problems.extend(real.gateway.take_denials());
         }
         Ok(idle)
@@ -207,7 +223,7 @@ impl<'a> Wait<'a> {
     fn manager_pending(&self) -> Result<Option<String>, Error> {
         let pending = self.manager_since.and_then(|since| testing::manager_pending(self.factory, since));
         if let (Some(_), Observer::Real { real, .. }) = (&pending, &self.observer)
-            && let Some(denial) = real.gateway.take_lease_denial()
+            && let Some(denial) = real.gateway.take_lease_denial(is_sharded(self.factory))
         {
             return Err(Error::setup("the manager cannot acquire a Lease", denial));
         }

@@ -13,6 +13,7 @@ mod explore;
 mod fixtures;
 mod idle;
 mod objects;
+mod panics;
 mod real;
 mod state;
 mod yaml;

@@ -73,6 +73,16 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
     assert!(cluster.get("deployments", "a").unwrap().is_some());
     assert!(cluster.get("apps", "a").unwrap().unwrap()["status"].is_object());
     assert_eq!(cluster.list("roles").unwrap().len(), 1);
+
+    let lease_verbs = "verbs: [get, list, watch, update]";
+    // Without a Lease, the manager leads before it sends any update.
+    cluster.delete("leases", "app-operator").unwrap();
+    assert_fails(without(lease_verbs, "verbs: [get, list, watch]"), "cannot update resource \"leases\"");
+    // Another holder makes the manager try to watch the Lease, until it expires.
+    let held = json!({"spec": {"holderIdentity": "other", "leaseDurationSeconds": 2}});
+    cluster.patch("leases", "app-operator", &held).unwrap();
+    let problems = without(lease_verbs, "verbs: [get, update]").unwrap();
+    assert!(!problems.is_empty() && problems.iter().all(|it| it.contains("resource \"leases\"")), "{problems:?}");
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn each_bug_is_replayed_by_its_fault_and_its_fix_is_clean() {
 
 #[test]
 fn exploration_finds_the_faults_that_are_not_skipped_or_ignored() {
-    let explorer = CASES[2].explorer(false).skip("lost-response").skip("missed");
+    let explorer = CASES[2].explorer(false).skip("lost-response").skip("rejected").skip("missed");
     let ids: Vec<String> = explorer.run().unwrap().findings.into_iter().map(|finding| finding.id).collect();
     assert_eq!(ids, ["crash/1/1"]);
     assert_eq!(explorer.replay("crash/1/9").unwrap().inapplicable, ["crash/1/9"]);

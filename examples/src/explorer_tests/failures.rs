@@ -1,4 +1,4 @@
-//! Keys that fail, give up or panic.
+//! Keys that fail, give up or panic, and errors that are swallowed.
 
 use super::*;
 
@@ -56,6 +56,84 @@ fn a_key_may_fail_until_a_later_step_but_may_not_panic() {
     };
     assert_masked(&clean_report(explorer(false)), "fails after a step, and recovers later");
     found(&explorer(true).run().unwrap(), "clean", SITE, "panicked: unknown image");
+}
+
+#[test]
+fn a_panic_of_a_predicate_mapper_or_handler_is_a_finding() {
+    let explorer = |place: &'static str| {
+        let explorer = Explorer::new(move |factory: &Factory| {
+            let sites = factory.informer_of::<DynamicObject>(SITES);
+            let check = move |here: &str| assert!(here != place, "no luck");
+            sites.handle(move |_| check("handler"));
+            let controller = Controller::new(sites.clone()).when_fn(move |_| {
+                check("predicate");
+                true
+            });
+            let controller = controller.watches_fn(&sites, move |_| {
+                check("mapper");
+                [key("a")]
+            });
+            Ok(controller.start(|_, _| Ok(Outcome::done())))
+        });
+        with_site(explorer)
+    };
+    for place in ["predicate", "mapper", "handler"] {
+        let report = explorer(place).run().unwrap();
+        assert!(found(&report, "clean", SITE, "panicked: no luck").difference.contains(place), "{report}");
+        assert_masked(&clean_report(explorer(place).expect_failure("a")), "a: it causes a panic as expected");
+    }
+}
+
+#[test]
+fn a_panic_whose_retry_succeeds_is_a_finding() {
+    let explorer = explorer(PODS, |site| {
+        site.put(MAPS, "a", json!({})).expect("no luck");
+        Ok(())
+    });
+    let report = explorer.run().unwrap();
+    for id in ["lost-response/1/1", "rejected/1/1", "crash/1/1"] {
+        found(&report, id, SITE, "a reconcile panicked: no luck");
+    }
+    passes(explorer.expect_failure(SITE));
+}
+
+#[test]
+fn a_swallowed_error_is_found_behind_requests_that_change_nothing() {
+    let explorer = |fixed: bool| {
+        explorer(PODS, move |site| {
+            site.ensure(MAPS, "a", json!({}))?;
+            site.api(MAPS).merge_patch(&key("a"), &json!({}))?;
+            let result = match site.image() == "none" {
+                true => site.live(MAPS, "b")?.map_or(Ok(()), |_| site.delete(MAPS, "b")),
+                false => site.put(MAPS, "b", json!({"data": {"image": site.image()}})),
+            };
+            if fixed { result } else { Ok(()) }
+        })
+        .step("change", image("v2"))
+        .step("remove", image("none"))
+    };
+    let report = explorer(false).run().unwrap();
+    found(&report, "rejected/1/2", "configmaps default/b", "it is missing");
+    found(&report, "rejected/2/1", "configmaps default/b", r#"data.image is "v1" instead of "v2""#);
+    found(&report, "rejected/3/1", "configmaps default/b", "it exists but should not");
+    assert_eq!(explorer(false).replay("rejected/2/2").unwrap().inapplicable, ["rejected/2/2"]);
+    passes(explorer(true));
+}
+
+#[test]
+fn a_later_delete_does_not_hide_a_key_that_gave_up_under_a_fault() {
+    let reconcile = |site: &Site| site.put(MAPS, "a", json!({})).map_err(|_| ReconcileError::give_up("no luck"));
+    let report = explorer(PODS, reconcile).step("delete", delete).replay("lost-response/1/1").unwrap();
+    found(&report, "lost-response", SITE, r#"after "create", its reconcile still fails"#);
+}
+
+#[test]
+fn an_exploration_that_would_check_nothing_is_an_error() {
+    let without_steps = Explorer::new(|factory| Ok(start(factory, &MAPS, |_| Ok(())))).manifest(CRD);
+    let error = without_steps.run().unwrap_err().to_string();
+    assert!(error.contains("nothing was reconciled"), "{error}");
+    let error = explorer(MAPS, |_| Ok(())).skip("crash/1").skip("crashes").run().unwrap_err().to_string();
+    assert!(error.starts_with(r#"cannot skip "crashes": the kinds of fault are"#), "{error}");
 }
 
 #[test]

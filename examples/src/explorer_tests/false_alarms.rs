@@ -108,7 +108,8 @@ fn declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
             Ok(Outcome::done())
         }))
     });
-    passes(with_site(explorer).step("upgrade", image("v2")));
+    let report = clean_report(with_site(explorer).step("upgrade", image("v2")));
+    assert!(!report.masked.iter().any(|line| line.contains("informer-child")), "{report}");
 }
 
 #[test]

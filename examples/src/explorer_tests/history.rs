@@ -107,6 +107,26 @@ fn a_forgotten_restart_by_annotation_is_found() {
 }
 
 #[test]
+fn a_time_that_each_restart_renews_is_found() {
+    let explorer = |fixed: bool| {
+        let explorer = Explorer::new(move |factory| {
+            let started = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros().to_string();
+            Ok(start(factory, &PODS, move |site| {
+                let mut stamped = deployment(site.image());
+                stamped["spec"]["template"]["metadata"]["annotations"] = json!({"startedAt": started});
+                site.ensure(DEPLOYMENTS, "a", stamped.clone())?;
+                site.put(DEPLOYMENTS, "a", if fixed { deployment(site.image()) } else { stamped })?;
+                site.set_status(json!({"operatorStartedAt": started}))
+            }))
+        });
+        with_site(explorer).step("change", image("v2"))
+    };
+    let report = explorer(false).replay("down/2/2").unwrap();
+    found(&report, "down", "deployments.apps default/a", "startedAt gets a new time");
+    passes(explorer(true));
+}
+
+#[test]
 fn a_counter_that_a_lost_response_increments_twice_is_found() {
     let reconcile = |site: &Site| {
         let status = site.live(SITES, "a")?.unwrap_or_default()["status"].take();

@@ -237,6 +237,8 @@ impl<T: Object> ControllerBuilder<T> {
             signal,
             clock: factory.clock(),
             observer: factory.observer(),
+            resource: self.primary.resource().to_string(),
+            panics: Arc::clone(factory.panics()),
             shard: self.primary.0.shard,
             // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),

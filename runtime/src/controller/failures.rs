@@ -27,10 +27,14 @@ pub(super) struct Failures(BTreeMap<Key, Failure>);
 impl Failures {
     pub(super) fn record(&mut self, finished: &Finished, trigger: u16) {
         let previous = self.0.remove(&finished.key);
-        let message = match &finished.verdict {
+        let line;
+        let message: &str = match &finished.verdict {
             Verdict::Done | Verdict::RequeueAfter(_) => return,
             Verdict::Retry(message) | Verdict::RetryAfter(message, _) | Verdict::GiveUp(message) => message,
-            Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) | _ => &finished.to_string(),
+            Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) | _ => {
+                line = finished.to_string();
+                line.strip_prefix(&format!("{}: ", finished.key)).unwrap_or(&line)
+            }
         };
         if self.0.len() == MAX_KEYS
             && let Some(oldest) = self.iter().min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone())

@@ -15,6 +15,7 @@ use crate::guard::{self, Quiet, drop_quietly};
 use crate::handler::Registration;
 use crate::informer::AnyCache;
 use crate::informer::namespaces::NamespaceGuard;
+use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{Observed, Observer, tell};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
@@ -47,6 +48,9 @@ pub struct ControllerCore {
     pub(super) signal: Arc<Signal>,
     pub(super) clock: Clock,
     pub(super) observer: Option<Observer>,
+    /// The primary resource, as in `deployments.apps`.
+    pub(super) resource: String,
+    pub(super) panics: Arc<PanicLog>,
     pub(super) name: Arc<str>,
     pub(super) source_names: Vec<String>,
     pub(super) selection: Selection,
@@ -379,6 +383,10 @@ impl ControllerCore {
     }
 
     pub(super) fn end(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
+        if let Verdict::Panicked(text) = &verdict {
+            let resource = self.resource.clone();
+            self.panics.record(PanicSite { resource, key: Some(run.key().clone()), handler: None }, text);
+        }
         if !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
             let failures = run.attempt() - 1;
             let is_exact = self.is_for_kube && matches!(verdict, Verdict::RetryAfter(..));

@@ -6,6 +6,7 @@ use crate::guard::{self, Quiet};
 use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
+use crate::observe::panics::PanicSite;
 use crate::sync::{Arc, Signal};
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
@@ -78,12 +79,17 @@ pub(super) fn selection<T: Object>(
     reconcile_undecodable: bool,
 ) -> Selection {
     let (store, predicates) = (Arc::downgrade(&informer.0.store), Arc::downgrade(predicates));
+    let (panics, resource) = (Arc::clone(&informer.0.shared().panics), informer.resource().to_string());
     Box::new(move || {
         let (Some(store), Some(predicates)) = (store.upgrade(), predicates.upgrade()) else { return Vec::new() };
         let (objects, undecodable) = (store.snapshot(), store.undecodable());
         let selected = objects.iter().filter(|object| {
             let event = Notification::Added { object: (*object).clone(), initial: true, cause: Cause::List };
-            guard::call(|| predicates.iter().all(|predicate| predicate.passes(&event))).unwrap_or(false)
+            guard::call(|| predicates.iter().all(|predicate| predicate.passes(&event))).unwrap_or_else(|text| {
+                let (key, handler) = (Some(object.key().to_key()), Some(format!("controller source {resource}")));
+                panics.record(PanicSite { resource: resource.clone(), key, handler }, &text);
+                false
+            })
         });
         let undecodable =
             undecodable.iter().filter(|bad| reconcile_undecodable && selects(&predicates, bad.metadata()));

@@ -11,3 +11,8 @@ pub(crate) trait Supervisor: Send + Sync {
     /// Visits the factories of the shards that run in this replica.
     fn for_each_shard(&self, visit: &mut dyn FnMut(&FactoryCore));
 }
+
+/// True if the factory's manager has a sharded controller.
+pub fn is_sharded(factory: &FactoryCore) -> bool {
+    factory.supervisor.get().and_then(|manager| manager.upgrade()).is_some_and(|manager| manager.is_sharded())
+}

@@ -2,6 +2,7 @@
 
 use super::options::{HandlerOptions, OnInstallChange, OnQuarantine, OnSynced};
 use crate::guard::{self, drop_each};
+use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{HandlerCall, Observed};
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Arc, Mutex, Signal};
@@ -23,6 +24,8 @@ pub struct Channel<T> {
     pub(super) shared: Arc<Shared>,
     /// Tells the driver that a full ring has room again, or that nobody takes from it any more.
     pub(super) driver: Box<Post>,
+    /// The factory's log, and the informer's resource.
+    panic_log: Option<(Arc<PanicLog>, String)>,
 }
 
 /// What a channel reports to its driver.
@@ -104,6 +107,7 @@ impl<T> Channel<T> {
             claim: (limit / CLAIM_OF_LIMIT).clamp(1, CLAIM),
             wake_after: WAKE_AFTER.min(limit / 2),
             driver,
+            panic_log: None,
             signal: Signal::new(),
             shared: Arc::new(Shared {
                 id,
@@ -117,6 +121,11 @@ impl<T> Channel<T> {
                 listeners: Mutex::new(vec![listener]),
             }),
         }
+    }
+
+    pub(crate) fn logging_panics(mut self, log: Arc<PanicLog>, resource: String) -> Self {
+        self.panic_log = Some((log, resource));
+        self
     }
 
     pub(crate) fn id(&self) -> HandlerId {
@@ -252,6 +261,13 @@ impl<T> Channel<T> {
     /// See [`Deliveries::mark_panic`].
     pub(crate) fn mark_panic(&self, call: HandlerCall<'_>, text: &str, tell: impl FnOnce(&Observed<'_>)) {
         self.shared.panics.fetch_add(1, Ordering::Relaxed);
+        if let Some((log, resource)) = &self.panic_log {
+            let key = match &call {
+                HandlerCall::Added(key) | HandlerCall::Updated(key) | HandlerCall::Deleted(key) => Some(key.to_key()),
+                HandlerCall::Synced => None,
+            };
+            log.record(PanicSite { resource: resource.clone(), key, handler: Some(self.shared.name.clone()) }, text);
+        }
         tell(&Observed::HandlerPanic { handler: &self.shared.name, call, text });
     }
 

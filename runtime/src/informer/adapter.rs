@@ -72,7 +72,8 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
                 });
             }
         };
-        let channel = Arc::new(Channel::new(id, &options, Arc::clone(&self.0.shared.changed), Box::new(driver)));
+        let channel = Channel::new(id, &options, Arc::clone(&self.0.shared.changed), Box::new(driver));
+        let channel = Arc::new(channel.logging_panics(Arc::clone(&self.0.shared.panics), self.0.resource.to_string()));
         let held = Arc::downgrade(&channel);
         let remove = move |id| {
             if let Some(channel) = held.upgrade() {

@@ -3,6 +3,7 @@
 use super::defaults::InformerDefaults;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
+use crate::observe::panics::PanicLog;
 use crate::observe::{Observed, Observer, ResponseHook, tell};
 use crate::sync::{Arc, Signal};
 
@@ -13,6 +14,7 @@ pub(crate) struct Shared {
     /// Something that a waiter may be waiting for has changed.
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
+    pub(crate) panics: Arc<PanicLog>,
     pub(crate) on_response: Option<ResponseHook>,
     pub(crate) defaults: InformerDefaults,
     /// The URL of the server.

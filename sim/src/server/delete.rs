@@ -190,7 +190,7 @@ impl Sent {
 impl Server {
     pub(super) fn delete_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
         let options = DeleteOptions::parse(request)?;
-        self.dry_run |= options.dry_run;
+        self.set_dry_run(options.dry_run);
         let old = self.find(target)?;
         if self.tables[target.table].shape.builtin_name() == "core.Namespace"
             && matches!(&*target.name, "default" | "kube-public" | "kube-system")
@@ -216,7 +216,7 @@ impl Server {
     /// refused ends it.
     pub(super) fn delete_collection(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
         let delete = DeleteOptions::parse(request)?;
-        self.dry_run |= delete.dry_run;
+        self.set_dry_run(delete.dry_run);
         let answer = self.list_page(target, ListOptions::parse(&request.query)?)?;
         if let Answer::List(list) = &answer {
             for object in list.items() {
@@ -333,7 +333,7 @@ impl Server {
     /// Takes an object out of its table, and what its end leads to.
     pub(super) fn remove(&mut self, at: usize, old: &StoredObject) {
         if self.dry_run {
-            return;
+            return self.rejection.note_skipped_write();
         }
         self.commit(at, old.key(), None);
         if at == self.crds() {

@@ -20,6 +20,12 @@ impl Server {
         self.faults.pending()
     }
 
+    /// Like [`pending_faults`](Self::pending_faults), plus one for each `always` rule that has not affected a request.
+    #[doc(hidden)]
+    pub fn outstanding_faults(&self) -> u64 {
+        self.faults.outstanding()
+    }
+
     /// Removes all fault rules.
     pub fn clear_faults(&mut self) {
         self.faults = Rules::default();

@@ -76,7 +76,7 @@ impl Server {
         let request = converted.as_ref().unwrap_or(request);
         let writes = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
         let options = if writes { WriteOptions::parse(&target, request)? } else { WriteOptions::default() };
-        self.dry_run = options.dry_run;
+        self.set_dry_run(options.dry_run);
         let everywhere = self.tables[target.table].resource.namespaced && target.namespace.is_empty();
         match (request.method.as_str(), target.name.is_empty(), target.subresource) {
             ("GET", true, _) => {

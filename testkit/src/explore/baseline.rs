@@ -7,6 +7,7 @@ use super::replica::Subject;
 use super::rules::Rules;
 use crate::error::Error;
 use crate::state::{Fields, State, TIME};
+use informer_runtime::__private::FailingKey;
 use informer_sim::__private::Author;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -85,6 +86,7 @@ impl<'a> Baseline<'a> {
                 }
                 add(Kind::LostResponse { write });
                 add(Kind::Crash { write });
+                add(Kind::Rejected { write });
             }
             let previous = step.saturating_sub(1);
             for resource in outcome.changes.keys() {
@@ -116,8 +118,8 @@ impl<'a> Baseline<'a> {
 
     /// Judges the outcome of the steps of `part`, in a run with `fault`.
     pub(super) fn compare(&self, fault: &Plan, part: &Plan, outcome: &Outcome, masked: impl FnMut(String)) -> Verdict {
-        let damage = self
-            .excess("deleted", part, outcome, |outcome| &outcome.deleted)
+        let damage = (self.rules.panic(outcome))
+            .or_else(|| self.excess("deleted", part, outcome, |outcome| &outcome.deleted))
             .or_else(|| self.regenerated(part, outcome))
             .or_else(|| self.rollback(fault, part, outcome, masked));
         if let Some(difference) = damage {
@@ -132,10 +134,17 @@ impl<'a> Baseline<'a> {
         let difference = (pairs.iter().find_map(difference))
             .or_else(|| self.omitted_delete(part, outcome))
             .or_else(|| self.omitted_time(part, outcome))
+            .or_else(|| self.extra_time(part, outcome))
             .or_else(|| self.random_difference(part, outcome))
             .or_else(|| transient().filter(|_| self.rules.transient))
-            .or_else(|| self.rules.failure(outcome, part.last + 1 == self.runs[0].len(), None));
+            .or_else(|| self.rules.failure(outcome, |key| self.may_fail(key, part.last), None));
         difference.map_or(Verdict::Same, Verdict::Differs)
+    }
+
+    /// True if a run without faults also leaves this key failing after the step, and that is not the last one.
+    fn may_fail(&self, key: &FailingKey, step: usize) -> bool {
+        let mut usual = self.runs.iter().flat_map(|run| &run[step].failing);
+        step + 1 < self.runs[0].len() && usual.any(|it| it.resource == key.resource && it.key == key.key)
     }
 
     fn excess(
@@ -161,21 +170,6 @@ impl<'a> Baseline<'a> {
             (count < usual)
                 .then(|| Difference::new(label, format!("it was deleted {count} time(s) instead of {usual}")))
         })
-    }
-
-    /// A time in a spec that was not renewed, such as the annotation that restarts a Deployment. Whole seconds may stay
-    /// the same by chance.
-    fn omitted_time(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
-        let has_fraction =
-            |value: &str| value.contains('.') || !value.contains(':') && value.len() >= "1800000000000".len();
-        let is_renewed = |run: &Vec<Outcome>, place| run[part.last].fields.get(place).is_some_and(|it| it.overwritten);
-        let (place, _) = outcome.fields.iter().find(|&(place, field)| {
-            let is_time = field.masked.as_deref().is_some_and(|it| it.trim_matches('"') == TIME);
-            (part.first == part.last && place.1.starts_with("spec.") && !self.rules.ignores(&place.0, &place.1))
-                && (is_time && field.value.as_deref().is_some_and(has_fraction) && field.existed && !field.overwritten)
-                && self.runs.iter().all(|run| is_renewed(run, place))
-        })?;
-        Some(Difference::in_field(place, "keeps its time instead of getting a new one"))
     }
 
     /// One line for each field that is not compared by its value.

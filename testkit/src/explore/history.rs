@@ -1,6 +1,7 @@
 //! [`History`]: the values that each field has had during a run, summarized for each step as an [`Outcome`].
 
 use crate::cluster::parse;
+use crate::panics::Panic;
 use crate::state::{self, Fields, Names, State};
 use informer_core::{Key, Resource};
 use informer_runtime::__private::FailingKey;
@@ -33,8 +34,16 @@ pub(super) struct Outcome {
     /// The number of changes of each watched resource.
     pub(super) changes: BTreeMap<String, usize>,
     pub(super) failing: Vec<FailingKey>,
+    /// Those of the whole run so far.
+    pub(super) panics: Vec<Panic>,
     /// The objects whose deletion the test or the garbage collector began, as `resource key`.
     pub(super) deleted_by_others: BTreeSet<String>,
+}
+
+impl Outcome {
+    pub(super) fn overwrites(&self, place: &Place) -> bool {
+        self.fields.get(place).is_some_and(|field| field.overwritten)
+    }
 }
 
 pub(super) struct Field {

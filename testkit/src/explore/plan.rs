@@ -3,6 +3,10 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+/// The first part of each fault's id.
+pub(super) const KINDS: [&str; 9] =
+    ["rejected", "lost-response", "crash", "crash-before", "lag", "stale", "failover", "missed", "down"];
+
 /// A fault during the steps `first..=last`. Step 0 is the start of the controller.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
@@ -15,6 +19,9 @@ pub(super) struct Plan {
 #[derive(Clone, Debug)]
 pub(super) enum Kind {
     Clean,
+    Rejected {
+        write: u64,
+    },
     LostResponse {
         write: u64,
     },
@@ -59,6 +66,7 @@ impl Plan {
         let step: usize = step.parse().ok()?;
         let count = |text: &str| text.parse::<usize>().ok().filter(|&count| count > 0);
         let fault = match (name, rest) {
+            ("rejected", [write]) => Kind::Rejected { write: count(write)? as u64 },
             ("lost-response", [write]) => Kind::LostResponse { write: count(write)? as u64 },
             ("crash", [write]) => Kind::Crash { write: count(write)? as u64 },
             ("crash-before", [write]) => Kind::CrashBefore { write: count(write)? as u64 },
@@ -78,6 +86,7 @@ impl Plan {
         let steps = self.steps().map(|step| format!("{:?}", name(step))).collect::<Vec<_>>().join(" and ");
         match &self.fault {
             Kind::Clean => "no fault".into(),
+            Kind::Rejected { write } => format!("write {write} during {steps} is rejected with status 500"),
             Kind::LostResponse { write } => format!("the response to write {write} during {steps} is lost"),
             Kind::Crash { write } => format!("the controller crashes after write {write} during {steps}"),
             Kind::CrashBefore { write } => format!("the controller crashes just before write {write} during {steps}"),
@@ -99,6 +108,7 @@ impl fmt::Display for Plan {
         let Plan { first, last, fault } = self;
         match fault {
             Kind::Clean => f.write_str("clean"),
+            Kind::Rejected { write } => write!(f, "rejected/{first}/{write}"),
             Kind::LostResponse { write } => write!(f, "lost-response/{first}/{write}"),
             Kind::Crash { write } => write!(f, "crash/{first}/{write}"),
             Kind::CrashBefore { write } => write!(f, "crash-before/{first}/{write}"),

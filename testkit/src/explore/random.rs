@@ -67,15 +67,11 @@ fn text(outcome: &Outcome, place: &Place) -> Option<String> {
     Some(bytes.map_or(text, |bytes| bytes.into_iter().map(char::from).collect()))
 }
 
-fn is_overwritten(outcome: &Outcome, place: &Place) -> bool {
-    outcome.fields.get(place).is_some_and(|field| field.overwritten)
-}
-
 impl Baseline<'_> {
     /// A random value that was generated again, although the runs without faults keep it.
     pub(super) fn regenerated(&self, plan: &Plan, outcome: &Outcome) -> Option<Difference> {
         let may_change = |place: &Place| {
-            let changes = |steps: &[Outcome]| steps.iter().any(|outcome| is_overwritten(outcome, place));
+            let changes = |steps: &[Outcome]| steps.iter().any(|outcome| outcome.overwrites(place));
             if is_secret_data(place) {
                 // A few runs without faults may have hit the same bug through a race.
                 return self.runs.iter().filter(|run| changes(&run[plan.steps()])).count() * 2 > self.runs.len();
@@ -84,7 +80,7 @@ impl Baseline<'_> {
             let path = place.1.to_lowercase();
             DIGEST_NAMES.iter().any(|name| path.contains(name)) || self.runs.iter().any(|run| changes(run))
         };
-        let place = self.random.iter().find(|place| is_overwritten(outcome, place) && !may_change(place))?;
+        let place = self.random.iter().find(|place| outcome.overwrites(place) && !may_change(place))?;
         Some(Difference::in_field(place, "was overwritten with a new random value"))
     }
 
@@ -100,7 +96,7 @@ impl Baseline<'_> {
             match text(outcome, place) {
                 None if usual.len() == clean.len() => return Some(Difference::in_field(place, "is missing")),
                 Some(_) if usual.is_empty() => return Some(Difference::in_field(place, "exists but should not")),
-                Some(_) if must_change && !is_overwritten(outcome, place) => {
+                Some(_) if must_change && !outcome.overwrites(place) => {
                     return Some(Difference::in_field(place, "keeps its random value instead of getting a new one"));
                 }
                 Some(found) if usual.len() == clean.len() => present.push((place, usual, found)),

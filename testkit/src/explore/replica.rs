@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::error::{BoxError, Error};
+use crate::panics::{self, Panic};
 use informer_core::Key;
 use informer_runtime::__private::{AnyManager, Explored, prepare_exploration};
 use informer_runtime::factory::FactoryCore;
@@ -128,14 +129,14 @@ impl<F: AnyFactory> Replica<F> {
         Ok(())
     }
 
-    /// Waits until its reconciles have ended, and a manager's `run` has returned.
-    pub(super) fn stop(self) -> Result<(), Error> {
+    /// Waits until its reconciles have ended, and a manager's `run` has returned. Returns the panics that were not taken.
+    pub(super) fn stop(self) -> Result<Vec<Panic>, Error> {
         self.core().request_stop();
         let stopped = self.core().lives().wait_none(self.timeout);
         stopped.map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))?;
         match self.manager.as_ref().map(|(_, exit)| exit.recv_timeout(self.timeout)) {
             Some(Err(mpsc::RecvTimeoutError::Timeout)) => Err(Error::Timeout("stopping the manager".into())),
-            Some(Ok(_) | Err(mpsc::RecvTimeoutError::Disconnected)) | None => Ok(()),
+            Some(Ok(_) | Err(mpsc::RecvTimeoutError::Disconnected)) | None => Ok(panics::take(self.core())),
         }
     }
 }

@@ -44,10 +44,12 @@ impl Baseline<'_> {
                 Some("after a stale restart, which only a Manager prevents")
             }
             Kind::LostResponse { .. } if is_status => Some("after a lost response, which a status may report"),
+            Kind::Rejected { .. } if is_status => Some("after a rejected write, which a status may report"),
             Kind::Lag { .. } | Kind::Missed if is_status => Some("while a cache lags, which a status may reflect"),
             // A value computed from one new and one old input may equal an old result by chance.
             Kind::Lag { .. } | Kind::Missed if !rollback.is_recent => Some("while only some caches have a change"),
             Kind::Clean
+            | Kind::Rejected { .. }
             | Kind::LostResponse { .. }
             | Kind::Crash { .. }
             | Kind::CrashBefore { .. }

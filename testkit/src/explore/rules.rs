@@ -2,6 +2,7 @@
 
 use super::baseline::Difference;
 use super::history::Outcome;
+use crate::panics::Panic;
 use informer_runtime::__private::FailingKey;
 
 #[derive(Default)]
@@ -18,29 +19,48 @@ impl Rules {
         self.ignored.iter().any(|(object, field)| label.starts_with(object) && path.starts_with(field))
     }
 
-    fn expects(&self, failing: &FailingKey) -> bool {
-        let key = failing.key.as_str();
-        let names = [key, key.strip_prefix("default/").unwrap_or(key), &label(failing)];
+    fn expects(&self, resource: &str, key: &str) -> bool {
+        let names = [key, key.strip_prefix("default/").unwrap_or(key), &format!("{resource} {key}")];
         self.expected_failures.iter().any(|prefix| names.iter().any(|name| name.starts_with(prefix)))
     }
 
-    /// A key that should not fail. Between steps a key may fail while it waits for something, but it may not panic, and
-    /// the deletion of its object must not hide that it was failing after the `previous` step.
-    pub(super) fn failure(&self, outcome: &Outcome, is_last: bool, previous: Option<&Outcome>) -> Option<Difference> {
-        let now = outcome.failing.iter().filter(|it| is_last || it.panicked).map(|it| (it, "still fails"));
+    fn expects_failure(&self, failing: &FailingKey) -> bool {
+        self.expects(&failing.resource, failing.key.as_str())
+    }
+
+    fn expects_panic(&self, Panic { site, .. }: &Panic) -> bool {
+        self.expects(&site.resource, site.key.as_ref().map_or("", |key| key.as_str()))
+    }
+
+    /// The first panic that is not expected, whether or not its key has recovered.
+    pub(super) fn panic(&self, outcome: &Outcome) -> Option<Difference> {
+        let panic = outcome.panics.iter().find(|panic| !self.expects_panic(panic))?;
+        Some(Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)")))
+    }
+
+    /// A key that should not fail. The deletion of its object must not hide that it was failing after the `previous` step.
+    pub(super) fn failure(
+        &self,
+        outcome: &Outcome,
+        may_fail: impl Fn(&FailingKey) -> bool,
+        previous: Option<&Outcome>,
+    ) -> Option<Difference> {
+        let now = outcome.failing.iter().filter(|it| !may_fail(it)).map(|it| (it, "still fails"));
         let earlier = previous.into_iter().flat_map(|previous| &previous.failing);
         let hidden = earlier.filter(|it| outcome.deleted_by_others.contains(&label(it)));
         let mut all = now.chain(hidden.map(|it| (it, "failed until it was deleted")));
-        let (failing, how) = all.find(|(failing, _)| !self.expects(failing))?;
+        let (failing, how) = all.find(|(failing, _)| !self.expects_failure(failing))?;
         let how = format!("its reconcile {how} (see Explorer::expect_failure): {}", failing.message);
         Some(Difference::new(&label(failing), how))
     }
 
-    /// One line for each of the user's exceptions, and for each key that fails in `run` without being a finding.
+    /// One line for each of the user's exceptions, and for each key that fails or panics in `run` without being a finding.
     pub(super) fn masked<'a>(&'a self, run: &'a [Outcome]) -> impl Iterator<Item = String> {
         let ignored = self.ignored.iter().map(|(object, field)| format!("{object}*: {field}* is ignored"));
-        ignored.chain(run.iter().flat_map(|outcome| &outcome.failing).map(|failing| {
-            let why = if self.expects(failing) { "as expected" } else { "after a step, and recovers later" };
+        let panics = run.iter().flat_map(|outcome| &outcome.panics);
+        let panics = panics.map(|panic| format!("{}: it causes a panic as expected", panic_label(panic)));
+        ignored.chain(panics).chain(run.iter().flat_map(|outcome| &outcome.failing).map(|failing| {
+            let why = if self.expects_failure(failing) { "as expected" } else { "after a step, and recovers later" };
             format!("{}: its reconcile fails {why}", label(failing))
         }))
     }
@@ -48,4 +68,8 @@ impl Rules {
 
 fn label(failing: &FailingKey) -> String {
     format!("{} {}", failing.resource, failing.key)
+}
+
+fn panic_label(Panic { site, .. }: &Panic) -> String {
+    site.key.as_ref().map_or_else(|| site.resource.clone(), |key| format!("{} {key}", site.resource))
 }

@@ -7,6 +7,7 @@ use super::plan::{Kind, Plan};
 use super::replica::{Replica, Subject};
 use crate::cluster::{Cluster, find};
 use crate::error::Error;
+use crate::panics::{self, Panic};
 use crate::state;
 use informer_core::Resource;
 use informer_runtime::__private::failing_keys;
@@ -53,6 +54,8 @@ pub(super) struct Run<'a, F: AnyFactory> {
     cluster: Cluster,
     watched: Vec<Resource>,
     history: History,
+    panics: Vec<Panic>,
+    pub(super) has_reconciled: bool,
     pub(super) subject: Subject,
     pub(super) journal: Journal,
     /// The journal's length when the step of the fault began.
@@ -83,6 +86,8 @@ impl<'a, F: AnyFactory> Run<'a, F> {
             cluster,
             watched: Vec::new(),
             history: History::default(),
+            panics: Vec::new(),
+            has_reconciled: false,
             subject: Subject::default(),
             fault_at: 0,
             restarted_at: usize::MAX,
@@ -108,6 +113,10 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         self.settle(|_| false)?;
         self.step = part.last + 1;
 
+        if let Some(factory) = self.active.as_ref().map(Replica::core) {
+            self.panics.extend(panics::take(factory));
+            self.has_reconciled |= factory.controllers().iter().any(|it| it.status().counts.reconciles > 0);
+        }
         let failing = self.active.as_ref().map(|replica| failing_keys(replica.core())).unwrap_or_default();
         let outcome = self.cluster.server(|server| {
             self.journal.writes(since).iter().for_each(|(at, write)| self.history.add(*at, write));
@@ -116,6 +125,7 @@ impl<'a, F: AnyFactory> Run<'a, F> {
             let changes = |resource: &Resource| (resource.to_string(), server.changes_after(resource, version).len());
             Outcome {
                 failing,
+                panics: self.panics.clone(),
                 writes: server.client_writes() - earlier_writes,
                 changes: state::resources(server).filter(is_watched).map(changes).collect(),
                 ..self.history.outcome(server, since, self.restarted_at)
@@ -133,6 +143,10 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         let is_used_up = |server: &Server| server.pending_faults() == 0;
         match &plan.fault {
             Kind::Clean => self.act(plan)?,
+            Kind::Rejected { write } => {
+                cluster.server(|server| server.reject_write_after(write - 1));
+                self.act_until(plan, |server| !server.is_rejection_pending())?;
+            }
             Kind::LostResponse { write } => {
                 cluster.inject(Fault::lose_response().nth(*write).ignoring_background_writes());
                 self.act_until(plan, is_used_up)?;
@@ -251,7 +265,12 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         standby.replica.wait_caches(&self.cluster)?;
         self.journal.note("the leader stops, and the standby takes over");
         let leader = std::mem::replace(&mut self.active, self.standby.take().map(|standby| standby.replica));
-        Ok(leader.map_or(Ok(()), Replica::stop)?)
+        Ok(self.retire(leader)?)
+    }
+
+    fn retire(&mut self, replica: Option<Replica<F>>) -> Result<(), Error> {
+        self.panics.extend(replica.map(Replica::stop).transpose()?.unwrap_or_default());
+        Ok(())
     }
 
     fn settle_and_release(&mut self) -> Result<(), Error> {
@@ -299,7 +318,7 @@ impl<'a, F: AnyFactory> Run<'a, F> {
             server.inject(Fault::fail(503).always().ignoring_background_writes());
         });
         let replicas = [self.standby.take().map(|standby| standby.replica), self.active.take()];
-        let [standby, active] = replicas.map(|replica| replica.map_or(Ok(()), Replica::stop));
+        let [standby, active] = replicas.map(|replica| self.retire(replica));
         self.cluster.server(Server::clear_faults);
         standby.and(active)
     }

@@ -63,6 +63,8 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             search.report.findings.extend(played.findings);
         }
         search.masked.extend(search.baseline.masked().into_iter().chain(rules.masked(&search.baseline.runs[0])));
+        // The library writes this annotation, and the fields that it is computed from are compared.
+        search.masked.retain(|line| !line.contains(": metadata.annotations.informer-child "));
         Ok(Report { masked: search.masked.into_iter().collect(), ..search.report })
     }
 
@@ -71,13 +73,19 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         let (plan, rules, mut outcomes) = (Plan::CLEAN, self.baseline.rules, Vec::new());
         let mut run = Run::new(self.workload, &plan, self.baseline.runs.len() as u64)?;
         let played = play(self.workload, &mut run, &plan, |part, outcome| {
-            let failure = rules.failure(&outcome, part.last + 1 == self.workload.steps.len(), outcomes.last());
+            // Between steps, a key may fail while it waits for something.
+            let may_fail = part.last + 1 < self.workload.steps.len();
+            let failure = rules.panic(&outcome).or_else(|| rules.failure(&outcome, |_| may_fail, outcomes.last()));
             outcomes.push(outcome);
             failure.map_or(Verdict::Same, Verdict::Differs)
         })?;
         if !played.findings.is_empty() {
             self.report.findings.extend(played.findings);
             return Ok(false);
+        }
+        if !run.has_reconciled {
+            let fix = "add a step or a manifest with an object that the controller watches, and check its namespace and predicates";
+            return Err(Error::setup("nothing was reconciled in a run without faults", fix));
         }
         self.baseline.subject = run.subject;
         self.baseline.add(outcomes).map(|()| true)

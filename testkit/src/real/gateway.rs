@@ -44,6 +44,8 @@ pub(super) struct Record {
     pub(super) rbac_changed: bool,
     /// The messages of the requests that RBAC has denied.
     pub(super) denied: BTreeSet<String>,
+    /// The Leases that clients have created, with their credentials, until an access review allows them to be updated.
+    pub(super) created_leases: BTreeSet<(String, Key)>,
 }
 
 /// What a request is about.

@@ -121,6 +121,9 @@ impl Shared {
         });
         let before = at_risk.filter(|_| request.method != "POST").map(|(target, _)| self.gateway.metadata(target));
         let mut response = self.gateway.forward(request)?;
+        if let Some(target) = target.as_ref().filter(|_| request.method == "POST" && response.status < 300) {
+            self.gateway.note_create(request, target);
+        }
         if let Some((target, subject)) = at_risk.filter(|_| response.status < 300)
             && before.map_or_else(|| is_stored(request, target), |before| before != self.gateway.metadata(target))
             && lock(&self.rules).due(subject, true).is_some()

@@ -1,11 +1,14 @@
 //! ServiceAccount tokens, and the requests that RBAC denies.
 
-use super::gateway::Gateway;
+use super::gateway::{Gateway, Target};
+use super::http::header;
 use super::{Real, poll};
 use crate::error::Error;
 use crate::objects::{key, path, text};
 use informer_core::Resource;
+use informer_runtime::Config;
 use informer_runtime::config::Secret;
+use informer_sim::HttpRequest;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,6 +16,8 @@ const SERVICE_ACCOUNTS: Resource = Resource::namespaced("", "v1", "serviceaccoun
 
 /// Longer than any test.
 const TOKEN_SECONDS: u64 = 7 * 24 * 3_600;
+
+const LEASE_GROUP: &str = "coordination.k8s.io";
 
 const MAX_DENIALS: usize = 100;
 
@@ -88,9 +93,44 @@ impl Gateway {
         std::mem::take(&mut self.record().denied).into_iter().collect()
     }
 
-    pub(crate) fn take_lease_denial(&self) -> Option<String> {
+    /// A denied request without which a manager cannot acquire a Lease. An elector that may not list or watch polls instead.
+    pub(crate) fn take_lease_denial(&self, is_sharded: bool) -> Option<String> {
+        let is_fatal = |denial: &&String| {
+            denial.contains("resource \"leases\"")
+                && !denial.contains("cannot watch ")
+                && (is_sharded || !denial.contains("cannot list "))
+        };
         let mut record = self.record();
-        let denial = record.denied.iter().find(|it| it.contains("resource \"leases\""))?.clone();
+        let denial = record.denied.iter().find(is_fatal)?.clone();
         record.denied.take(&denial)
+    }
+
+    /// Records a successful create if it is that of a Lease.
+    pub(super) fn note_create(&self, request: &HttpRequest, Target { resource, key, .. }: &Target) {
+        let credentials = header(&request.headers, "authorization").unwrap_or_default();
+        if resource.group == LEASE_GROUP && resource.plural == "leases" && !credentials.ends_with(&self.token) {
+            self.record().created_leases.insert((credentials.into(), key.clone()));
+        }
+    }
+
+    /// Fails if this client may not update a Lease that it has created. Its first renewal may come after the test's end.
+    pub(crate) fn check_lease_renewal(&self, config: &Config) -> Result<(), Error> {
+        let Ok(Some(own)) = config.authorization(false) else { return Ok(()) };
+        let leases = self.record().created_leases.clone();
+        for lease @ (credentials, key) in leases.iter().filter(|(credentials, _)| credentials == own.expose()) {
+            let access = json!({
+                "group": LEASE_GROUP, "resource": "leases", "verb": "update", "namespace": key.namespace(), "name": key.name(),
+            });
+            let review = HttpRequest::new("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews")
+                .header("authorization", credentials)
+                .body(json!({"spec": {"resourceAttributes": access}}).to_string());
+            let response = self.call(review).map_err(|refusal| Error::setup("an access review", refusal.message))?;
+            if response["status"]["allowed"] != true {
+                let cause = format!("its account cannot update resource \"leases\" in API group {LEASE_GROUP:?}");
+                return Err(Error::setup(format_args!("the manager cannot renew the Lease {key}"), cause));
+            }
+            self.record().created_leases.remove(lease);
+        }
+        Ok(())
     }
 }

@@ -188,6 +188,8 @@ fn added_source_is_removed_alone_and_releases_its_informer() {
         let maps = Informer::clone(&lease);
         drop(lease);
         cluster.factory.start();
+        // A child in the first list can cause one run before the sync and one after it.
+        until(|| maps.has_synced());
         cluster.child("a", "x");
         until(|| first_seen.len() == 2 && second_seen.lines().contains(&"x gone".into()));
         owned.remove();

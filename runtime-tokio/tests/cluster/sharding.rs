@@ -188,7 +188,7 @@ async fn lost_lease_cancels_and_fences_the_shard_and_is_acquired_again() {
 #[tokio::test]
 async fn shard_that_does_not_sync_is_released_and_fails_the_manager() {
     let served = serve();
-    let mut manager = manager(&served, ManagerOptions::new().sync_timeout(Duration::from_millis(50)));
+    let mut manager = manager(&served, ManagerOptions::new().sync_timeout(Duration::from_secs(1)));
     let missing = || InformerSpec::<DynamicObject>::of(Resource::namespaced("example.com", "v1", "ghosts", "Ghost"));
     manager.sharded(sharding(1).identity("only"), missing, |_, _| {}).unwrap();
     let error = manager.run().await.unwrap_err();

@@ -93,7 +93,7 @@ impl<F: AnyFactory> Explorer<F> {
         self
     }
 
-    /// Adds a rule that must hold after every write, whoever makes it, and whenever the controller is idle. An error or a
+    /// Adds a rule that must hold after every write of any author, and whenever the controller is idle. An error or a
     /// panic of `check` is a finding, and its text is shown. An [`Error`] of this crate ends the exploration instead.
     ///
     /// `check` runs before any client learns of the write, so it can compare the objects with state outside the cluster.

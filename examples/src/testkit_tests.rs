@@ -61,6 +61,7 @@ macro_rules! count_on {
 on_both_servers!(
     wait_idle_covers_chained_reconciles_retries_and_held_keys,
     a_blocked_mapper_is_not_idle,
+    a_requeue_that_runs_early_runs_only_once,
     each_panic_is_a_problem_once,
     idle_can_be_awaited_on_a_single_thread,
     wait_idle_delivers_every_event_to_filtered_informers,
@@ -112,6 +113,18 @@ fn each_panic_is_a_problem_once(cluster: Cluster) {
     let predicate = "default/c: a predicate or mapper of configmaps panicked: in a predicate";
     assert_eq!(problems[1..], ["default/a: a reconcile panicked: no luck", predicate]);
     assert_eq!(cluster.wait_idle(&factory).unwrap().problems.len(), 1);
+}
+
+fn a_requeue_that_runs_early_runs_only_once(cluster: Cluster) {
+    let factory: Factory = cluster.factory().unwrap();
+    let runs = AtomicUsize::new(0);
+    let controller = Controller::new(factory.informer_with(in_default())).start(move |_, _| {
+        let is_first = runs.fetch_add(1, Ordering::Relaxed) == 0;
+        Ok(if is_first { Outcome::requeue_after(Duration::from_secs(3_600)) } else { Outcome::done() })
+    });
+    cluster.apply(MAP).unwrap();
+    cluster.wait_idle(&factory).unwrap();
+    assert_eq!((controller.counts().requeued, controller.counts().done), (1, 1));
 }
 
 fn a_blocked_mapper_is_not_idle(cluster: Cluster) {

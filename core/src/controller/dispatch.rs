@@ -328,6 +328,13 @@ impl Controller {
         added
     }
 
+    /// Queues the keys that wait for a retry or requeue, as if their delays had passed. For the test kit.
+    #[doc(hidden)]
+    pub fn skip_delays(&mut self, now: Time) {
+        self.queue.skip_delays(self.clock.advance(now));
+        self.check_step();
+    }
+
     /// The next run to start; call it until it returns `None`, after every other call and at every deadline.
     ///
     /// `None` if no worker is free, no key is ready, the caches are not synced, or the controller is stopping.

@@ -293,12 +293,22 @@ impl<K> WorkQueue<K> {
     /// Makes due keys ready, in the order of their due times. Every other call with a time does this first.
     pub fn advance(&mut self, now: Time) {
         let now = self.clock.advance(now);
+        self.end_delays(now, now);
+    }
+
+    /// Ends every delay now, in the order of their due times.
+    pub(crate) fn skip_delays(&mut self, now: Time) {
+        let now = self.clock.advance(now);
+        self.end_delays(now, Time::from_nanos(u64::MAX));
+    }
+
+    fn end_delays(&mut self, now: Time, until: Time) {
         // Ends: each round takes one timer out and none sets one.
         loop {
             let entries = &mut self.entries;
-            let Some(due) = self.timers.pop_due(now, |slot, at| entries[slot as usize].timer = at) else { break };
+            let Some(due) = self.timers.pop_due(until, |slot, at| entries[slot as usize].timer = at) else { break };
             self.entries[due.slot as usize].timer = NO_TIMER;
-            self.make_ready(due.slot, Priority::Normal, 0, due.at);
+            self.make_ready(due.slot, Priority::Normal, 0, due.at.min(now));
         }
     }
 

@@ -1,7 +1,6 @@
 //! What `informer-testkit` needs from a controller.
 
-use super::running::{ControllerCore, State, TIMER};
-use informer_core::queue::Priority;
+use super::running::{ControllerCore, State};
 
 #[doc(hidden)]
 impl ControllerCore {
@@ -19,19 +18,15 @@ impl ControllerCore {
         !self.is_idle() || self.state.lock().machine.queue().delayed() > 0
     }
 
-    /// Enqueues the keys that wait for a retry or requeue. Keys that wait for their writes are released too if
+    /// Ends the delays of the keys that wait for a retry or requeue. Keys that wait for their writes are released too if
     /// `caches_current_after` is still the number of reconciles.
     pub fn run_postponed_keys(&self, caches_current_after: Option<u64>) {
         let (mut state, now) = (self.state.lock(), self.clock.now());
         let State { machine, admission, .. } = &mut *state;
-        let delayed = machine.queue().states().filter(|(_, state)| state.due.is_some());
-        let keys: Vec<_> = delayed.map(|(key, _)| key.clone()).collect();
         if caches_current_after == Some(machine.counts().reconciles) {
             admission.forget_writes();
         }
-        for key in keys {
-            machine.enqueue_from(now, key, Priority::Normal, TIMER);
-        }
+        machine.skip_delays(now);
         drop(state);
         self.signal.notify();
     }

@@ -7,8 +7,11 @@
 //! The table goes offline twice. The first time, the informer resumes its watch. The second time the log has been truncated,
 //! so it lists again and finds the deletion that it missed. The source has no retry logic of its own.
 
-use informer_blocking::{InformerSpec, ListerWatcher, Object, ObjectMeta, Resource, RunningInformer};
-use informer_blocking::{Notification, SourceError, SourceEvent, Version};
+use informer_blocking::Notification;
+use informer_blocking::objects::LossyObjectMeta;
+use informer_blocking::objects::Version;
+use informer_blocking::sources::{SourceError, SourceEvent};
+use informer_blocking::{InformerSpec, ListerWatcher, Object, Resource, RunningInformer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -19,18 +22,18 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Sensor {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     celsius: i32,
 }
 
 impl Object for Sensor {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::cluster("example.com", "v1", "sensors", "Sensor")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
@@ -47,7 +50,8 @@ struct Table {
 
 impl Table {
     fn set(&mut self, name: &str, celsius: i32) {
-        let metadata = ObjectMeta { name: name.into(), resource_version: self.next_version(), ..ObjectMeta::default() };
+        let metadata =
+            LossyObjectMeta { name: name.into(), resource_version: self.next_version(), ..LossyObjectMeta::default() };
         self.rows.insert(name.into(), Sensor { metadata, celsius });
         self.publish(SourceEvent::Applied(self.rows[name].clone()));
     }

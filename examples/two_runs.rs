@@ -8,7 +8,8 @@
 //!
 //! A store without any informer is in the example `indexer_tour`.
 
-use informer_blocking::{Client, Config, DynamicObject, Factory, InformerSpec, Key, Obj, Object, Resource, Seen};
+use informer_blocking::caching::Seen;
+use informer_blocking::{Client, Config, DynamicObject, Factory, InformerSpec, Key, Obj, Object, Resource};
 use informer_sim::{Served, Server};
 use serde_json::json;
 use std::error::Error;

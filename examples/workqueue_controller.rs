@@ -4,8 +4,9 @@
 //! cargo run --release --example workqueue_controller
 //! ```
 
+use informer_blocking::Lookup;
 use informer_blocking::prelude::*;
-use informer_blocking::{Lookup, WorkQueue};
+use informer_blocking::queues::WorkQueue;
 use informer_sim::{Served, Server};
 use serde_json::json;
 use std::sync::mpsc::{Sender, channel};

@@ -19,16 +19,16 @@ const ROUNDS: usize = 7;
 
 #[derive(serde::Deserialize)]
 struct Item {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     setting: String,
 }
 
 impl Object for Item {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     fn resource() -> Resource {
         Resource::namespaced("example.com", "v1", "items", "Item")
     }
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
@@ -42,7 +42,7 @@ enum Side {
 
 fn item(number: u64, version: u64) -> Obj<Item> {
     let name = format!("item-{number}");
-    let value = Item { metadata: ObjectMeta::default(), setting: name.clone() };
+    let value = Item { metadata: LossyObjectMeta::default(), setting: name.clone() };
     Obj::new(Key::new("ns", &name), Uid::new(&name), Version::new(&version.to_string()), value)
 }
 

@@ -1,13 +1,13 @@
 //! [`Widget`]: a tiny custom resource, about 190 bytes of JSON. With it the informer's own work shows, not serde's.
 
 use crate::{Sample, uid};
-use informer_core::{Key, Obj, Object, ObjectMeta, Resource, Uid, Version};
+use informer_core::{Key, LossyObjectMeta, Obj, Object, Resource, Uid, Version};
 use serde::{Deserialize, Serialize};
 
 /// A custom resource of metadata and one number.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct Widget {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     spec: Spec,
 }
 
@@ -54,13 +54,13 @@ fn name(n: u64) -> String {
 }
 
 impl Object for Widget {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::namespaced("example.com", "v1", "widgets", "Widget")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
@@ -68,13 +68,13 @@ impl Object for Widget {
 impl Sample for Widget {
     fn sample(n: u64, version: u64) -> Self {
         let labels = [("app", format!("app-{}", n % 100)), ("tier", format!("tier-{}", n % 4))];
-        let metadata = ObjectMeta {
+        let metadata = LossyObjectMeta {
             name: name(n),
             namespace: namespace(n),
             uid: uid(n),
             resource_version: (1_000_000 + version).to_string(),
             labels: labels.into_iter().map(|(name, value)| (name.to_string(), value)).collect(),
-            ..ObjectMeta::default()
+            ..LossyObjectMeta::default()
         };
         Widget { metadata, spec: Spec { size: n } }
     }

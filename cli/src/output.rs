@@ -8,7 +8,7 @@ use informer_core::listener::{Cause, Notification};
 use informer_core::reflector::{Failure, Phase};
 use informer_core::wire::{Request, Verb};
 use informer_core::{DynamicObject, Escaped, Obj, Resource};
-use informer_runtime::lister::Lister;
+use informer_runtime::cache::lister::Lister;
 use informer_runtime::observe::Observed;
 use serde_json::{Map, Value, json};
 use std::fmt::Display;

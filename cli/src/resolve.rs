@@ -2,7 +2,8 @@
 
 use crate::output::Wake;
 use crate::{Refusal, tell};
-use informer_blocking::{Client, Config, HttpVersion};
+use informer_blocking::connection::HttpVersion;
+use informer_blocking::{Client, Config};
 use informer_core::Resource;
 use std::sync::mpsc::{Receiver, Sender};
 use std::thread;

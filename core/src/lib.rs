@@ -67,6 +67,8 @@ pub mod wire;
 #[doc(hidden)]
 pub use compat::{acknowledged, factory, fed, filter, overlay, saved, shown};
 pub use escape::Escaped;
+#[doc(hidden)]
+pub use object::ObjectMeta;
 pub use object::{
-    DynamicObject, Key, KeyRef, Metadata, Obj, Object, ObjectMeta, Resource, Uid, UidRef, Version, VersionRef,
+    DynamicObject, Key, KeyRef, LossyObjectMeta, Metadata, Obj, Object, Resource, Uid, UidRef, Version, VersionRef,
 };

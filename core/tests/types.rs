@@ -22,7 +22,7 @@ use informer_core::store::{
 };
 use informer_core::time::{Clock, Deadline, Time};
 use informer_core::wire::{Body, FrameDecoder, Head, ListDecoder, RawBatch, Request, Status, WireError};
-use informer_core::{DynamicObject, Key, KeyRef, Obj, ObjectMeta, Resource, Uid, Version};
+use informer_core::{DynamicObject, Key, KeyRef, LossyObjectMeta, Obj, Resource, Uid, Version};
 use std::marker::PhantomPinned;
 
 fn crosses_threads<T: Send + Sync + 'static>() {}
@@ -47,7 +47,7 @@ fn every_public_type_may_cross_threads() {
         KeyRef<'static>,
         Obj<Mine>,
         Resource,
-        ObjectMeta,
+        LossyObjectMeta,
         OwnerReference,
         DynamicObject,
     )>();

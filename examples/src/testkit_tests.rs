@@ -50,7 +50,7 @@ macro_rules! count_on {
             let client = client.clone();
             async move {
                 if let Some(map) = cx.get(&key) {
-                    client.merge_patch::<ConfigMap>(&key, &next_mark(&map)).await?;
+                    client.api::<ConfigMap>().merge_patch(&key, &next_mark(&map)).await?;
                 }
                 Ok(Outcome::done())
             }
@@ -81,7 +81,7 @@ fn wait_idle_covers_chained_reconciles_retries_and_held_keys(cluster: Cluster) {
     let (client, hour) = (factory.client().clone(), Duration::from_secs(3_600));
     let maps = factory.informer_with(in_default());
     let _controller = Controller::new(maps.clone()).read_own_writes(hour).start(move |key, cx| {
-        client.merge_patch::<ConfigMap>(&key, &next_mark(&cx.get(&key).unwrap()))?;
+        client.api::<ConfigMap>().merge_patch(&key, &next_mark(&cx.get(&key).unwrap()))?;
         Ok(Outcome::requeue_after(hour))
     });
     let faults = [Fault::fail(500).times(20), Fault::lose_response().nth(2), Fault::delay(Duration::from_millis(20))];
@@ -149,8 +149,8 @@ fn a_blocked_mapper_is_not_idle(cluster: Cluster) {
 async fn idle_can_be_awaited_on_a_single_thread(cluster: Cluster) {
     let factory = cluster.factory().unwrap();
     let _controller = count_on!(informer_tokio, &factory);
-    let (_fed, feeder) = factory.fed(informer_tokio::FedSpec::<crate::reconcile::Widget>::new()).unwrap();
-    feeder.list([], informer_tokio::Version::new("1")).unwrap();
+    let (_fed, feeder) = factory.fed(informer_tokio::sources::FedSpec::<crate::reconcile::Widget>::new()).unwrap();
+    feeder.list([], informer_tokio::objects::Version::new("1")).unwrap();
     cluster.apply(MAP).unwrap();
     cluster.idle(&factory).await.unwrap();
     assert_eq!(count(&cluster), "xxx");

@@ -8,9 +8,9 @@ use crate::bytes::{Bytes, cut};
 use informer_core::{Key, Resource};
 use informer_runtime::Config;
 use informer_runtime::api::ApiRequest;
-use informer_runtime::fault::Fault;
-use informer_runtime::http1::{BUFFER, Exchange, Part};
-use informer_runtime::outgoing::Outgoing;
+use informer_runtime::transport::error::Fault;
+use informer_runtime::transport::http1::{BUFFER, Exchange, Part};
+use informer_runtime::transport::request::Outgoing;
 
 /// What becomes of the connection behind the bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

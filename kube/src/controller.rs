@@ -1,7 +1,8 @@
 //! [`KubeControllerExt`]: starts a controller with kube-runtime's `reconcile` and `error_policy`.
 
 use crate::action::requeue_after;
-use informer_tokio::{Controller, Foreign, Lookup, Object, Outcome, ReconcileError, RunningController};
+use informer_tokio::objects::Foreign;
+use informer_tokio::{Controller, Lookup, Object, Outcome, ReconcileError, RunningController};
 use std::fmt::{Debug, Display};
 use std::sync::Arc;
 

@@ -31,7 +31,7 @@
 //! # Other versions of kube
 //!
 //! Only the default feature `kube5` depends on kube. For another major version, turn it off, add a [`FenceLayer`] to your
-//! client, and cache your types as [`Foreign`](informer_tokio::Foreign).
+//! client, and cache your types as [`Foreign`](informer_tokio::objects::Foreign).
 
 mod action;
 mod controller;

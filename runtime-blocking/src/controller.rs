@@ -25,7 +25,8 @@ const STOP_POLL: Duration = Duration::from_millis(100);
 /// with backoff.
 ///
 /// ```no_run
-/// use informer_blocking::{Client, Controller, DynamicObject, Factory, Outcome, Resource, generation_changed};
+/// use informer_blocking::triggers::generation_changed;
+/// use informer_blocking::{Client, Controller, DynamicObject, Factory, Outcome, Resource};
 /// use std::time::Duration;
 ///
 /// let factory = Factory::new(Client::connect_default()?);

@@ -25,8 +25,11 @@ use std::time::{Duration, Instant};
 /// # Testing a controller without a server
 ///
 /// ```
-/// use informer_blocking::{Change, Controller, DynamicObject, Factory, FedSpec, Obj, Object, Outcome};
-/// use informer_blocking::{Resource, Version, generation_changed};
+/// use informer_blocking::sources::{Change, FedSpec};
+/// use informer_blocking::{Controller, DynamicObject, Factory, Obj, Object, Outcome};
+/// use informer_blocking::objects::Version;
+/// use informer_blocking::triggers::generation_changed;
+/// use informer_blocking::Resource;
 /// use std::time::Duration;
 ///
 /// let factory = Factory::offline();

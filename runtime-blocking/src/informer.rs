@@ -119,7 +119,8 @@ impl<T: Send + Sync + 'static> Informer<T> {
     ///
     /// ```no_run
     /// # fn example(pods: informer_blocking::Informer<informer_blocking::DynamicObject>) {
-    /// use informer_blocking::{ItemOptions, Meta, Object};
+    /// use informer_blocking::handlers::ItemOptions;
+    /// use informer_blocking::{Meta, Object};
     ///
     /// for item in pods.items_filtered(ItemOptions::default(), |pod| pod.metadata().label("tier") == Some("front")) {
     ///     match item.object() {

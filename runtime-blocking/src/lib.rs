@@ -16,8 +16,8 @@
 //! }
 //! ```
 //!
-//! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
-//! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
+//! With the `k8s-openapi` feature, write `factory.informer_with(InformerSpec::<Pod>::new().without_managed_fields())`. With `kube`,
+//! types that derive `CustomResource` work too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
 //! To write an operator, start with a [`Manager`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
 //! SIGTERM. The [`manual`] has a [first controller](manual::getting_started), guides and reference pages.
@@ -50,7 +50,8 @@
 //! # Receiving changes
 //!
 //! ```no_run
-//! use informer_blocking::{Delivery, DynamicObject, HandlerOptions, Informer, Meta, Object};
+//! use informer_blocking::handlers::{Delivery, HandlerOptions};
+//! use informer_blocking::{DynamicObject, Informer, Meta, Object};
 //!
 //! # fn apply(_: &informer_blocking::Item<DynamicObject>) -> std::io::Result<()> { Ok(()) }
 //! # fn example(pods: Informer<DynamicObject>) {
@@ -128,9 +129,11 @@ pub use standalone::RunningInformer;
 
 pub use informer_core as core;
 pub use informer_runtime as runtime;
-pub use runtime::acknowledged::Items;
 pub use runtime::events::Events;
+pub use runtime::events::acked::Items;
 
+pub use informer_runtime::exports::__shown::*;
+#[doc(hidden)]
 pub use informer_runtime::exports::*;
 
 #[cfg(all(doc, not(doctest)))]

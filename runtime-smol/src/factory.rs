@@ -6,7 +6,9 @@ informer_runtime::async_factory! {
     /// # Testing a controller without a server
     ///
     /// ```
-    /// use informer_smol::{Controller, DynamicObject, Factory, FedSpec, Obj, Object, Outcome, Resource, Version};
+    /// use informer_smol::objects::Version;
+    /// use informer_smol::sources::FedSpec;
+    /// use informer_smol::{Controller, DynamicObject, Factory, Obj, Object, Outcome, Resource};
     ///
     /// let factory = Factory::offline();
     /// let resource: Resource = "pods".parse()?;

@@ -17,8 +17,8 @@
 //! }
 //! ```
 //!
-//! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
-//! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
+//! With the `k8s-openapi` feature, write `factory.informer_with(InformerSpec::<Pod>::new().without_managed_fields())`. With `kube`,
+//! types that derive `CustomResource` work too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
 //! To write an operator, start with a [`Manager`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
 //! SIGTERM. The [`manual`] has a [first controller](manual::getting_started), guides and reference pages.
@@ -78,6 +78,8 @@ pub use informer_core as core;
 pub use informer_runtime as runtime;
 pub use runtime::events::EventStream;
 
+pub use informer_runtime::exports::__shown::*;
+#[doc(hidden)]
 pub use informer_runtime::exports::*;
 
 #[cfg(all(doc, not(doctest)))]

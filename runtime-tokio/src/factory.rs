@@ -4,8 +4,11 @@ informer_runtime::async_factory! {
     /// # Testing a controller without a server
     ///
     /// ```
-    /// use informer_tokio::{Change, Controller, DynamicObject, Factory, FedSpec, Obj, Object, Outcome};
-    /// use informer_tokio::{Resource, Version, generation_changed};
+    /// use informer_tokio::sources::{Change, FedSpec};
+    /// use informer_tokio::{Controller, DynamicObject, Factory, Obj, Object, Outcome};
+    /// use informer_tokio::objects::Version;
+    /// use informer_tokio::triggers::generation_changed;
+    /// use informer_tokio::Resource;
     /// use std::time::Duration;
     ///
     /// # #[tokio::main(flavor = "current_thread")]

@@ -16,8 +16,8 @@
 //! # }
 //! ```
 //!
-//! With the `k8s-openapi` feature, write `factory.informer::<Pod>()`. With `kube`, types that derive `CustomResource` work too.
-//! Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
+//! With the `k8s-openapi` feature, write `factory.informer_with(InformerSpec::<Pod>::new().without_managed_fields())`. With `kube`,
+//! types that derive `CustomResource` work too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
 //! To write an operator, start with a [`Manager`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
 //! SIGTERM. The [`manual`] has a [first controller](manual::getting_started), guides and reference pages.
@@ -50,7 +50,8 @@
 //! # Receiving changes
 //!
 //! ```no_run
-//! use informer_tokio::{Delivery, DynamicObject, HandlerOptions, Informer, Meta, Object};
+//! use informer_tokio::handlers::{Delivery, HandlerOptions};
+//! use informer_tokio::{DynamicObject, Informer, Meta, Object};
 //!
 //! # async fn apply(_: &informer_tokio::Item<DynamicObject>) -> std::io::Result<()> { Ok(()) }
 //! # async fn example(pods: Informer<DynamicObject>) {
@@ -101,7 +102,9 @@
 //! Delays, and instants such as [`Context::deadline`], use tokio's clock. With a paused clock, a test skips an hour at once:
 //!
 //! ```
-//! use informer_tokio::{Controller, DynamicObject, Factory, FedSpec, Obj, Object, Outcome, Resource, Version};
+//! use informer_tokio::objects::Version;
+//! use informer_tokio::sources::FedSpec;
+//! use informer_tokio::{Controller, DynamicObject, Factory, Obj, Object, Outcome, Resource};
 //! use std::time::Duration;
 //! use tokio::time::Instant;
 //!
@@ -158,6 +161,8 @@ pub use informer_core as core;
 pub use informer_runtime as runtime;
 pub use runtime::events::EventStream;
 
+pub use informer_runtime::exports::__shown::*;
+#[doc(hidden)]
 pub use informer_runtime::exports::*;
 
 #[cfg(all(doc, not(doctest)))]

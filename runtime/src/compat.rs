@@ -1,4 +1,4 @@
-//! The module paths of release 0.1.0. Only re-exports belong here.
+//! The module paths of earlier releases. Only re-exports belong here.
 
 #[doc(hidden)]
 pub mod acknowledged {

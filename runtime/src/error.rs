@@ -13,13 +13,13 @@ pub use config::{ConfigError, ConfigErrorKind};
 pub use feed::Refusal;
 pub use kind::ErrorKind;
 
-use informer_core::factory::Conflict;
+use informer_core::informer::registry::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
 use informer_core::reflector::Failure;
-use informer_core::saved::SavedError;
 use informer_core::selector::SelectorError;
 use informer_core::store::IndexError;
+use informer_core::store::checkpoint::SavedError;
 use informer_core::{Escaped, Key};
 use std::borrow::Cow;
 use std::fmt;
@@ -296,7 +296,7 @@ mod tests {
     use crate::error::{Wanted, Why};
     use crate::transport::error::Fault;
     use informer_core::controller::ReconcileError;
-    use informer_core::factory::{Fingerprint, Registry, Scope};
+    use informer_core::informer::registry::{Fingerprint, Registry, Scope};
     use informer_core::lister::PageToken;
     use informer_core::reflector::ReflectorConfig;
     use informer_core::selector::LabelSelector;

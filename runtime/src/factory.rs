@@ -29,7 +29,7 @@ use crate::observe::panics::PanicLog;
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
-use informer_core::factory::Scope;
+use informer_core::informer::registry::Scope;
 use informer_core::wire::Request;
 use std::io;
 use std::time::{Duration, Instant};

@@ -9,7 +9,7 @@ use crate::Config;
 use crate::factory::{FactoryCore, FactoryOptions};
 use crate::informer::InformerHandle;
 use crate::informer::manual::{FedSpec, Feeder};
-use informer_core::fed::Change;
+use informer_core::informer::manual::Change;
 use informer_core::{Key, Obj, Resource, Uid, Version};
 use shuttle::Runner;
 use shuttle::scheduler::{DfsScheduler, PctScheduler, RandomScheduler, Scheduler};

@@ -76,9 +76,9 @@ fn writers(config: &Config) -> impl Fn() -> Vec<Result<ConfigMap, Error>> + use<
     let smol = informer_smol::Client::connect(config.clone()).unwrap();
     move || {
         vec![
-            runtime.block_on(tokio.create(NAMESPACE, &map)),
-            smol::block_on(smol.create(NAMESPACE, &map)),
-            blocking.create(NAMESPACE, &map),
+            runtime.block_on(tokio.api::<ConfigMap>().create(NAMESPACE, &map)),
+            smol::block_on(smol.api::<ConfigMap>().create(NAMESPACE, &map)),
+            blocking.api::<ConfigMap>().create(NAMESPACE, &map),
         ]
     }
 }

@@ -4,7 +4,7 @@ use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::DEFINITIONS;
 use informer_blocking::{
     Client, Compact, Controller, DecodeError, DynamicObject, Factory, FactoryOptions, InformerDefaults, InformerSpec,
-    Key, ListStrategy, Lister, MetadataOnly, Obj, Object, ObjectMeta, Outcome, Resource,
+    Key, ListStrategy, Lister, LossyObjectMeta, MetadataOnly, Obj, Object, Outcome, Resource,
 };
 use informer_core::object::Schema;
 use k8s_openapi::api::core::v1::{Pod, Secret};
@@ -14,16 +14,16 @@ use std::collections::BTreeMap;
 
 /// Everything that the server sent. It rejects JSON, so a silent fallback fails the test.
 #[derive(Deserialize)]
-struct Whole<const METADATA_ONLY: bool>(Value, ObjectMeta);
+struct Whole<const METADATA_ONLY: bool>(Value, LossyObjectMeta);
 
 impl<const METADATA_ONLY: bool> Object for Whole<METADATA_ONLY> {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Secret::resource()
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.1
     }
 
@@ -40,7 +40,7 @@ impl<const METADATA_ONLY: bool> Object for Whole<METADATA_ONLY> {
     }
 
     fn decode_protobuf(bytes: &[u8], schema: Schema, _: &Resource) -> Result<Self, DecodeError> {
-        Ok(Whole(schema.deserialize(bytes).unwrap(), ObjectMeta::default()))
+        Ok(Whole(schema.deserialize(bytes).unwrap(), LossyObjectMeta::default()))
     }
 }
 

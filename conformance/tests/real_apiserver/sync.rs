@@ -2,7 +2,7 @@
 
 use crate::harness::{Cluster, cluster, eventually};
 use crate::watcher::{Collection, Watcher};
-use informer_core::{DynamicObject, Object, ObjectMeta, Resource};
+use informer_core::{DynamicObject, LossyObjectMeta, Object, Resource};
 use informer_runtime::informer::InformerSpec;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 /// A custom resource as a type of one's own.
 #[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Widget {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     pub(crate) spec: WidgetSpec,
 }
 
@@ -20,13 +20,13 @@ pub(crate) struct WidgetSpec {
 }
 
 impl Object for Widget {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::namespaced("e2e.example.com", "v1", "widgets", "Widget")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

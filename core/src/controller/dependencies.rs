@@ -211,7 +211,7 @@ impl Dependencies {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::ObjectMeta;
+    use crate::object::LossyObjectMeta;
     use crate::rng::Rng;
     use alloc::collections::BTreeSet;
 
@@ -233,8 +233,8 @@ mod tests {
     }
 
     /// An index has the values of the label with its name.
-    fn evaluate<'a>(query: &Query, cache: &'a BTreeMap<Key, ObjectMeta>) -> Vec<(&'a Key, &'a ObjectMeta)> {
-        let matches = |(key, object): &(&Key, &ObjectMeta)| match query {
+    fn evaluate<'a>(query: &Query, cache: &'a BTreeMap<Key, LossyObjectMeta>) -> Vec<(&'a Key, &'a LossyObjectMeta)> {
+        let matches = |(key, object): &(&Key, &LossyObjectMeta)| match query {
             Query::Key(wanted) => *key == wanted,
             Query::Index(name, value) => object.label(name) == Some(value),
             Query::Selector(namespace, selector) => {
@@ -268,7 +268,7 @@ mod tests {
                 assert!(earlier.iter().all(|query| dependencies.of(&reader).any(|known| known == query)));
 
                 let labels = serde_json::json!({pick(&mut rng, &["a", "c"]): pick(&mut rng, &["", "1", "2"]), pick(&mut rng, &["b", "d"]): pick(&mut rng, &["1", "2"])});
-                let state = ObjectMeta {
+                let state = LossyObjectMeta {
                     generation: Some(step),
                     labels: serde_json::from_value(labels).unwrap(),
                     ..Default::default()

@@ -7,17 +7,17 @@
 //! ```
 //! use informer_core::controller::{Predicate, generation_changed, when};
 //! use informer_core::listener::{Cause, Notification};
-//! use informer_core::object::{Key, Obj, ObjectMeta, Uid, Version};
+//! use informer_core::object::{Key, Obj, LossyObjectMeta, Uid, Version};
 //! # use informer_core::object::{Object, Resource};
 //! # #[derive(serde::Deserialize)]
-//! # struct Widget { metadata: ObjectMeta }
+//! # struct Widget { metadata: LossyObjectMeta }
 //! # impl Object for Widget {
-//! #     type Meta = ObjectMeta;
+//! #     type Meta = LossyObjectMeta;
 //! #     fn resource() -> Resource { Resource::namespaced("example.com", "v1", "widgets", "Widget") }
-//! #     fn metadata(&self) -> &ObjectMeta { &self.metadata }
+//! #     fn metadata(&self) -> &LossyObjectMeta { &self.metadata }
 //! # }
 //! let widget = |namespace: &str, generation| {
-//!     let metadata = ObjectMeta { generation: Some(generation), ..ObjectMeta::default() };
+//!     let metadata = LossyObjectMeta { generation: Some(generation), ..LossyObjectMeta::default() };
 //!     Obj::new(Key::new(namespace, "a"), Uid::new("u"), Version::new("7"), Widget { metadata })
 //! };
 //! let update = |namespace, from, to| Notification::Updated {
@@ -38,7 +38,7 @@
 //! ```
 
 use crate::listener::{Cause, Notification};
-use crate::object::{Meta, Object, ObjectMeta};
+use crate::object::{LossyObjectMeta, Meta, Object};
 use crate::selector::LabelSelector;
 
 /// A predicate's decision on one notification.
@@ -98,7 +98,7 @@ pub trait Predicate<T>: Send + Sync + 'static {
 
     /// The vote on an object that could not be decoded. It must not block.
     #[doc(hidden)]
-    fn vote_on_metadata(&self, _metadata: &ObjectMeta) -> Vote {
+    fn vote_on_metadata(&self, _metadata: &LossyObjectMeta) -> Vote {
         Vote::Abstain
     }
 
@@ -153,7 +153,7 @@ impl<T, P: Predicate<T>> Predicate<T> for When<P> {
         self.0.vote(event)
     }
 
-    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+    fn vote_on_metadata(&self, metadata: &LossyObjectMeta) -> Vote {
         self.0.vote_on_metadata(metadata)
     }
 }
@@ -331,7 +331,7 @@ impl<T: Object> Predicate<T> for LabelsMatch {
         if crosses { Vote::Abstain } else { Vote::of(matches) }
     }
 
-    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+    fn vote_on_metadata(&self, metadata: &LossyObjectMeta) -> Vote {
         Vote::of(self.0.matches(metadata))
     }
 }
@@ -368,7 +368,7 @@ impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for And<P, Q> {
         self.0.vote(event).and(|| self.1.vote(event))
     }
 
-    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+    fn vote_on_metadata(&self, metadata: &LossyObjectMeta) -> Vote {
         self.0.vote_on_metadata(metadata).and(|| self.1.vote_on_metadata(metadata))
     }
 }
@@ -386,7 +386,7 @@ impl<T, P: Predicate<T>, Q: Predicate<T>> Predicate<T> for Or<P, Q> {
         self.0.vote(event).or(|| self.1.vote(event))
     }
 
-    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+    fn vote_on_metadata(&self, metadata: &LossyObjectMeta) -> Vote {
         self.0.vote_on_metadata(metadata).or(|| self.1.vote_on_metadata(metadata))
     }
 }
@@ -404,7 +404,7 @@ impl<T, P: Predicate<T>> Predicate<T> for Not<P> {
         self.0.vote(event).negated()
     }
 
-    fn vote_on_metadata(&self, metadata: &ObjectMeta) -> Vote {
+    fn vote_on_metadata(&self, metadata: &LossyObjectMeta) -> Vote {
         self.0.vote_on_metadata(metadata).negated()
     }
 }

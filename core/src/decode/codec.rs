@@ -15,7 +15,7 @@ type Build<T> = dyn Fn(&[u8], Option<Schema>, &Resource) -> Result<T, DecodeErro
 ///
 /// ```
 /// use informer_core::decode::Codec;
-/// use informer_core::{DynamicObject, Object, ObjectMeta, Resource};
+/// use informer_core::{DynamicObject, Object, LossyObjectMeta, Resource};
 ///
 /// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
 /// // Keep the length of the JSON only: the cache then holds a number per object.

@@ -289,7 +289,7 @@ impl<T> Decoded<T> {
 mod tests {
     use super::*;
     use crate::guard::NoGuard;
-    use crate::object::{DynamicObject, Object, ObjectMeta};
+    use crate::object::{DynamicObject, LossyObjectMeta, Object};
     use alloc::string::ToString;
     use alloc::vec::Vec;
     use alloc::{format, vec};
@@ -325,17 +325,17 @@ mod tests {
     /// A type with a field that must be a number.
     #[derive(serde::Deserialize)]
     struct Sized {
-        metadata: ObjectMeta,
+        metadata: LossyObjectMeta,
         #[allow(dead_code, reason = "only decoded")]
         size: u32,
     }
 
     impl Object for Sized {
-        type Meta = ObjectMeta;
+        type Meta = LossyObjectMeta;
         fn resource() -> Resource {
             PODS
         }
-        fn metadata(&self) -> &ObjectMeta {
+        fn metadata(&self) -> &LossyObjectMeta {
             &self.metadata
         }
     }

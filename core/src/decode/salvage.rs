@@ -2,7 +2,7 @@
 
 use super::managed_fields::strip_protobuf;
 use crate::object::protobuf::reader::field;
-use crate::object::{ObjectMeta, OwnerReference, Schema, StringMap, repair_utf8};
+use crate::object::{LossyObjectMeta, OwnerReference, Schema, StringMap, repair_utf8};
 use crate::wire::RawItem;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -11,10 +11,10 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 /// Each field, label and owner is read separately, so a malformed one does not hide the others.
-pub(super) fn metadata(raw: &RawItem<'_>) -> ObjectMeta {
+pub(super) fn metadata(raw: &RawItem<'_>) -> LossyObjectMeta {
     let json = repair_utf8(raw.json);
     let fields = Fields::parse(&json).object("metadata");
-    ObjectMeta {
+    LossyObjectMeta {
         name: raw.name.into(),
         namespace: raw.namespace.into(),
         uid: raw.uid.into(),
@@ -30,7 +30,7 @@ pub(super) fn metadata(raw: &RawItem<'_>) -> ObjectMeta {
 }
 
 /// The same for a protobuf item. If its metadata is malformed, only the identity remains.
-pub(super) fn protobuf_metadata(raw: &RawItem<'_>) -> ObjectMeta {
+pub(super) fn protobuf_metadata(raw: &RawItem<'_>) -> LossyObjectMeta {
     let mut rest = raw.json;
     let metadata = field(&mut rest).map_or(raw.json, |_| &raw.json[..raw.json.len() - rest.len()]);
     let stripped = strip_protobuf(metadata);

@@ -192,7 +192,7 @@ impl<T> fmt::Debug for NamespaceLister<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::{DynamicObject, Key, ObjectMeta, Resource, Uid, Version};
+    use crate::object::{DynamicObject, Key, LossyObjectMeta, Resource, Uid, Version};
     use crate::store::{IndexDef, NAMESPACE};
     use core::sync::atomic::{AtomicUsize, Ordering};
     use serde::Deserialize;
@@ -205,17 +205,17 @@ mod tests {
     struct Counted {
         #[serde(skip)]
         looks: AtomicUsize,
-        metadata: ObjectMeta,
+        metadata: LossyObjectMeta,
     }
 
     impl Object for Counted {
-        type Meta = ObjectMeta;
+        type Meta = LossyObjectMeta;
 
         fn resource() -> Resource {
             Resource::namespaced("example.com", "v1", "counted", "Counted")
         }
 
-        fn metadata(&self) -> &ObjectMeta {
+        fn metadata(&self) -> &LossyObjectMeta {
             self.looks.fetch_add(1, Ordering::Relaxed);
             &self.metadata
         }

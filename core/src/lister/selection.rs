@@ -317,7 +317,7 @@ impl<T> fmt::Debug for Detached<'_, T> {
 mod tests {
     use super::*;
     use crate::lister::Lister;
-    use crate::object::{Key, ObjectMeta, Resource, Uid, Version};
+    use crate::object::{Key, LossyObjectMeta, Resource, Uid, Version};
     use crate::store::IndexDef;
     use proptest::prelude::*;
     use serde::Deserialize;
@@ -326,17 +326,17 @@ mod tests {
 
     #[derive(Deserialize)]
     struct Labelled {
-        metadata: ObjectMeta,
+        metadata: LossyObjectMeta,
     }
 
     impl Object for Labelled {
-        type Meta = ObjectMeta;
+        type Meta = LossyObjectMeta;
 
         fn resource() -> Resource {
             Resource::namespaced("example.com", "v1", "labelled", "Labelled")
         }
 
-        fn metadata(&self) -> &ObjectMeta {
+        fn metadata(&self) -> &LossyObjectMeta {
             &self.metadata
         }
     }
@@ -348,7 +348,7 @@ mod tests {
     fn object(namespace: u8, name: impl core::fmt::Display, labels: Labels) -> Obj<Labelled> {
         let labels =
             LABELS.iter().zip(labels).filter_map(|(label, value)| Some((label.to_string(), value?.to_string())));
-        let metadata = ObjectMeta { labels: labels.collect(), ..ObjectMeta::default() };
+        let metadata = LossyObjectMeta { labels: labels.collect(), ..LossyObjectMeta::default() };
         let namespace = if namespace == 0 { String::new() } else { format!("n{namespace}") };
         let key = Key::new(&namespace, &format!("o{name}"));
         Obj::new(key, Uid::new("u"), Version::new("1"), Labelled { metadata })

@@ -1,6 +1,6 @@
 //! [`DynamicObject`]: an object of any kind that keeps its JSON.
 
-use super::{DecodeError, Object, ObjectMeta, Resource};
+use super::{DecodeError, LossyObjectMeta, Object, Resource};
 use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -39,7 +39,7 @@ use serde_json::{Map, Value};
 pub struct DynamicObject {
     api_version: String,
     kind: String,
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     json: Box<str>,
 }
 
@@ -51,7 +51,7 @@ struct Header {
     #[serde(default)]
     kind: String,
     #[serde(default)]
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl DynamicObject {
@@ -135,14 +135,14 @@ impl Serialize for DynamicObject {
 }
 
 impl Object for DynamicObject {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const DYNAMIC: bool = true;
 
     fn resource() -> Resource {
         panic!("a DynamicObject has no resource of its own: name one where the informer is made")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 

@@ -1,6 +1,6 @@
 //! [`Foreign`]: caches a serde type that does not implement [`Object`].
 
-use super::{DecodeError, Object, ObjectMeta, Resource, json, repair_utf8};
+use super::{DecodeError, LossyObjectMeta, Object, Resource, json, repair_utf8};
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use core::fmt;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// Makes any serde type an [`Object`], such as a type of another major version of `kube` or `k8s-openapi`.
 ///
 /// It dereferences to the `K`. Name the resource where the informer is created: `factory.informer_of::<Foreign<K>>(resource)`.
-/// The informer requests JSON, and keeps a second copy of the [common metadata](ObjectMeta) for predicates and mappers.
+/// The informer requests JSON, and keeps a second copy of the [common metadata](LossyObjectMeta) for predicates and mappers.
 ///
 /// ```
 /// use informer_core::object::{Foreign, Object, Resource};
@@ -41,7 +41,7 @@ pub struct Foreign<K> {
 struct Header {
     api_version: String,
     kind: String,
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl<K> Foreign<K> {
@@ -58,14 +58,14 @@ impl<K: DeserializeOwned> Foreign<K> {
 }
 
 impl<K: DeserializeOwned + Send + Sync + 'static> Object for Foreign<K> {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const DYNAMIC: bool = true;
 
     fn resource() -> Resource {
         panic!("a Foreign type has no resource of its own: use informer_of(resource) or api_of(resource)")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.header.metadata
     }
 
@@ -113,7 +113,7 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Foreign<K> {
 impl<K> fmt::Debug for Foreign<K> {
     /// Identity only: the value may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ObjectMeta { namespace, name, .. } = &self.header.metadata;
+        let LossyObjectMeta { namespace, name, .. } = &self.header.metadata;
         f.debug_struct("Foreign").field("namespace", namespace).field("name", name).finish_non_exhaustive()
     }
 }

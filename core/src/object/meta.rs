@@ -1,4 +1,4 @@
-//! The [`Meta`] trait, through which selectors, predicates and mappers read metadata, and the partial [`ObjectMeta`].
+//! The [`Meta`] trait, through which selectors, predicates and mappers read metadata, and the partial [`LossyObjectMeta`].
 
 use super::resource::Resource;
 use super::string_map::StringMap;
@@ -72,17 +72,18 @@ impl OwnerRef<'_> {
 /// keeps all others, in types that you pass to `update`. Patches and status updates are safe with either.
 ///
 /// ```
-/// use informer_core::object::{ObjectMeta, StringMap};
+/// use informer_core::object::{LossyObjectMeta, StringMap};
 ///
 /// let labels = StringMap::from([("app", "shop")]);
-/// let mut meta = ObjectMeta { name: "a".into(), labels, ..ObjectMeta::default() };
+/// let mut meta = LossyObjectMeta { name: "a".into(), labels, ..LossyObjectMeta::default() };
 /// meta.labels.insert("app", "blog"); // whatever it was before
 /// meta.annotations.insert("example.com/owner", "web");
 /// assert_eq!((&meta.labels["app"], meta.annotations.get("example.com/owner")), ("blog", Some("web")));
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct ObjectMeta {
+#[serde(rename = "ObjectMeta", rename_all = "camelCase", default)]
+#[doc(alias = "ObjectMeta")]
+pub struct LossyObjectMeta {
     /// Name within the namespace.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
@@ -158,15 +159,15 @@ impl OwnerReference {
     /// as absent, and deletes the dependent.
     ///
     /// ```
-    /// use informer_core::object::{ObjectMeta, OwnerReference, Resource};
+    /// use informer_core::object::{LossyObjectMeta, OwnerReference, Resource};
     ///
     /// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
-    /// let owner = ObjectMeta { name: "a".into(), namespace: "web".into(), uid: "u-1".into(), ..ObjectMeta::default() };
-    /// let pod = ObjectMeta {
+    /// let owner = LossyObjectMeta { name: "a".into(), namespace: "web".into(), uid: "u-1".into(), ..LossyObjectMeta::default() };
+    /// let pod = LossyObjectMeta {
     ///     name: "a-0".into(),
     ///     namespace: owner.namespace.clone(),
     ///     owner_references: vec![OwnerReference::controller(&widgets, &owner)],
-    ///     ..ObjectMeta::default()
+    ///     ..LossyObjectMeta::default()
     /// };
     /// assert_eq!(
     ///     serde_json::to_value(&pod.owner_references[0]).unwrap(),
@@ -176,7 +177,7 @@ impl OwnerReference {
     ///     })
     /// );
     /// ```
-    pub fn controller(resource: &Resource, owner: &ObjectMeta) -> Self {
+    pub fn controller(resource: &Resource, owner: &LossyObjectMeta) -> Self {
         OwnerReference {
             api_version: resource.api_version(),
             kind: resource.kind.to_string(),
@@ -193,7 +194,7 @@ impl OwnerReference {
     }
 }
 
-/// Implements [`Meta`] for a struct that has the fields of [`ObjectMeta`].
+/// Implements [`Meta`] for a struct that has the fields of [`LossyObjectMeta`].
 macro_rules! impl_meta {
     ($type:ty) => {
         impl Meta for $type {
@@ -238,7 +239,7 @@ macro_rules! impl_meta {
 }
 pub(super) use impl_meta;
 
-impl_meta!(ObjectMeta);
+impl_meta!(LossyObjectMeta);
 
 #[cfg(test)]
 mod tests {
@@ -246,7 +247,7 @@ mod tests {
 
     #[test]
     fn null_maps_and_unknown_fields_pass() {
-        let meta: ObjectMeta =
+        let meta: LossyObjectMeta =
             serde_json::from_str(r#"{"name":"a","labels":null,"finalizers":null,"managedFields":[{}],"generation":4}"#)
                 .unwrap();
         assert_eq!((meta.name.as_str(), meta.generation, meta.labels().count()), ("a", Some(4), 0));

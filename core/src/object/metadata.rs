@@ -1,6 +1,6 @@
 //! [`Metadata`]: the complete `metadata` of an object, for types that are written back to the server.
 
-use super::meta::{Identity, Meta, ObjectMeta, OwnerRef, OwnerReference, null_is_default};
+use super::meta::{Identity, LossyObjectMeta, Meta, OwnerRef, OwnerReference, null_is_default};
 use super::string_map::StringMap;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -11,7 +11,7 @@ use serde_json::Value;
 
 /// The `metadata` of an object. It keeps every field, including unknown ones, so a get followed by an update loses nothing.
 ///
-/// It has all fields of [`ObjectMeta`], with the same names and types.
+/// It has all fields of [`LossyObjectMeta`], with the same names and types.
 ///
 /// ```
 /// use informer_core::object::Metadata;
@@ -99,8 +99,8 @@ impl Serialize for ManagedFields {
     }
 }
 
-impl From<ObjectMeta> for Metadata {
-    fn from(meta: ObjectMeta) -> Self {
+impl From<LossyObjectMeta> for Metadata {
+    fn from(meta: LossyObjectMeta) -> Self {
         Metadata {
             name: meta.name,
             namespace: meta.namespace,

@@ -61,7 +61,9 @@ pub use foreign::Foreign;
 pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub(crate) use json::repair_utf8;
-pub use meta::{Identity, Meta, ObjectMeta, OwnerRef, OwnerReference};
+#[doc(hidden)]
+pub use meta::LossyObjectMeta as ObjectMeta;
+pub use meta::{Identity, LossyObjectMeta, Meta, OwnerRef, OwnerReference};
 pub use metadata::{ManagedFields, Metadata};
 pub use metadata_only::MetadataOnly;
 pub use owner::{OwnerError, OwnersMut, controller_reference, set_controller_reference, set_owner_reference};
@@ -92,7 +94,7 @@ use triomphe::ThinArc;
     note = "for a type of another major version of kube or k8s-openapi, use `informer_of::<Foreign<{Self}>>(resource)`"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {
-    /// The type of the object's `metadata`: [`Metadata`], [`ObjectMeta`], or `k8s-openapi`'s `ObjectMeta`.
+    /// The type of the object's `metadata`: [`Metadata`], [`LossyObjectMeta`], or `k8s-openapi`'s `ObjectMeta`.
     type Meta: Meta;
 
     /// True for a type without a fixed [`resource`](Object::resource). The resource is then given when the informer is

@@ -1,13 +1,13 @@
 //! Builds and sets owner references, for this crate's metadata types and those of `k8s-openapi` and `kube`.
 
-use super::{AsObject, Meta, Metadata, Object, ObjectMeta, OwnerRef, OwnerReference};
+use super::{AsObject, LossyObjectMeta, Meta, Metadata, Object, OwnerRef, OwnerReference};
 use crate::escape::Escaped;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Metadata whose owner references can be changed: [`Metadata`], [`ObjectMeta`], and `k8s-openapi`'s `ObjectMeta`.
+/// Metadata whose owner references can be changed: [`Metadata`], [`LossyObjectMeta`], and `k8s-openapi`'s `ObjectMeta`.
 pub trait OwnersMut: Meta {
     /// The type of one entry.
     type Reference: From<OwnerReference>;
@@ -24,7 +24,7 @@ impl OwnersMut for Metadata {
     }
 }
 
-impl OwnersMut for ObjectMeta {
+impl OwnersMut for LossyObjectMeta {
     type Reference = OwnerReference;
 
     fn owners_mut(&mut self) -> &mut Vec<OwnerReference> {

@@ -96,7 +96,7 @@ impl LabelSelector {
     /// [`everything`](Self::everything). With two values for one key it matches no object.
     ///
     /// ```
-    /// use informer_core::object::{ObjectMeta, StringMap};
+    /// use informer_core::object::{LossyObjectMeta, StringMap};
     /// use informer_core::selector::LabelSelector;
     ///
     /// let wanted = StringMap::from([("tier", "web"), ("app", "shop")]);
@@ -105,7 +105,7 @@ impl LabelSelector {
     ///
     /// let mut labels = wanted.clone();
     /// labels.insert("team", "blue");
-    /// assert!(selector.matches(&ObjectMeta { labels, ..ObjectMeta::default() }));
+    /// assert!(selector.matches(&LossyObjectMeta { labels, ..LossyObjectMeta::default() }));
     /// # Ok::<(), informer_core::selector::LabelError>(())
     /// ```
     ///
@@ -536,9 +536,9 @@ mod tests {
 
     #[test]
     fn b105_an_object_without_labels_is_no_wildcard() {
-        use crate::object::ObjectMeta;
+        use crate::object::LossyObjectMeta;
         let metas = ["{}", r#"{"labels":null}"#, r#"{"labels":{}}"#]
-            .map(|json| serde_json::from_str::<ObjectMeta>(json).unwrap());
+            .map(|json| serde_json::from_str::<LossyObjectMeta>(json).unwrap());
         for (text, expected) in [
             ("", true),
             ("app=a", false),

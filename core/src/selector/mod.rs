@@ -5,14 +5,14 @@
 //!
 //! ```
 //! use informer_core::selector::LabelSelector;
-//! use informer_core::ObjectMeta;
+//! use informer_core::LossyObjectMeta;
 //!
 //! let selector: LabelSelector = "app=web, tier notin (cache), !legacy".parse()?;
 //! assert_eq!(selector.to_string(), "app=web,!legacy,tier notin (cache)");
 //!
-//! let labelled = |pairs: &[(&str, &str)]| ObjectMeta {
+//! let labelled = |pairs: &[(&str, &str)]| LossyObjectMeta {
 //!     labels: pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
-//!     ..ObjectMeta::default()
+//!     ..LossyObjectMeta::default()
 //! };
 //! assert!(selector.matches(&labelled(&[("app", "web")]))); // an absent `tier` is not `cache`
 //! assert!(!selector.matches(&labelled(&[("app", "web"), ("legacy", "")]))); // an empty value is a value

@@ -1,7 +1,7 @@
 //! Objects that exist on the server but could not be decoded, transformed or indexed.
 
 use crate::escape::Escaped;
-use crate::object::{Key, Obj, ObjectMeta, UidRef, Version, same_incarnation};
+use crate::object::{Key, LossyObjectMeta, Obj, UidRef, Version, same_incarnation};
 use crate::wire::{clip, excerpt};
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -69,7 +69,7 @@ impl<T> Undecodable<T> {
     ///
     /// Only the name, namespace, uid and version are set if the JSON has a syntax error, or if an index function panicked on
     /// an object that was fed manually or decoded before that index was added.
-    pub fn metadata(&self) -> &ObjectMeta {
+    pub fn metadata(&self) -> &LossyObjectMeta {
         self.rejected.metadata()
     }
 
@@ -120,12 +120,12 @@ impl QuarantineChange {
     }
 
     /// The [metadata](Undecodable::metadata) before the change. `None` if the key was not quarantined.
-    pub fn before(&self) -> Option<&ObjectMeta> {
+    pub fn before(&self) -> Option<&LossyObjectMeta> {
         self.before.as_ref().map(Rejected::metadata)
     }
 
     /// The [metadata](Undecodable::metadata) after the change. `None` if the object was decoded or deleted.
-    pub fn after(&self) -> Option<&ObjectMeta> {
+    pub fn after(&self) -> Option<&LossyObjectMeta> {
         self.after.as_ref().map(Rejected::metadata)
     }
 }
@@ -141,26 +141,26 @@ impl fmt::Debug for QuarantineChange {
 
 /// A [`BadItem`] with its metadata. `BadItem` is exhaustive, so it cannot gain the field.
 #[derive(Clone)]
-pub(crate) struct Rejected(Arc<(BadItem, ObjectMeta)>);
+pub(crate) struct Rejected(Arc<(BadItem, LossyObjectMeta)>);
 
 impl Rejected {
-    pub(crate) fn new(item: BadItem, metadata: ObjectMeta) -> Self {
+    pub(crate) fn new(item: BadItem, metadata: LossyObjectMeta) -> Self {
         Rejected(Arc::new((item, metadata)))
     }
 
     /// For an object whose JSON is not available.
     pub(super) fn of_object<T>(object: &Obj<T>, reason: &str) -> Self {
-        let metadata = ObjectMeta {
+        let metadata = LossyObjectMeta {
             name: object.key().name().into(),
             namespace: object.key().namespace().into(),
             uid: object.uid().to_string(),
             resource_version: object.version().as_str().into(),
-            ..ObjectMeta::default()
+            ..LossyObjectMeta::default()
         };
         Rejected::new(BadItem::new(Some(object.key().to_key()), object.version().to_version(), reason), metadata)
     }
 
-    pub(super) fn metadata(&self) -> &ObjectMeta {
+    pub(super) fn metadata(&self) -> &LossyObjectMeta {
         &self.0.1
     }
 }
@@ -168,7 +168,7 @@ impl Rejected {
 impl From<BadItem> for Rejected {
     /// For an item of which only the version is known.
     fn from(item: BadItem) -> Self {
-        let metadata = ObjectMeta { resource_version: item.version.as_str().into(), ..ObjectMeta::default() };
+        let metadata = LossyObjectMeta { resource_version: item.version.as_str().into(), ..LossyObjectMeta::default() };
         Rejected::new(item, metadata)
     }
 }

@@ -2,8 +2,9 @@
 
 use super::cluster::{Cluster, Result, wait_until};
 use clap::Parser;
+use informer_blocking::StopReason;
+use informer_blocking::monitoring::Observed;
 use informer_blocking::{Config, FactoryOptions, LeaderElection, ManagerError, ManagerHandle, ManagerOptions};
-use informer_blocking::{Observed, StopReason};
 use informer_sim::Server;
 use informer_sim::serve::Served;
 use std::net::Ipv4Addr;

@@ -173,7 +173,7 @@ pub(crate) fn children(app: &App, secret: &Secret) -> Vec<Value> {
 }
 
 /// Changes with the Secret's data, but not with its labels. The uid keeps a reader of the Deployment from testing guesses.
-pub(crate) fn checksum(secret: &Secret) -> String {
+pub fn checksum(secret: &Secret) -> String {
     let content = json!([secret.metadata.uid, secret.data]).to_string();
     ring::digest::digest(&ring::digest::SHA256, content.as_bytes())
         .as_ref()

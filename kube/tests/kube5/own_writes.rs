@@ -54,7 +54,7 @@ struct Trial {
 impl Trial {
     async fn start(server: &Simulator, target: &Simulator, write: Write, timeout: Option<Duration>) -> Self {
         server.client().api::<Secret>().create("default", &json!({"metadata": {"name": "a"}})).await.unwrap();
-        server.client().create("default", &map("old")).await.unwrap();
+        server.client().api::<ConfigMap>().create("default", &map("old")).await.unwrap();
         let factory = Factory::new(server.client());
         let (secrets, cache) = (factory.informer::<Secret>(), factory.informer::<ConfigMap>().lister());
         factory.start();

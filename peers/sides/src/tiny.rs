@@ -1,24 +1,24 @@
 //! [`TinyObject`]: what a [`Tiny`] is here: a custom resource that has nothing but metadata.
 
 use informer_benches::Sample;
-use informer_blocking::{Key, Obj, Object, ObjectMeta, Resource, Uid, Version};
+use informer_blocking::{Key, LossyObjectMeta, Obj, Object, Resource, Uid, Version};
 use informer_peers::cache::Tiny;
 use serde::{Deserialize, Serialize};
 
 /// A custom resource of metadata alone, some 250 bytes of JSON.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct TinyObject {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl Object for TinyObject {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::namespaced("example.com", "v1", "tinies", "Tiny")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
@@ -28,13 +28,13 @@ impl Sample for TinyObject {
         let at = n as usize;
         let labels = [(Tiny::PART, Tiny::part(at)), (Tiny::BLOCK, Tiny::block(at))];
         TinyObject {
-            metadata: ObjectMeta {
+            metadata: LossyObjectMeta {
                 name: Tiny::name(at),
                 namespace: Tiny::namespace(at),
                 uid: Tiny::uid(at),
                 resource_version: version.to_string(),
                 labels: labels.into_iter().map(|(name, value)| (name.to_string(), value)).collect(),
-                ..ObjectMeta::default()
+                ..LossyObjectMeta::default()
             },
         }
     }

@@ -11,9 +11,9 @@
 use super::socket::Handle;
 use super::stream::Stream;
 use informer_core::wire::Head;
-use informer_runtime::fault::Fault;
-use informer_runtime::http1::{Exchange, Part};
-use informer_runtime::outgoing::{Outgoing, Unanswered};
+use informer_runtime::transport::error::Fault;
+use informer_runtime::transport::http1::{Exchange, Part};
+use informer_runtime::transport::request::{Outgoing, Unanswered};
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 

@@ -9,13 +9,13 @@ pub(crate) use socket::Handle;
 
 use informer_core::wire::Head;
 use informer_runtime::Error;
-use informer_runtime::aside::{Answered, Aside};
 use informer_runtime::config::{Config, HttpVersion};
-use informer_runtime::fault::Fault;
-use informer_runtime::idle::Idle;
-use informer_runtime::outgoing::Outgoing;
 use informer_runtime::sync::Arc;
+use informer_runtime::transport::blocking_call::{Answered, Aside};
 use informer_runtime::transport::connect::dial_blocking;
+use informer_runtime::transport::error::Fault;
+use informer_runtime::transport::idle_pool::Idle;
+use informer_runtime::transport::request::Outgoing;
 use informer_runtime::transport::reuse::may_keep;
 use informer_runtime::transport::route::{Handshake, Route};
 use socket::Socket;

@@ -47,7 +47,7 @@ fn use_everything(url: &str) {
     all.handle_filtered(HandlerOptions::default(), |widget| widget.size % 2 == 0, |_| {});
     let (events, items) = (all.events(), all.items(ItemOptions::default().limiter(soon())));
     let consumers = [thread::spawn(move || events.count()), thread::spawn(move || items.map(second_time).count())];
-    let running = Controller::new(all.clone()).owns(&maps).limiter(soon()).workers(2).start(third_time);
+    let running = Controller::new(all.clone()).owns(&maps).rate_limiter(soon().into()).workers(2).start(third_time);
     factory.start();
     factory.synced(PATIENCE).unwrap();
 
@@ -55,7 +55,7 @@ fn use_everything(url: &str) {
     let before = all.lister().snapshot();
     for n in 0..4 {
         let name = format!("w{n}");
-        let made = factory.client().create("ns", &Widget::new(&name, n)).unwrap();
+        let made = factory.client().api::<Widget>().create("ns", &Widget::new(&name, n)).unwrap();
         own.put(Obj::of(made.clone()).unwrap()).unwrap();
         all.at_least(&version(&made), PATIENCE).unwrap();
         leased.wait_for(&key(&name), &version(&made), PATIENCE).unwrap();
@@ -70,7 +70,7 @@ fn use_everything(url: &str) {
     drop(leased);
 
     for n in 0..4 {
-        _ = factory.client().delete::<Widget>(&key(&format!("w{n}")), DeleteOptions::default()).unwrap();
+        _ = factory.client().api::<Widget>().delete(&key(&format!("w{n}")), DeleteOptions::default()).unwrap();
     }
     eventually("they are gone", || all.lister().is_empty());
     own.settle();
@@ -123,7 +123,7 @@ fn a_stop_during_a_backoff_leaves_nothing() {
 #[test]
 fn a_stop_while_a_handler_is_stalled_leaves_nothing() {
     alone(|url| {
-        client(url).create("ns", &Widget::new("w", 1)).unwrap();
+        client(url).api::<Widget>().create("ns", &Widget::new("w", 1)).unwrap();
         leaves_nothing(|| {
             let factory = Factory::new(client(url));
             let all = factory.informer_with(widgets());
@@ -183,14 +183,14 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
         let items = all.items(ItemOptions::default().limiter(soon()));
         let source = items.source().clone();
         thread::spawn(move || items.for_each(second_time));
-        let running = Controller::new(all.clone()).limiter(soon()).workers(2).start(third_time);
+        let running = Controller::new(all.clone()).rate_limiter(soon().into()).workers(2).start(third_time);
         factory.start();
         factory.synced(PATIENCE).unwrap();
         let (own, mut n, threads) = (all.own_writes(), 10_000, threads());
         does_not_grow(|| {
             n += 1;
             let (good, bad) = (format!("w{n}"), format!("b{n}"));
-            let made = factory.client().create("ns", &Widget::new(&good, n)).unwrap();
+            let made = factory.client().api::<Widget>().create("ns", &Widget::new(&good, n)).unwrap();
             own.put(Obj::of(made.clone()).unwrap()).unwrap();
             all.at_least(&version(&made), PATIENCE).unwrap();
             factory.client().api_of::<DynamicObject>(Widget::resource()).create("ns", &unreadable(&bad)).unwrap();
@@ -206,8 +206,8 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
             }
             eventually("they are gone", || all.read(|store| store.is_empty() && store.quarantined().count() == 0));
             own.settle();
-            let torn = factory.client().create("ns", &Widget::new(TEAR, 0)).unwrap();
-            eventually("it is torn", || factory.client().get::<Widget>(&key(TEAR)).is_err());
+            let torn = factory.client().api::<Widget>().create("ns", &Widget::new(TEAR, 0)).unwrap();
+            eventually("it is torn", || factory.client().api::<Widget>().get(&key(TEAR)).is_err());
             all.refresh();
             all.at_least(&version(&torn), PATIENCE).unwrap();
             eventually("it watches again", || all.phase() == Phase::Watching && all.lister().is_empty());

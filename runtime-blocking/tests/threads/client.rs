@@ -1,4 +1,5 @@
 //! Single objects: read, written, refused.
+#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
 use crate::support::*;
 use informer_blocking::{

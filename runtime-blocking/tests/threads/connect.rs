@@ -9,5 +9,5 @@ use std::time::Duration;
 
 fn writer(config: Config, timeout: Duration) -> impl Fn(&str) -> Result<ConfigMap, Error> {
     let client = Client::connect(config).unwrap().timeout(timeout);
-    move |value| client.create("web", &ConfigMap::new("a", value))
+    move |value| client.api::<ConfigMap>().create("web", &ConfigMap::new("a", value))
 }

@@ -48,7 +48,7 @@ fn children_are_created_and_come_back_when_somebody_deletes_them() {
             }
         }
         let ready = json!({"status": {"ready": true}});
-        client.merge_patch_status::<Widget>(&key, &ready)?;
+        client.api::<Widget>().merge_patch_status(&key, &ready)?;
         Ok(Outcome::done())
     });
     factory.start();
@@ -56,9 +56,9 @@ fn children_are_created_and_come_back_when_somebody_deletes_them() {
     let exists = || served.with(|server, _| server.get(&<ConfigMap as informer_blocking::Object>::resource(), &child));
     eventually("there is a child", || exists().is_some());
     eventually("its cache has it", || maps.lister().get(&child).is_some());
-    assert!(factory.client().delete::<ConfigMap>(&child, DeleteOptions::default()).unwrap().is_gone());
+    assert!(factory.client().api::<ConfigMap>().delete(&child, DeleteOptions::default()).unwrap().is_gone());
     eventually("it is back", || exists().is_some());
-    let widget = factory.client().get::<Widget>(&"ns/w".parse().unwrap()).unwrap();
+    let widget = factory.client().api::<Widget>().get(&"ns/w".parse().unwrap()).unwrap();
     assert_eq!(widget.status["ready"], true);
     eventually("all is quiet", || running.is_idle());
     running.stop();
@@ -80,7 +80,7 @@ fn a_run_that_fails_or_panics_is_retried_and_one_that_gives_up_is_not() {
     let limiter = Limiter::exponential(Duration::from_millis(1), Duration::from_millis(10));
     let running = Controller::new(factory.informer::<ConfigMap>())
         .when(resource_version_changed())
-        .limiter(limiter)
+        .rate_limiter(limiter.into())
         .start(move |key, cx| {
             writer.add(format!("{} {}", key.name(), cx.attempt()));
             match (key.name(), cx.attempt()) {

@@ -373,10 +373,10 @@ fn a_refused_token_is_read_again_from_its_file() {
     let config = Config::from_url(&served.url()).unwrap().with_token_source(TokenSource::file(&path));
     let client = Client::connect(config).unwrap();
     let key = "ns/m".parse().unwrap();
-    assert!(client.get::<ConfigMap>(&key).unwrap_err().to_string().contains("401"));
+    assert!(client.api::<ConfigMap>().get(&key).unwrap_err().to_string().contains("401"));
     std::fs::write(&path, "new").unwrap();
     // The file was read less than its period ago; only the refusal makes it be read again.
-    assert!(client.get::<ConfigMap>(&key).unwrap_err().is_not_found());
+    assert!(client.api::<ConfigMap>().get(&key).unwrap_err().is_not_found());
 
     std::fs::write(&path, "old").unwrap();
     let config = Config::from_url(&served.url()).unwrap().with_token_source(TokenSource::file(&path));
@@ -474,9 +474,9 @@ fn a_host_name_is_tried_at_all_its_addresses() {
     let served = serve(server());
     put(&served, "m", "1");
     let client = client(&format!("http://localhost:{}", served.addr().port()));
-    assert_eq!(client.get::<ConfigMap>(&"ns/m".parse().unwrap()).unwrap().text(), "1");
+    assert_eq!(client.api::<ConfigMap>().get(&"ns/m".parse().unwrap()).unwrap().text(), "1");
     let nowhere = crate::support::client("http://no-such-host.invalid");
-    let error = nowhere.get::<ConfigMap>(&"ns/m".parse().unwrap()).unwrap_err().to_string();
+    let error = nowhere.api::<ConfigMap>().get(&"ns/m".parse().unwrap()).unwrap_err().to_string();
     assert!(error.contains("\"no-such-host.invalid\""), "{error}");
 }
 

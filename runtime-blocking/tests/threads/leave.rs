@@ -9,7 +9,7 @@ use informer_blocking::{Controller, Error, InformerSpec, Key, Outcome};
 use std::sync::mpsc;
 use std::time::Duration;
 
-fn version(meta: &informer_blocking::ObjectMeta) -> Version {
+fn version(meta: &informer_blocking::LossyObjectMeta) -> Version {
     Version::new(&meta.resource_version)
 }
 
@@ -20,14 +20,14 @@ fn who_writes_reads_their_own_write_as_soon_as_the_cache_has_it() {
     let maps = factory.informer_with(impatient());
     factory.start();
     for n in 0..20 {
-        let written = factory.client().create("ns", &ConfigMap::new(&format!("m{n}"), "1")).unwrap();
+        let written = factory.client().api::<ConfigMap>().create("ns", &ConfigMap::new(&format!("m{n}"), "1")).unwrap();
         let lister = maps.at_least(&version(&written.metadata), PATIENCE).unwrap();
         assert_eq!(lister.namespace("ns").named(&format!("m{n}")).unwrap().text(), "1");
     }
     let key = Key::new("ns", "m3");
-    let mut changed = factory.client().get::<ConfigMap>(&key).unwrap();
+    let mut changed = factory.client().api::<ConfigMap>().get(&key).unwrap();
     changed.data.insert("v".into(), "2".into());
-    let changed = factory.client().update(&key, &changed).unwrap();
+    let changed = factory.client().api::<ConfigMap>().update(&key, &changed).unwrap();
     let seen = maps.wait_for(&key, &version(&changed.metadata), PATIENCE).unwrap();
     assert!(matches!(seen, Seen::Present(object) if object.text() == "2"));
     let error = maps.at_least(&Version::new("1000000"), Duration::from_millis(5)).unwrap_err();

@@ -17,12 +17,12 @@ fn after_a_stop_no_socket_is_open_though_the_client_lives() {
     factory.informer_with(InformerSpec::<Widget>::new());
     factory.start();
     factory.synced(PATIENCE).unwrap();
-    client.create("ns", &ConfigMap::new("m", "1")).unwrap();
+    client.api::<ConfigMap>().create("ns", &ConfigMap::new("m", "1")).unwrap();
     eventually("both watches are open", || served.with(|server, _| server.open_calls()) == 2);
     assert!(relay.open() >= 3, "two watches, and what lists and writes left idle");
     factory.stop(STOP).unwrap();
     eventually("every connection is closed", || relay.open() == 0);
-    client.get::<ConfigMap>(&Key::new("ns", "m")).expect("it connects again");
+    client.api::<ConfigMap>().get(&Key::new("ns", "m")).expect("it connects again");
 }
 
 /// B016
@@ -104,7 +104,7 @@ fn http2_is_refused_with_the_way_out_and_auto_is_http1() {
     put(&served, "m", "1");
     for version in [HttpVersion::Auto, HttpVersion::Http1] {
         let config = Config::from_url(&served.url()).unwrap().with_http_version(version);
-        assert_eq!(Client::connect(config).unwrap().get::<ConfigMap>(&Key::new("ns", "m")).unwrap().text(), "1");
+        assert_eq!(Client::connect(config).unwrap().api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap().text(), "1");
     }
 }
 
@@ -147,11 +147,11 @@ fn a_server_on_a_unix_socket_is_reached_in_both_spellings() {
         put(&served, "later", "1");
         eventually("the watch shows it", || maps.lister().len() == 2);
         delete(&served, "later");
-        assert_eq!(factory.client().get::<ConfigMap>(&key).unwrap().text(), "1");
+        assert_eq!(factory.client().api::<ConfigMap>().get(&key).unwrap().text(), "1");
         factory.stop(STOP).unwrap();
         assert_eq!(factory.threads(), 0);
     }
     std::fs::remove_file(&path).unwrap();
-    let error = client(&format!("unix:{}", path.display())).get::<ConfigMap>(&key).unwrap_err().to_string();
+    let error = client(&format!("unix:{}", path.display())).api::<ConfigMap>().get(&key).unwrap_err().to_string();
     assert!(error.contains(&format!("cannot connect to {}: No such file", path.display())), "{error}");
 }

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use informer_blocking::{Client, Config, Factory, Key};
-use informer_runtime::http1::SMALL_BUFFER;
+use informer_runtime::transport::http1::SMALL_BUFFER;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
@@ -122,7 +122,7 @@ fn informers_and_calls_go_through_tls() {
     let key = Key::new("ns", "m0");
     eventually("the watch brings it", || maps.lister().get(&key).unwrap().text() == "2");
     for _ in 0..3 {
-        assert_eq!(factory.client().get::<ConfigMap>(&key).unwrap().text(), "2");
+        assert_eq!(factory.client().api::<ConfigMap>().get(&key).unwrap().text(), "2");
     }
     factory.stop(STOP).unwrap();
     assert_eq!(factory.threads(), 0);
@@ -148,7 +148,7 @@ fn an_answer_that_comes_before_the_request_was_taken_is_read() {
     });
     let config = Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem);
     let client = Client::connect(config).unwrap().timeout(PATIENCE);
-    let refused = client.create("ns", &ConfigMap::new("m", &"x".repeat(MUCH))).unwrap_err();
+    let refused = client.api::<ConfigMap>().create("ns", &ConfigMap::new("m", &"x".repeat(MUCH))).unwrap_err();
     assert!(refused.to_string().contains("413"), "{refused}");
     server.join().unwrap();
 }
@@ -159,7 +159,7 @@ fn a_certificate_of_another_ca_is_refused_with_the_way_out() {
     let addr = front(&authority("theirs"), served.addr());
     let config = Config::from_url(&format!("https://{addr}")).unwrap();
     let client = Client::connect(config.clone().with_ca(authority("ours").pem)).unwrap();
-    let error = client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().to_string();
+    let error = client.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap_err().to_string();
     assert!(error.contains("issued by an unknown CA; set the cluster's CA as certificate-authority"), "{error}");
 
     let factory = Factory::new(client);
@@ -171,18 +171,18 @@ fn a_certificate_of_another_ca_is_refused_with_the_way_out() {
     factory.stop(STOP).unwrap();
 
     // The system roots do not know this CA. A machine without any refuses to create the client.
-    let error = Client::connect(config.clone()).and_then(|client| client.get::<ConfigMap>(&Key::new("ns", "m")));
+    let error = Client::connect(config.clone()).and_then(|client| client.api::<ConfigMap>().get(&Key::new("ns", "m")));
     let error = error.unwrap_err().to_string();
     assert!(error.contains("issued by an unknown CA") || error.contains("no system roots"), "{error}");
     let insecure = Client::connect(config.insecure(true)).unwrap();
-    assert!(insecure.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().is_not_found());
+    assert!(insecure.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap_err().is_not_found());
 }
 
 #[test]
 fn a_server_without_tls_behind_https_is_named() {
     let served = serve(server());
     let config = Config::from_url(&format!("https://{}", served.addr())).unwrap().insecure(true);
-    let error = Client::connect(config).unwrap().get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().to_string();
+    let error = Client::connect(config).unwrap().api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap_err().to_string();
     assert!(error.contains("does not speak TLS"), "{error}");
 }
 
@@ -239,7 +239,7 @@ fn an_answer_that_nobody_asked_for_is_never_that_of_the_next_request() {
         later => answer_of(&later.to_string(), 0),
     });
     let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem)).unwrap();
-    let read = || client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap().text().to_string();
+    let read = || client.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap().text().to_string();
     assert_eq!([(); 3].map(|()| read()), ["0", "1", "1"], "by number of the connection, of which the second is good");
 }
 
@@ -266,7 +266,7 @@ fn a_body_without_a_length_is_complete_if_tls_says_so() {
         }
     });
     let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem)).unwrap();
-    let read = || client.get::<ConfigMap>(&Key::new("ns", "m"));
+    let read = || client.api::<ConfigMap>().get(&Key::new("ns", "m"));
     assert_eq!(read().unwrap().text(), "whole");
     let error = read().unwrap_err().to_string();
     assert!(error.contains("close_notify"), "{error}");
@@ -297,7 +297,7 @@ fn a_rotated_ca_is_trusted_by_clients_that_run() {
     folder.write("ca.crt", &new.pem);
     put(&served, "b", "1");
     eventually("the informer has recovered", || maps.lister().len() == 2);
-    assert_eq!(client.get::<ConfigMap>(&Key::new("ns", "a")).unwrap().text(), "1");
+    assert_eq!(client.api::<ConfigMap>().get(&Key::new("ns", "a")).unwrap().text(), "1");
     factory.stop(STOP).unwrap();
 }
 
@@ -332,7 +332,7 @@ fn a_certificate_that_is_refused_with_401_is_shown_anew_on_a_new_connection() {
     let (cert, key) = users.issue();
     let config = Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem);
     let client = Client::connect(config.with_client_certificate(cert, key.as_str())).unwrap();
-    let error = client.get::<ConfigMap>(&Key::new("ns", "m")).unwrap_err().to_string();
+    let error = client.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap_err().to_string();
     assert!(error.contains("401"), "{error}");
     assert_eq!((script.requests().len(), script.connections()), (2, 2));
 }

@@ -1,4 +1,5 @@
 //! Reads and writes of single objects.
+#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
 use crate::support::*;
 use informer_tokio::{

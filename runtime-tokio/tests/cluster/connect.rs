@@ -10,5 +10,5 @@ use std::time::Duration;
 fn writer(config: Config, timeout: Duration) -> impl Fn(&str) -> Result<ConfigMap, Error> {
     let client = Client::connect(config).unwrap().timeout(timeout);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    move |value| runtime.block_on(client.create("web", &ConfigMap::new("a", value)))
+    move |value| runtime.block_on(client.api::<ConfigMap>().create("web", &ConfigMap::new("a", value)))
 }

@@ -108,7 +108,7 @@ async fn a_controller_with_a_finalizer_cleans_up_before_its_object_goes() {
     let has = |resource| served.with(|server, _| server.get(&resource, &key).is_some());
     eventually("there is a child", || has(ConfigMap::resource())).await;
 
-    let deletion = factory.client().delete::<Widget>(&key, DeleteOptions::default()).await.unwrap();
+    let deletion = factory.client().api::<Widget>().delete(&key, DeleteOptions::default()).await.unwrap();
     assert!(!deletion.is_gone(), "{deletion:?}");
     assert!(deletion.object().unwrap().metadata.deletion_timestamp.is_some());
     eventually("the widget is gone", || !has(Widget::resource())).await;
@@ -310,7 +310,7 @@ async fn a_stop_waits_for_a_reconcile_and_one_inside_it_is_refused() {
     let gate = Arc::new(tokio::sync::Semaphore::new(0));
     let wait = Arc::clone(&gate);
     let limiter = Limiter::default();
-    Controller::new(factory.informer::<Widget>()).limiter(limiter).start(move |_, _| {
+    Controller::new(factory.informer::<Widget>()).rate_limiter(limiter.into()).start(move |_, _| {
         let (mine, write, wait) = (mine.clone(), write.clone(), Arc::clone(&wait));
         async move {
             write.add(mine.stop(LONG).await.unwrap_err().to_string());

@@ -178,7 +178,7 @@ async fn a_token_that_is_replaced_opens_the_door() {
     eventually("a refusal", || maps.last_failure().is_some()).await;
     cell.set("right");
     factory.synced(LONG).await.unwrap();
-    client.create("web", &ConfigMap::new("a", "1")).await.unwrap();
+    client.api::<ConfigMap>().create("web", &ConfigMap::new("a", "1")).await.unwrap();
     eventually("the watch shows it", || maps.lister().len() == 1).await;
     factory.stop(STOP).await.unwrap();
 }
@@ -195,7 +195,7 @@ async fn a_refused_token_file_is_read_again_at_once() {
     std::fs::write(&file, "right").unwrap();
     let config = Config::from_url(&served.url()).unwrap().with_token_source(source);
     let client = Client::connect(config).unwrap();
-    let created = client.create("web", &ConfigMap::new("a", "1")).await;
+    let created = client.api::<ConfigMap>().create("web", &ConfigMap::new("a", "1")).await;
     assert_eq!(created.unwrap().text(), "1");
 }
 

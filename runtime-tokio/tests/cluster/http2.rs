@@ -59,7 +59,7 @@ async fn a_tls_server_that_prefers_http2_has_two_connections_one_of_them_for_wat
     assert_eq!((maps.lister().len(), even.lister().len()), (300, 0));
     watches(&served, 3).await;
     for name in ["a", "b", "c"] {
-        client.create("web", &ConfigMap::new(name, "1")).await.unwrap();
+        client.api::<ConfigMap>().create("web", &ConfigMap::new(name, "1")).await.unwrap();
         eventually("the watch shows it", || maps.lister().get(&Key::new("web", name)).is_some()).await;
     }
     assert_eq!(seen.accepted(), 2);
@@ -72,7 +72,7 @@ async fn a_tls_server_that_prefers_http2_has_two_connections_one_of_them_for_wat
 
     factory.stop(STOP).await.unwrap();
     eventually("every connection is closed though the client lives", || seen.open() == 0).await;
-    assert!(client.get::<ConfigMap>(&Key::new("web", "a")).await.is_ok(), "and it connects again");
+    assert!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.is_ok(), "and it connects again");
 }
 
 /// B004
@@ -177,6 +177,7 @@ async fn what_a_server_refuses_unread_is_sent_again_on_another_connection_and_no
     watches(&served, 1).await;
     factory
         .client()
+        .api::<ConfigMap>()
         .create("web", &ConfigMap::new("b", "1"))
         .await
         .expect("a write that nobody read goes out again, too");
@@ -190,7 +191,7 @@ async fn what_a_server_refuses_unread_is_sent_again_on_another_connection_and_no
 async fn what_every_connection_refuses_is_given_up_after_a_few() {
     let served = serve();
     let (addr, seen) = front(&served, Setup::judged(|_, _| Fate::Reset(Reason::REFUSED_STREAM))).await;
-    let error = h2(addr).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err().to_string();
+    let error = h2(addr).api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err().to_string();
     assert!(error.contains("HTTP/2: ") && error.contains("refused"), "{error}");
     assert_eq!(seen.connections_of("GET"), [0, 1, 2]);
 }
@@ -202,7 +203,7 @@ async fn read_is_retried_after_its_stream_or_connection_is_reset() {
     let fates = std::sync::Mutex::new([Fate::Abort, Fate::Tear, Fate::Reset(Reason::INTERNAL_ERROR)].into_iter());
     let setup = Setup::judged(move |_, _| fates.lock().unwrap().next().unwrap_or(Fate::Forward));
     let (addr, seen) = front(&served, setup).await;
-    assert_eq!(h2(addr).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
+    assert_eq!(h2(addr).api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
     assert_eq!(seen.connections_of("GET").len(), 4);
 }
 
@@ -221,7 +222,7 @@ async fn a_proxy_that_resets_the_connections_of_watches_does_no_harm_to_lists() 
     factory.start();
     factory.synced(LONG).await.unwrap();
     while seen.connections_of("watch=true").len() < 10 {
-        let map = factory.client().get::<ConfigMap>(&Key::new("web", "a")).await;
+        let map = factory.client().api::<ConfigMap>().get(&Key::new("web", "a")).await;
         assert_eq!(map.expect("reads go on").text(), "1");
     }
     let other = factory.informer_with(paged::<ConfigMap>().namespace("web"));
@@ -293,9 +294,9 @@ async fn a_server_that_stops_speaking_http2_is_followed() {
         }
     });
     let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.0)).unwrap();
-    assert_eq!(client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "");
+    assert_eq!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "");
     for _ in 0..3 {
-        assert_eq!(client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
+        assert_eq!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
     }
     let (factory, failures) = observed(client);
     factory.informer_with(paged::<ConfigMap>());
@@ -321,10 +322,10 @@ async fn http2_that_a_server_lacks_is_named() {
             let _ = acceptor.accept(socket).await;
         });
         let config = Config::from_url(&url).unwrap().with_ca(ca.0.clone()).with_http_version(HttpVersion::Http2);
-        let error = Client::connect(config).unwrap().get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err();
+        let error = Client::connect(config).unwrap().api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
-    let error = h2(serve().addr()).get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err().to_string();
+    let error = h2(serve().addr()).api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err().to_string();
     assert!(error.contains("HTTP/2: "), "{error}");
 }
 
@@ -386,7 +387,7 @@ fn a_client_outlives_the_runtime_of_its_connections() {
     let (addr, seen) = receive.recv().unwrap();
     let client = h2(addr);
     for number in 1..=2 {
-        let map = runtime().block_on(client.get::<ConfigMap>(&Key::new("web", "a")));
+        let map = runtime().block_on(client.api::<ConfigMap>().get(&Key::new("web", "a")));
         assert_eq!((map.unwrap().text(), seen.accepted()), ("1", number));
     }
 }

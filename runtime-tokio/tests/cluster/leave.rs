@@ -6,13 +6,13 @@ use informer_tokio::core::Version;
 use informer_tokio::core::reflector::Phase;
 use informer_tokio::runtime::informer::ForAdapters;
 use informer_tokio::{
-    Controller, DynamicObject, Error, Factory, InformerSpec, Key, ObjectMeta, Outcome, Resource, Seen,
+    Controller, DynamicObject, Error, Factory, InformerSpec, Key, LossyObjectMeta, Outcome, Resource, Seen,
 };
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-fn version(meta: &ObjectMeta) -> Version {
+fn version(meta: &LossyObjectMeta) -> Version {
     Version::new(&meta.resource_version)
 }
 
@@ -23,14 +23,15 @@ async fn who_writes_reads_their_own_write_as_soon_as_the_cache_has_it() {
     let maps = factory.informer_with(paged::<ConfigMap>());
     factory.start();
     for n in 0..20 {
-        let written = factory.client().create("web", &ConfigMap::new(&format!("m{n}"), "1")).await.unwrap();
+        let written =
+            factory.client().api::<ConfigMap>().create("web", &ConfigMap::new(&format!("m{n}"), "1")).await.unwrap();
         let lister = maps.at_least(&version(&written.metadata), LONG).await.unwrap();
         assert_eq!(lister.namespace("web").named(&format!("m{n}")).unwrap().text(), "1");
     }
     let key = Key::new("web", "m3");
-    let mut changed = factory.client().get::<ConfigMap>(&key).await.unwrap();
+    let mut changed = factory.client().api::<ConfigMap>().get(&key).await.unwrap();
     changed.data.insert("v".into(), "2".into());
-    let changed = factory.client().update(&key, &changed).await.unwrap();
+    let changed = factory.client().api::<ConfigMap>().update(&key, &changed).await.unwrap();
     let seen = maps.wait_for(&key, &version(&changed.metadata), LONG).await.unwrap();
     assert!(matches!(seen, Seen::Present(object) if object.text() == "2"));
     let error = maps.at_least(&Version::new("1000000"), Duration::from_millis(5)).await.unwrap_err();

@@ -70,7 +70,7 @@ async fn paused_leader_sends_no_write_before_it_notices_the_loss() {
     served.up().unwrap();
 
     assert!(!handle.is_leader());
-    fenced.create("ns", &ConfigMap::new("late", "1")).await.unwrap_err();
-    assert!(fenced.get::<ConfigMap>(&Key::new("ns", "late")).await.unwrap_err().is_not_found());
+    fenced.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "1")).await.unwrap_err();
+    assert!(fenced.api::<ConfigMap>().get(&Key::new("ns", "late")).await.unwrap_err().is_not_found());
     assert!(matches!(run.await.unwrap(), Err(ManagerError::LeaseLost { cause: End::Expired, .. })));
 }

@@ -127,7 +127,7 @@ async fn shard_that_does_not_drain_in_time_is_fenced_and_its_lease_is_left_to_ex
     let second = Replica::start(&served, sharding(2).identity("second"), &pause);
     eventually("one shard is cancelled", || first.cached().len() == 1).await;
     let (_, fenced) = first.shards.lock().unwrap().iter().find(|(maps, _)| maps.is_stopped()).unwrap().clone();
-    assert!(fenced.create("ns", &ConfigMap::new("late", "1")).await.unwrap_err().is_not_sent());
+    assert!(fenced.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "1")).await.unwrap_err().is_not_sent());
     renewals(&served).await;
     assert_eq!((held(&served, "first", "shard").await, second.log.len()), (2, 0));
     assert!(!first.run.is_finished());
@@ -179,9 +179,9 @@ async fn lost_lease_cancels_and_fences_the_shard_and_is_acquired_again() {
 
     replica.log.until(2 * OBJECTS).await;
     let [old, new] = [0, 1].map(|term| replica.shards.lock().unwrap()[term].1.clone());
-    assert!(old.create("ns", &ConfigMap::new("late", "1")).await.unwrap_err().is_not_sent());
+    assert!(old.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "1")).await.unwrap_err().is_not_sent());
     drop(paused);
-    new.create("ns", &ConfigMap::new("late", "1")).await.unwrap();
+    new.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "1")).await.unwrap();
     replica.stop().await;
 }
 

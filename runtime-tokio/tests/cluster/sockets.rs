@@ -16,12 +16,12 @@ async fn after_a_stop_no_socket_is_open_though_the_client_lives() {
     factory.informer_with(paged::<Widget>());
     factory.start();
     factory.synced(LONG).await.unwrap();
-    client.create("web", &ConfigMap::new("a", "1")).await.unwrap();
+    client.api::<ConfigMap>().create("web", &ConfigMap::new("a", "1")).await.unwrap();
     eventually("both watches are open", || served.with(|server, _| server.open_calls()) == 2).await;
     assert!(seen.open() >= 3, "two watches, and what lists and writes left idle");
     factory.stop(STOP).await.unwrap();
     eventually("every connection is closed", || seen.open() == 0).await;
-    client.get::<ConfigMap>(&Key::new("web", "a")).await.expect("it connects again");
+    client.api::<ConfigMap>().get(&Key::new("web", "a")).await.expect("it connects again");
 }
 
 /// B016
@@ -125,11 +125,11 @@ async fn a_server_on_a_unix_socket_is_reached_in_both_spellings() {
         factory.start();
         factory.synced(LONG).await.unwrap();
         assert_eq!(maps.lister().get(&Key::new("web", "a")).unwrap().text(), "1");
-        assert_eq!(factory.client().get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
+        assert_eq!(factory.client().api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
         factory.stop(STOP).await.unwrap();
     }
     std::fs::remove_file(&path).unwrap();
     let client = client_of(&format!("unix:{}", path.display()));
-    let error = client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err().to_string();
+    let error = client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err().to_string();
     assert!(error.contains(&format!("cannot connect to {}: No such file", path.display())), "{error}");
 }

@@ -84,8 +84,8 @@ async fn a_body_without_a_length_is_complete_if_tls_says_so() {
     });
     let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.0)).unwrap();
     let key = Key::new("web", "m");
-    assert!(client.get::<ConfigMap>(&key).await.is_ok());
-    let error = client.get::<ConfigMap>(&key).await.unwrap_err().to_string();
+    assert!(client.api::<ConfigMap>().get(&key).await.is_ok());
+    let error = client.api::<ConfigMap>().get(&key).await.unwrap_err().to_string();
     assert!(error.contains("close_notify"), "{error}");
 }
 
@@ -100,7 +100,7 @@ async fn an_informer_and_its_writes_go_over_tls() {
     factory.start();
     factory.synced(LONG).await.unwrap();
     assert_eq!(maps.lister().len(), 300);
-    client.create("web", &ConfigMap::new("late", "1")).await.unwrap();
+    client.api::<ConfigMap>().create("web", &ConfigMap::new("late", "1")).await.unwrap();
     eventually("the watch shows it", || maps.lister().get(&Key::new("web", "late")).is_some()).await;
     factory.stop(STOP).await.unwrap();
 }
@@ -111,7 +111,7 @@ async fn a_server_of_another_ca_is_named_so() {
     let front = tls_front(&served, &authority()).await;
     let config = Config::from_url(&format!("https://{front}")).unwrap().with_ca(authority().0);
     let client = Client::connect(config).unwrap();
-    let error = client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap_err().to_string();
+    let error = client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err().to_string();
     assert!(error.contains("set the cluster's CA as certificate-authority"), "{error}");
     let factory = Factory::new(client);
     let maps = factory.informer::<ConfigMap>();
@@ -171,7 +171,7 @@ async fn a_rotated_ca_is_trusted_by_clients_that_run() {
     folder.write("ca.crt", &new.0);
     put(&served, "web/b", "1");
     eventually("the informer has recovered", || maps.lister().len() == 2).await;
-    assert_eq!(client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
+    assert_eq!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
     factory.stop(STOP).await.unwrap();
 }
 
@@ -244,7 +244,7 @@ async fn a_server_is_found_by_name() {
     put(&served, "web/a", "1");
     let port = served.addr().port();
     let by_name = client_of(&format!("http://localhost:{port}"));
-    assert_eq!(by_name.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "1");
+    assert_eq!(by_name.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
 }
 
 #[tokio::test]
@@ -254,5 +254,5 @@ async fn a_server_is_found_by_its_ipv6_address() {
     let served = serve_with(SimConfig::default(), "[::1]:0", &[]);
     put(&served, "web/a", "6");
     let client = client_of(&format!("http://{}", served.addr()));
-    assert_eq!(client.get::<ConfigMap>(&Key::new("web", "a")).await.unwrap().text(), "6");
+    assert_eq!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "6");
 }

@@ -81,7 +81,7 @@ async fn use_everything(url: &str) {
     let (mut events, items) = (all.events(), all.items(ItemOptions::default().limiter(soon())));
     let consumers =
         [tokio::spawn(async move { while events.next().await.is_some() {} }), tokio::spawn(second_time(items))];
-    let running = Controller::new(all.clone()).owns(&maps).limiter(soon()).workers(2).start(third_time);
+    let running = Controller::new(all.clone()).owns(&maps).rate_limiter(soon().into()).workers(2).start(third_time);
     factory.start();
     factory.synced(PATIENCE).await.unwrap();
 
@@ -89,7 +89,7 @@ async fn use_everything(url: &str) {
     let before = all.lister().snapshot();
     for n in 0..4 {
         let name = format!("w{n}");
-        let made = factory.client().create("ns", &Widget::new(&name, n)).await.unwrap();
+        let made = factory.client().api::<Widget>().create("ns", &Widget::new(&name, n)).await.unwrap();
         own.put(Obj::of(made.clone()).unwrap()).unwrap();
         all.at_least(&version(&made), PATIENCE).await.unwrap();
         leased.wait_for(&key(&name), &version(&made), PATIENCE).await.unwrap();
@@ -104,7 +104,7 @@ async fn use_everything(url: &str) {
     drop(leased);
 
     for n in 0..4 {
-        _ = factory.client().delete::<Widget>(&key(&format!("w{n}")), DeleteOptions::default()).await.unwrap();
+        _ = factory.client().api::<Widget>().delete(&key(&format!("w{n}")), DeleteOptions::default()).await.unwrap();
     }
     happens("they are gone", || all.lister().is_empty()).await;
     own.settle();
@@ -160,7 +160,7 @@ fn a_stop_during_a_backoff_leaves_nothing() {
 #[test]
 fn a_stop_while_handlers_are_stalled_leaves_nothing() {
     alone(|url| {
-        runtime().block_on(client(url).create("ns", &Widget::new("w", 1))).unwrap();
+        runtime().block_on(client(url).api::<Widget>().create("ns", &Widget::new("w", 1))).unwrap();
         cycles_leave_nothing(async || {
             let factory = Factory::new(client(url));
             let all = factory.informer_with(widgets());
@@ -236,14 +236,14 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
         let items = all.items(ItemOptions::default().limiter(soon()));
         let source = items.source().clone();
         runtime.spawn(second_time(items));
-        let running = Controller::new(all.clone()).limiter(soon()).workers(2).start(third_time);
+        let running = Controller::new(all.clone()).rate_limiter(soon().into()).workers(2).start(third_time);
         factory.start();
         runtime.block_on(factory.synced(PATIENCE)).unwrap();
         let (own, mut n, threads) = (all.own_writes(), 10_000, threads());
         let round = async |n: u32| {
             let (good, bad) = (format!("w{n}"), format!("b{n}"));
             let api = factory.client().api_of::<DynamicObject>(Widget::resource());
-            let made = factory.client().create("ns", &Widget::new(&good, n)).await.unwrap();
+            let made = factory.client().api::<Widget>().create("ns", &Widget::new(&good, n)).await.unwrap();
             own.put(Obj::of(made.clone()).unwrap()).unwrap();
             all.at_least(&version(&made), PATIENCE).await.unwrap();
             api.create("ns", &unreadable(&bad)).await.unwrap();
@@ -257,7 +257,7 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
             }
             happens("they are gone", || all.read(|store| store.is_empty() && store.quarantined().count() == 0)).await;
             own.settle();
-            let torn = factory.client().create("ns", &Widget::new(TEAR, 0)).await.unwrap();
+            let torn = factory.client().api::<Widget>().create("ns", &Widget::new(TEAR, 0)).await.unwrap();
             while api.get(&key(TEAR)).await.is_ok() {}
             all.refresh();
             all.at_least(&version(&torn), PATIENCE).await.unwrap();

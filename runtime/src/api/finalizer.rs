@@ -9,7 +9,7 @@ use super::request::ApiRequest;
 use super::verbs::Verbs;
 use crate::error::Error;
 use informer_core::object::Meta;
-use informer_core::{Obj, Object, ObjectMeta, Version};
+use informer_core::{LossyObjectMeta, Obj, Object, Version};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -50,7 +50,7 @@ enum Next {
 
 /// The object in a response. The metadata is decoded separately, because `T` may omit the finalizers.
 pub struct Stored<T> {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     object: Result<T, Error>,
 }
 
@@ -193,7 +193,7 @@ impl<T: Object> Stored<T> {
     fn read(request: &ApiRequest, code: u16, body: &[u8]) -> Result<Self, Error> {
         #[derive(Deserialize)]
         struct Header {
-            metadata: ObjectMeta,
+            metadata: LossyObjectMeta,
         }
 
         let Header { metadata } = request.read_json(code, body)?;

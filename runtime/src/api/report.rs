@@ -61,7 +61,7 @@ struct Body {
     details: serde_json::Value,
 }
 
-/// It has no flattened `ObjectMeta`, because serde would then build a tree of every response's `managedFields`.
+/// It has no flattened `LossyObjectMeta`, because serde would then build a tree of every response's `managedFields`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Metadata {

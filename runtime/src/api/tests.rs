@@ -175,22 +175,22 @@ fn requests_that_could_address_something_else_are_not_sent() {
 
 #[test]
 fn metadata_only_update_is_refused_whatever_kind_the_body_states() {
-    use informer_core::{DynamicObject, Obj, Object, ObjectMeta};
+    use informer_core::{DynamicObject, LossyObjectMeta, Obj, Object};
 
     #[derive(Default, serde::Serialize, serde::Deserialize)]
     struct Labels {
-        metadata: ObjectMeta,
+        metadata: LossyObjectMeta,
         data: Option<()>,
     }
 
     impl Object for Labels {
-        type Meta = ObjectMeta;
+        type Meta = LossyObjectMeta;
 
         fn resource() -> Resource {
             CONFIG_MAPS
         }
 
-        fn metadata(&self) -> &ObjectMeta {
+        fn metadata(&self) -> &LossyObjectMeta {
             &self.metadata
         }
 

@@ -5,7 +5,7 @@ mod packed;
 mod tests;
 
 use informer_core::object::{DecodeError, Schema};
-use informer_core::{Object, ObjectMeta, Resource};
+use informer_core::{LossyObjectMeta, Object, Resource};
 use packed::Packed;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -28,14 +28,14 @@ use std::marker::PhantomData;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub struct Compact<T> {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     packed: Packed,
     object: PhantomData<fn() -> T>,
 }
 
 impl<T: Object> Compact<T> {
     /// The commonly read fields of the metadata, without decoding.
-    pub fn metadata(&self) -> &ObjectMeta {
+    pub fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 
@@ -68,7 +68,7 @@ fn decode_as<T: Object>(bytes: &[u8], schema: Option<Schema>, resource: &Resourc
 }
 
 impl<T: Object> Object for Compact<T> {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const DYNAMIC: bool = T::DYNAMIC;
     const PROTOBUF: bool = T::PROTOBUF;
 
@@ -76,7 +76,7 @@ impl<T: Object> Object for Compact<T> {
         T::resource()
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 
@@ -129,7 +129,7 @@ impl<T> Clone for Compact<T> {
 impl<T> fmt::Debug for Compact<T> {
     /// Identity only: the object may be a Secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ObjectMeta { namespace, name, .. } = &self.metadata;
+        let LossyObjectMeta { namespace, name, .. } = &self.metadata;
         f.debug_struct("Compact").field("namespace", namespace).field("name", name).finish_non_exhaustive()
     }
 }
@@ -138,18 +138,18 @@ impl<T> fmt::Debug for Compact<T> {
 #[derive(Deserialize)]
 struct Header {
     #[serde(default)]
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl Object for Header {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const PROTOBUF: bool = true;
 
     fn resource() -> Resource {
         Resource::cluster("", "", "", "")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

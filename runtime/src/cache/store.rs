@@ -19,7 +19,7 @@ use crate::guard::{CatchUnwind, refuse_held};
 use crate::guard::{drop_each, drop_quietly};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
-use informer_core::saved::Saved;
+use informer_core::store::checkpoint::Saved;
 use informer_core::store::{BadItem, Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
 

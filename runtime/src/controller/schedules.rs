@@ -9,7 +9,7 @@ use crate::schedules::{factory, finds, seldom};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use informer_core::controller::Verdict;
-use informer_core::fed::Change;
+use informer_core::informer::manual::Change;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 use shuttle::thread::{JoinHandle, spawn};
 

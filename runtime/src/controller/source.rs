@@ -12,7 +12,7 @@ use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, it
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
-use informer_core::{Key, Object, ObjectMeta};
+use informer_core::{Key, LossyObjectMeta, Object};
 
 /// Notifications that may wait for a source of a manually populated informer. Backpressure is an error for a feeder, so this
 /// limit only guards against running out of memory.
@@ -135,7 +135,7 @@ pub(super) fn secondary<T: Object>(
 }
 
 /// False if a predicate rejects an undecodable object with this metadata.
-fn selects<T: Object>(predicates: &Predicates<T>, metadata: &ObjectMeta) -> bool {
+fn selects<T: Object>(predicates: &Predicates<T>, metadata: &LossyObjectMeta) -> bool {
     predicates.iter().all(|predicate| predicate.vote_on_metadata(metadata) != Vote::Drop)
 }
 

@@ -4,7 +4,7 @@
 //! the handler's buffer, and more only if no item results. The backlog therefore stays in that bounded buffer, and
 //! retries do not delay new changes.
 //!
-//! A [filtered](ItemSource::filtered) stream reads objects from its [`Filter`](informer_core::filter::Filter) and not
+//! A [filtered](ItemSource::filtered) stream reads objects from its [`Filter`](informer_core::listener::filter::Filter) and not
 //! from the cache. Other consumers wait while the filter function runs, so it must not take an item.
 //!
 //! Threads use [`Items`]. Async adapters wait with their own timer, as [`NextItem`] directs.
@@ -38,7 +38,7 @@ use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::observe::{HandlerCall, Observed, Observer, tell};
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
-use informer_core::acknowledged::{Acknowledged, Given};
+use informer_core::controller::acked::{Acknowledged, Given};
 use informer_core::controller::{Counts, Verdict};
 use informer_core::listener::Notification;
 use informer_core::queue::{Limiter, QueueConfig};

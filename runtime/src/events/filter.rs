@@ -2,8 +2,8 @@
 
 use crate::clock::random_seed;
 use crate::guard::{Quiet, drop_each};
-use informer_core::filter::Filter;
 use informer_core::listener::Notification;
+use informer_core::listener::filter::Filter;
 use informer_core::{Key, Obj};
 use std::borrow::Cow;
 

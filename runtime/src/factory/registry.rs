@@ -23,7 +23,7 @@ use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, Owner, Roun
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
-use informer_core::factory::{Fingerprint, Registry, Scope};
+use informer_core::informer::registry::{Fingerprint, Registry, Scope};
 use std::any::Any;
 
 /// The informers of one factory.

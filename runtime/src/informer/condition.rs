@@ -175,7 +175,7 @@ mod tests {
     use super::*;
     use crate::factory::{FactoryCore, FactoryOptions};
     use crate::informer::manual::FedSpec;
-    use informer_core::fed::Change;
+    use informer_core::informer::manual::Change;
     use informer_core::{DynamicObject, Object, Resource, Version};
 
     const NODES: Resource = Resource::cluster("", "v1", "nodes", "Node");

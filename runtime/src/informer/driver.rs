@@ -63,7 +63,7 @@ use crate::sync::Arc;
 use crate::sync::Life;
 use crate::sync::atomic::Ordering;
 use informer_core::decode::Codec;
-use informer_core::fed::{Change, Fed};
+use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{HandlerId, Input, Notice, Output};
 use informer_core::listener::Batch;
 use informer_core::reflector::{End, Phase};

@@ -10,7 +10,7 @@ use crate::observe::Observer;
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use informer_core::reflector::{Failure, Phase};
-use informer_core::saved::Saved;
+use informer_core::store::checkpoint::Saved;
 use informer_core::store::{IndexDef, IndexValue, IndexValues, Store};
 use informer_core::{Obj, Object, Resource};
 use std::fmt;

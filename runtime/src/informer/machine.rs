@@ -2,7 +2,7 @@
 
 use super::namespaces::NamespaceSet;
 use crate::sync::Arc;
-use informer_core::fed::{Change, Fed};
+use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Output};
 use informer_core::reflector::{Health, Phase};
 use informer_core::time::Time;

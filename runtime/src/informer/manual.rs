@@ -25,7 +25,7 @@
 //! ```
 //!
 //! ```
-//! use informer_core::fed::Change;
+//! use informer_core::informer::manual::Change;
 //! use informer_core::{Key, Obj, Resource, Uid, Version};
 //! use informer_runtime::Config;
 //! use informer_runtime::factory::{FactoryCore, FactoryOptions};
@@ -62,8 +62,8 @@ use crate::informer::driver::InformerDriver;
 use crate::informer::{InformerHandle, Inner, Shared};
 use crate::sync::{Arc, deadline};
 use driver::{FedDrive, Seat};
-use informer_core::fed::{Change, Fed};
 use informer_core::fifo::COMMIT_EVENTS;
+use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Duration;
 use informer_core::{Key, Obj, Version};
 use std::fmt;

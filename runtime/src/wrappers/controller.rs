@@ -201,6 +201,7 @@ macro_rules! controller_methods {
 
                 /// Like [`rate_limiter`](Self::rate_limiter), for the core's limiter type.
                 #[must_use]
+                #[deprecated(note = "use `rate_limiter(limiter.into())`")]
                 pub fn limiter(mut self, limiter: Limiter) -> Self {
                     self.builder = self.builder.limiter(limiter);
                     self
@@ -330,7 +331,7 @@ macro_rules! async_controller {
         /// and retried with backoff.
         ///
         /// ```no_run
-        #[doc = $crate::doc_use!("Controller, DynamicObject, Factory, Outcome, Resource, generation_changed")]
+        #[doc = $crate::doc_use!("Controller, DynamicObject, Factory, Outcome, Resource, triggers::generation_changed")]
         ///
         /// # fn example(factory: Factory) {
         /// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");

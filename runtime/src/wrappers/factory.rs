@@ -40,7 +40,7 @@ macro_rules! factory_methods {
                 /// factory's [client](Self::client) fails too.
                 ///
                 /// ```
-                #[doc = $crate::doc_use!("DynamicObject, Error, Factory, FedSpec, InformerSpec")]
+                #[doc = $crate::doc_use!("DynamicObject, Error, Factory, InformerSpec, sources::FedSpec")]
                 ///
                 /// let factory = Factory::offline();
                 /// let (pods, _feeder) = factory.fed(FedSpec::<DynamicObject>::of("pods".parse()?))?;
@@ -197,6 +197,7 @@ macro_rules! factory_methods {
                 }
 
                 /// Lists the informers that have not completed their first list or whose driver has died, with the reasons.
+                #[doc(hidden)] // `health` reports this too
                 pub fn lagging(&self) -> Vec<Lagging> {
                     self.inner.core.lagging()
                 }

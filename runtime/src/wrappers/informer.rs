@@ -145,7 +145,7 @@ macro_rules! async_informer {
             /// The async form of [`handle_filtered`](Self::handle_filtered).
             ///
             /// ```no_run
-            #[doc = $crate::doc_use!("DynamicObject, HandlerOptions, Informer, Meta, Object")]
+            #[doc = $crate::doc_use!("DynamicObject, Informer, Meta, Object, handlers::HandlerOptions")]
             ///
             /// # fn example(pods: Informer<DynamicObject>) {
             /// let options = HandlerOptions::named("terminating");
@@ -229,7 +229,7 @@ macro_rules! async_informer {
             /// delivered as deleted. See [`ItemSource::filtered`] for details.
             ///
             /// ```no_run
-            #[doc = $crate::doc_use!("DynamicObject, Informer, ItemOptions, Meta, Object")]
+            #[doc = $crate::doc_use!("DynamicObject, Informer, Meta, Object, handlers::ItemOptions")]
             ///
             /// # async fn example(pods: Informer<DynamicObject>) {
             /// let mut items = pods.items_filtered(ItemOptions::default(), |pod| pod.metadata().label("tier") == Some("web"));

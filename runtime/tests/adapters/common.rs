@@ -1,7 +1,7 @@
 //! What the tests of the adapters have in common: two types, a log, a folder, and what functions capture to be seen. Each of them
 //! includes this file.
 
-use informer_core::{Object, ObjectMeta, Resource};
+use informer_core::{LossyObjectMeta, Object, Resource};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,26 +13,26 @@ use std::sync::{Arc, Mutex};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ConfigMap {
-    pub(crate) metadata: ObjectMeta,
+    pub(crate) metadata: LossyObjectMeta,
     #[serde(default)]
     pub(crate) data: BTreeMap<String, String>,
 }
 
 impl Object for ConfigMap {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::namespaced("", "v1", "configmaps", "ConfigMap")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
 
 impl ConfigMap {
     pub(crate) fn new(name: &str, value: &str) -> Self {
-        let metadata = ObjectMeta { name: name.into(), ..ObjectMeta::default() };
+        let metadata = LossyObjectMeta { name: name.into(), ..LossyObjectMeta::default() };
         ConfigMap { metadata, data: BTreeMap::from([("v".into(), value.into())]) }
     }
 
@@ -43,19 +43,19 @@ impl ConfigMap {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Widget {
-    pub(crate) metadata: ObjectMeta,
+    pub(crate) metadata: LossyObjectMeta,
     #[serde(default)]
     pub(crate) status: serde_json::Value,
 }
 
 impl Object for Widget {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::namespaced("example.com", "v1", "widgets", "Widget")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

@@ -28,7 +28,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 /// A widget whose `spec.addr` can be invalid.
 #[derive(serde::Deserialize)]
 struct Site {
-    metadata: informer_core::ObjectMeta,
+    metadata: informer_core::LossyObjectMeta,
     spec: SiteSpec,
 }
 
@@ -38,7 +38,7 @@ struct SiteSpec {
 }
 
 impl Object for Site {
-    type Meta = informer_core::ObjectMeta;
+    type Meta = informer_core::LossyObjectMeta;
 
     fn resource() -> Resource {
         Widget::resource()

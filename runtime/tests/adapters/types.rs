@@ -33,8 +33,8 @@ fn what_public_signatures_name_is_at_the_root() {
     let _: fn(&Registration) -> RingStats = Registration::stats;
     let _: fn(InformerSpec<D>, QueueKind) -> InformerSpec<D> = InformerSpec::queue;
     let _: fn(InformerSpec<D>, MutationCheck<D>) -> InformerSpec<D> = InformerSpec::check_mutations;
-    let _: fn(Vec<OwnerReference>, StringMap) -> ObjectMeta =
-        |owner_references, labels| ObjectMeta { owner_references, labels, ..ObjectMeta::default() };
+    let _: fn(Vec<OwnerReference>, StringMap) -> LossyObjectMeta =
+        |owner_references, labels| LossyObjectMeta { owner_references, labels, ..LossyObjectMeta::default() };
     let _: fn(OwnerRef<'_>) -> String = |owner| owner.name.to_string();
     let _: fn(&Observed<'_>) -> Option<Notice> =
         |observed| if let Observed::Notice { notice, .. } = observed { Some((*notice).clone()) } else { None };

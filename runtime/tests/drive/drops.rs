@@ -350,7 +350,7 @@ fn what_a_saved_state_has_twice_is_dropped_under_no_lock_of_the_factory() {
         let value = Noisy { hook: Arc::clone(&hook), of: String::new() };
         Obj::new(key("a"), Uid::new("u"), Version::new(version), value)
     });
-    let saved = informer_core::saved::Saved::new("pods", twice, Version::new("9"));
+    let saved = informer_core::store::checkpoint::Saved::new("pods", twice, Version::new("9"));
     let informer = factory.informer(noisy(&hook).preloaded(saved)).unwrap();
     assert_eq!((times.load(Ordering::Relaxed), informer.lister().get(&key("a")).unwrap().version().as_str()), (1, "6"));
     hook.lock().take();
@@ -666,7 +666,7 @@ fn a_saved_state_that_is_replaced_before_a_mutation_check_comes_to_it_drops_each
         let of = |name: usize| {
             Obj::new(key(&name.to_string()), Uid::new("u"), Version::new("1"), Throws(Arc::clone(&dropped)))
         };
-        let saved = informer_core::saved::Saved::new("pods", (0..SLICE + 2).map(of), Version::new("2"));
+        let saved = informer_core::store::checkpoint::Saved::new("pods", (0..SLICE + 2).map(of), Version::new("2"));
         let factory = factory();
         let check = MutationCheck::new(|_: &Throws| resume_unwind(Box::new("no hash, and so no handle")));
         let informer = factory.informer(throws(&dropped).check_mutations(check).preloaded(saved)).unwrap();

@@ -1,9 +1,9 @@
 //! An informer that is fed by hand, without threads of an adapter: what is in the cache when a call returns, what handlers
 //! are told, what comes back, and how it ends.
 
-use informer_core::fed::Change;
 use informer_core::fifo::QueueKind;
 use informer_core::informer::Notice;
+use informer_core::informer::manual::Change;
 use informer_core::listener::Overflow;
 use informer_core::reflector::Phase;
 use informer_core::time::{Duration, Time};

@@ -5,8 +5,8 @@
 //! calls. The patience of whoever waits for that thread only turns a hang into a failure.
 
 use super::*;
-use informer_core::fed::Change;
-use informer_core::{ObjectMeta, Uid, Version};
+use informer_core::informer::manual::Change;
+use informer_core::{LossyObjectMeta, Uid, Version};
 use informer_runtime::cache::mutation_detector::MutationCheck;
 use informer_runtime::error::Refusal;
 use informer_runtime::informer::manual::{FedSpec, Feeder};
@@ -33,17 +33,17 @@ fn runs(place: &'static str) {
 /// A type that has code of the user's wherever a type can have some.
 #[derive(serde::Deserialize)]
 struct Loud {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl Object for Loud {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         pods()
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         runs("labels");
         &self.metadata
     }

@@ -190,7 +190,7 @@ fn what_is_preloaded_is_hashed_by_the_driver_and_under_no_lock_of_the_factory() 
         let (uid, version) = (informer_core::Uid::new(&format!("u-{name}")), informer_core::Version::new("5"));
         Obj::new(key(name), uid, version, Cell(AtomicU32::new(content)))
     });
-    let saved = informer_core::saved::Saved::new("pods", objects, informer_core::Version::new("9"));
+    let saved = informer_core::store::checkpoint::Saved::new("pods", objects, informer_core::Version::new("9"));
     let informer = factory.informer(cells(check.every(Duration::from_millis(100))).preloaded(saved)).unwrap();
     assert_eq!(hashed.load(Ordering::Relaxed), 0, "informers are made under the factory's lock");
     assert!(asks.set(Arc::new(factory)).is_ok());

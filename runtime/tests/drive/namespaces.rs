@@ -285,7 +285,7 @@ fn invalid_namespaces_and_specs_are_rejected() {
     for (spec, cause) in [
         (InformerSpec::of("nodes".parse().unwrap()), "cluster-scoped"),
         (spec().namespace("b"), "own namespace"),
-        (spec().preloaded(informer_core::saved::Saved::new("pods", [], Version::new("1"))), "saved state"),
+        (spec().preloaded(informer_core::store::checkpoint::Saved::new("pods", [], Version::new("1"))), "saved state"),
     ] {
         assert!(factory.multi_namespace(spec, ["a"]).unwrap_err().to_string().contains(cause), "{cause}");
     }

@@ -1,7 +1,7 @@
 //! An informer that begins with the state of an earlier run.
 
 use super::*;
-use informer_core::saved::Saved;
+use informer_core::store::checkpoint::Saved;
 use informer_core::{Object, Version};
 
 fn built(json: &str) -> Obj<DynamicObject> {

@@ -1,8 +1,8 @@
 //! Saved state and page tokens: released files still open, and the first list makes a preloaded cache equal the server.
 
 use super::*;
-use informer_core::ObjectMeta;
-use informer_core::saved::{Saved, SavedError};
+use informer_core::LossyObjectMeta;
+use informer_core::store::checkpoint::{Saved, SavedError};
 
 macro_rules! released {
     ($file:literal) => {
@@ -16,15 +16,15 @@ macro_rules! released {
 /// The fixture names this type with another module path.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Pod {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl Object for Pod {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     fn resource() -> Resource {
         pods()
     }
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
@@ -57,7 +57,7 @@ fn item(name: &str, label: &str) -> String {
     object(name, "5", label).replace(r#""kind":"Pod","apiVersion":"v1","#, "")
 }
 
-fn labels<T: Object<Meta = ObjectMeta>>(informer: &InformerHandle<T>) -> [String; 2] {
+fn labels<T: Object<Meta = LossyObjectMeta>>(informer: &InformerHandle<T>) -> [String; 2] {
     ["a", "b"].map(|name| informer.lister().get(&key(name)).unwrap().metadata().labels["l"].to_string())
 }
 
@@ -79,7 +79,11 @@ fn with_extra_field(json: &str) -> String {
 }
 
 /// Preloads `file` and lists `items`. Returns the cached labels, and the objects that were decoded.
-fn first_list<T: Object<Meta = ObjectMeta>>(spec: InformerSpec<T>, file: &str, items: &[String]) -> (String, String) {
+fn first_list<T: Object<Meta = LossyObjectMeta>>(
+    spec: InformerSpec<T>,
+    file: &str,
+    items: &[String],
+) -> (String, String) {
     let decoded = Arc::new(Mutex::new(String::new()));
     let log = Arc::clone(&decoded);
     let spec = spec.transform(move |object: T| {

@@ -5,7 +5,7 @@
 
 use informer_core::queue::Limiter;
 use informer_core::reflector::Tuning;
-use informer_core::{Key, Object, ObjectMeta, Resource, Version};
+use informer_core::{Key, LossyObjectMeta, Object, Resource, Version};
 use informer_sim::{Config, Options, Served, Server};
 use serde::{Deserialize, Serialize};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
@@ -161,25 +161,25 @@ pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
 /// A custom resource: a server takes anything for its `size`, which here is a number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Widget {
-    pub(crate) metadata: ObjectMeta,
+    pub(crate) metadata: LossyObjectMeta,
     pub(crate) size: u32,
 }
 
 impl Object for Widget {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         Resource::namespaced("example.com", "v1", "widgets", "Widget")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }
 
 impl Widget {
     pub(crate) fn new(name: &str, size: u32) -> Self {
-        let mut metadata = ObjectMeta { name: name.into(), ..ObjectMeta::default() };
+        let mut metadata = LossyObjectMeta { name: name.into(), ..LossyObjectMeta::default() };
         metadata.labels.insert("size", size.to_string());
         Widget { metadata, size }
     }

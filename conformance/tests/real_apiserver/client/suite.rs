@@ -1,5 +1,6 @@
 //! The client tests for one runtime. `wait` completes a call, and `ready` wraps the result of a callback.
 //! `inline!` is the body of a callback, and `complete!` completes a call inside it.
+#![allow(deprecated)] // these tests also cover the verbs of `Client`
 
 use super::adapter::*;
 use super::{RUNTIME, in_runtime, ready, wait};

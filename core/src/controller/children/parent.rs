@@ -1,7 +1,9 @@
 //! [`Parent`]: the state that a set of children was computed from, and which children may be deleted for it.
 
 use super::marker::{ANNOTATION, Marker};
-use crate::object::{Key, Meta, Obj, Object, ObjectMeta, OwnerError, OwnerReference, Version, controller_reference};
+use crate::object::{
+    Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Version, controller_reference,
+};
 use alloc::sync::Arc;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
@@ -40,7 +42,7 @@ impl Parent {
     }
 
     /// True if `live` is not being deleted, and differs at most in its status and finalizers.
-    pub fn is_current(&self, live: &ObjectMeta) -> bool {
+    pub fn is_current(&self, live: &LossyObjectMeta) -> bool {
         let has_same_inputs = self.generation.is_some()
             && self.generation == live.generation
             && self.labels_and_annotations == labels_and_annotations(live);

@@ -1,7 +1,7 @@
 //! The rules for children. `conformance/tests/real_apiserver/children` checks them against a real server.
 
 use super::*;
-use crate::object::{DynamicObject, Obj, Object, ObjectMeta, Resource};
+use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
 use alloc::string::ToString;
 
 const KINDS: [Resource; 3] = [
@@ -55,7 +55,7 @@ fn applied(desired: &Desired, set: Value) -> Value {
     merged(desired.body.clone(), &json!({"metadata": merged(desired.body["metadata"].clone(), &server)}))
 }
 
-fn metadata(json: &Value) -> ObjectMeta {
+fn metadata(json: &Value) -> LossyObjectMeta {
     serde_json::from_str(&json.to_string()).unwrap()
 }
 

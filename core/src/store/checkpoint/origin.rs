@@ -51,7 +51,10 @@ impl Origin {
 /// True if two Rust type names differ at most in their module paths, as `a::List<b::Pod>` and `List<c::Pod>` do.
 pub(super) fn same_type_name(a: &str, b: &str) -> bool {
     fn without_paths(name: &str) -> impl Iterator<Item = &str> {
-        name.split_inclusive(|c: char| "<>()[],;& ".contains(c)).filter_map(|path| path.rsplit("::").next())
+        let paths = name.split_inclusive(|c: char| "<>()[],;& ".contains(c));
+        // Earlier releases saved `LossyObjectMeta` under its old name.
+        let paths = paths.map(|path| path.strip_prefix("informer_core::object::meta::Lossy").unwrap_or(path));
+        paths.filter_map(|path| path.rsplit("::").next())
     }
     without_paths(a).eq(without_paths(b))
 }
@@ -59,6 +62,12 @@ pub(super) fn same_type_name(a: &str, b: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn metadata_type_matches_the_name_that_earlier_releases_saved() {
+        let current = core::any::type_name::<Option<crate::LossyObjectMeta>>();
+        assert!(same_type_name("core::option::Option<informer_core::object::meta::ObjectMeta>", current));
+    }
 
     #[test]
     fn type_names_are_compared_without_module_paths() {

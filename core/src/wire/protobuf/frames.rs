@@ -4,7 +4,7 @@ use super::buffer::Buffer;
 use super::envelope::{Envelope, parse_status};
 use crate::object::protobuf::Schema;
 use crate::object::protobuf::reader::{Invalid, leading};
-use crate::object::{ObjectMeta, Version};
+use crate::object::{LossyObjectMeta, Version};
 use crate::wire::excerpt::excerpt;
 use crate::wire::{Control, ItemKind, Limits, Progress, RawBatch, WireError};
 
@@ -67,7 +67,7 @@ fn bookmark(object: &[u8]) -> Result<Control, Invalid> {
     #[derive(serde::Deserialize)]
     struct Bookmark {
         #[serde(default)]
-        metadata: ObjectMeta,
+        metadata: LossyObjectMeta,
     }
     let Bookmark { metadata } = Schema::metadata().and_then(|schema| schema.deserialize(object)).ok_or(Invalid)?;
     let initial_events_end = metadata.annotations.get("k8s.io/initial-events-end") == Some("true");

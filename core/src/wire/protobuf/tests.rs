@@ -7,7 +7,7 @@ mod validation;
 mod values;
 
 use crate::object::protobuf::reader::write_field;
-use crate::object::{Object, ObjectMeta, Resource};
+use crate::object::{LossyObjectMeta, Object, Resource};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::prelude::rust_2024::*;
@@ -19,7 +19,7 @@ const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 #[derive(Deserialize, PartialEq, Debug)]
 struct View<S> {
     #[serde(default)]
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     status: Option<S>,
 }
 
@@ -30,14 +30,14 @@ struct Address {
 }
 
 impl<S: DeserializeOwned + Send + Sync + 'static> Object for View<S> {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const PROTOBUF: bool = true;
 
     fn resource() -> Resource {
         PODS
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

@@ -3,7 +3,7 @@
 //! It lists the Apps once, and has no watches, caches or Lease. Like an operator, it runs until it is terminated.
 
 use informer_controller_sides::{APPS, NAMESPACE, Result, connect};
-use informer_tokio::{Client, ListOptions, Object, ObjectMeta, Operation, Resource, Verb};
+use informer_tokio::{Client, ListOptions, LossyObjectMeta, Object, Operation, Resource, Verb};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ async fn main() -> Result {
 }
 
 async fn deploy(client: &Client, app: &App) -> Result {
-    let ObjectMeta { name, uid, resource_version, generation, .. } = &app.metadata;
+    let LossyObjectMeta { name, uid, resource_version, generation, .. } = &app.metadata;
     let Spec { image, replicas, secret } = &app.spec;
     let path = format!("/apis/example.com/v1/namespaces/{NAMESPACE}/apps/{name}");
     let finalizer = json!({"metadata": {"resourceVersion": resource_version, "finalizers": ["example.com/cleanup"]}});
@@ -84,7 +84,7 @@ async fn patch(client: &Client, path: &str, content_type: &'static str, body: Va
     Ok(())
 }
 
-async fn record_event(client: &Client, ObjectMeta { name, uid, .. }: &ObjectMeta) -> Result {
+async fn record_event(client: &Client, LossyObjectMeta { name, uid, .. }: &LossyObjectMeta) -> Result {
     let event = json!({
         "metadata": {"name": name}, "eventTime": "2026-01-01T00:00:00.000000Z",
         "type": "Normal", "reason": "Applied", "action": "Deploy", "note": MESSAGE,
@@ -98,7 +98,7 @@ async fn record_event(client: &Client, ObjectMeta { name, uid, .. }: &ObjectMeta
 
 #[derive(Deserialize)]
 struct App {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     spec: Spec,
 }
 
@@ -110,13 +110,13 @@ struct Spec {
 }
 
 impl Object for App {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         APPS
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

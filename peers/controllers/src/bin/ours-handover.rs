@@ -3,7 +3,7 @@
 use informer_controller_sides::{NAMESPACE, Result, connect};
 use informer_peers::handover::Handover;
 use informer_tokio::prelude::*;
-use informer_tokio::{ManagerError, ManagerHandle, ObjectMeta, StopReason};
+use informer_tokio::{LossyObjectMeta, ManagerError, ManagerHandle, StopReason};
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::{Arc, OnceLock};
@@ -88,18 +88,18 @@ impl Replica {
 /// A projection. The server still sends whole Pods in protobuf, as it does for the `k8s-openapi` type.
 #[derive(Deserialize)]
 struct Pod {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
 }
 
 impl Object for Pod {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const PROTOBUF: bool = true;
 
     fn resource() -> Resource {
         Resource::namespaced("", "v1", "pods", "Pod")
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

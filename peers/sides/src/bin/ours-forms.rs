@@ -5,8 +5,8 @@ use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
 use informer_sides::{PATIENCE, counting};
 use informer_tokio::{
-    Client, Compact, Config, DynamicObject, Factory, InformerSpec, Lister, MetadataOnly, Notification, Object,
-    ObjectMeta, Resource,
+    Client, Compact, Config, DynamicObject, Factory, InformerSpec, Lister, LossyObjectMeta, MetadataOnly, Notification,
+    Object, Resource,
 };
 use k8s_openapi::api::core::v1::Pod;
 use serde::Deserialize;
@@ -104,10 +104,10 @@ fn clone_floor() -> ! {
     outcome.print_and_exit()
 }
 
-/// Eleven fields: the eight of `ObjectMeta` that the Pods have, the node, the phase and the address.
+/// Eleven fields: the eight of `LossyObjectMeta` that the Pods have, the node, the phase and the address.
 #[derive(Deserialize)]
 struct Projection {
-    metadata: ObjectMeta,
+    metadata: LossyObjectMeta,
     spec: Spec,
     #[serde(rename = "status")]
     _status: Status,
@@ -128,14 +128,14 @@ struct Status {
 }
 
 impl Object for Projection {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
     const PROTOBUF: bool = true;
 
     fn resource() -> Resource {
         Pod::resource()
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::time::EXECUTOR;
 use informer_runtime::executor::Pool;
-use informer_runtime::idle::IDLE_FOR;
+use informer_runtime::transport::idle_pool::IDLE_FOR;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;

@@ -118,7 +118,7 @@ macro_rules! __api_type {
             /// Replaces an object, which must carry the `resourceVersion` that it replaces.
             ///
             /// **A field that the type of `object` lacks is erased.** That includes `generateName` if the type uses this
-            /// crate's `ObjectMeta` instead of `Metadata`. With a partial type, use [`apply`](Self::apply) or
+            /// crate's `LossyObjectMeta` instead of `Metadata`. With a partial type, use [`apply`](Self::apply) or
             /// [`merge_patch`](Self::merge_patch).
             ///
             /// # Errors

@@ -154,16 +154,19 @@ macro_rules! __client_methods {
             }
 
             /// Shorthand for [`Api::get`].
+            #[deprecated(note = "use `client.api::<T>().get`")]
             pub $($async)? fn get<T: Object>(&self, key: &Key<impl AsRef<str>>) -> Result<T, Error> {
                 self.api().get(key)$(.$await)?
             }
 
             /// Shorthand for [`Api::create`].
+            #[deprecated(note = "use `client.api::<T>().create`")]
             pub $($async)? fn create<T: Object + Serialize>(&self, namespace: &str, object: &T) -> Result<T, Error> {
                 self.api().create(namespace, object)$(.$await)?
             }
 
             /// Shorthand for [`Api::update`].
+            #[deprecated(note = "use `client.api::<T>().update`")]
             pub $($async)? fn update<T: Object + Serialize>(
                 &self,
                 key: &Key<impl AsRef<str>>,
@@ -173,6 +176,7 @@ macro_rules! __client_methods {
             }
 
             /// Shorthand for [`Api::update_status`].
+            #[deprecated(note = "use `client.api::<T>().update_status`")]
             pub $($async)? fn update_status<T: Object + Serialize>(
                 &self,
                 key: &Key<impl AsRef<str>>,
@@ -182,6 +186,7 @@ macro_rules! __client_methods {
             }
 
             /// Shorthand for [`Api::merge_patch`].
+            #[deprecated(note = "use `client.api::<T>().merge_patch`")]
             pub $($async)? fn merge_patch<T: Object>(
                 &self,
                 key: &Key<impl AsRef<str>>,
@@ -191,6 +196,7 @@ macro_rules! __client_methods {
             }
 
             /// Shorthand for [`Api::merge_patch_status`].
+            #[deprecated(note = "use `client.api::<T>().merge_patch_status`")]
             pub $($async)? fn merge_patch_status<T: Object>(
                 &self,
                 key: &Key<impl AsRef<str>>,
@@ -200,6 +206,7 @@ macro_rules! __client_methods {
             }
 
             /// Shorthand for [`Api::delete`].
+            #[deprecated(note = "use `client.api::<T>().delete`")]
             pub $($async)? fn delete<T: Object>(
                 &self,
                 key: &Key<impl AsRef<str>>,

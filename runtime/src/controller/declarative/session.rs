@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::Arc;
 use informer_core::__private::Parent;
-use informer_core::{DynamicObject, Key, Obj, Object, ObjectMeta, Resource, Version};
+use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -61,7 +61,7 @@ pub(super) struct Session {
 
 /// The part of a response that is decoded.
 #[derive(Deserialize)]
-pub(super) struct Header<M = ObjectMeta> {
+pub(super) struct Header<M = LossyObjectMeta> {
     pub(super) metadata: M,
 }
 

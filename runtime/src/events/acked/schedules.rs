@@ -9,7 +9,7 @@ use crate::schedules::{applied, fed, finds, object, seldom};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
 use informer_core::controller::Verdict;
-use informer_core::fed::Change;
+use informer_core::informer::manual::Change;
 use informer_core::listener::Overflow;
 use informer_core::queue::Limiter;
 use informer_core::{Key, Obj, Version};

@@ -8,8 +8,8 @@ use crate::informer::driver::{Drive, InformerDriver, IoAction, IoEvent};
 use crate::informer::{Inner, Shared};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Condvar, Life, Mutex};
-use informer_core::fed::{Change, Fed};
 use informer_core::fifo::COMMIT_EVENTS;
+use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Time;
 
 /// Who drives: the driver is here, or with one thread.

@@ -113,7 +113,7 @@ fn tasks_start_in_phases_and_stop_in_reverse() {
                     reconcile!({
                         started.add("");
                         while !finish.load(SeqCst) {
-                            wait!(cx.client().get::<Widget>(&key))?;
+                            wait!(cx.client().api::<Widget>().get(&key))?;
                         }
                         log.add("reconciled");
                         Ok(Outcome::done())
@@ -157,7 +157,7 @@ fn task_phases_see_the_informers_and_the_lease_in_their_documented_states() {
                     let lease: Value = wait!(leases.get(&Key::new("default", "lock")))?.parse()?;
                     let is_held = lease["spec"]["holderIdentity"].as_str().is_some_and(|holder| !holder.is_empty());
                     let has_informers = wait!(factory.catch_up(HOUR)).is_ok();
-                    let writes = wait!(cx.client().create("ns", &ConfigMap::new(name, ""))).is_ok();
+                    let writes = wait!(cx.client().api::<ConfigMap>().create("ns", &ConfigMap::new(name, ""))).is_ok();
                     seen.add(format!("{name}: lease {is_held}, informers {has_informers}, writes {writes}"));
                     Ok(())
                 })
@@ -192,7 +192,10 @@ fn leader_task_waits_for_the_lease_and_fresh_caches_while_other_tasks_write() {
         let client = held.recv().unwrap();
         cluster.hold_watches::<ConfigMap>();
         let writer = client.clone();
-        background!(wait!(writer.create("ns", &ConfigMap::new("on-standby", "")))).join().unwrap().unwrap();
+        background!(wait!(writer.api::<ConfigMap>().create("ns", &ConfigMap::new("on-standby", ""))))
+            .join()
+            .unwrap()
+            .unwrap();
         assert!(!has(&log, "leader started") && seen.len() == 0);
 
         cluster.served.with(|server, _| server.clear_faults());
@@ -201,7 +204,8 @@ fn leader_task_waits_for_the_lease_and_fresh_caches_while_other_tasks_write() {
         assert!(handle.is_ready(), "tasks that return Ok do not stop the manager");
         handle.stop();
         run.join().unwrap().unwrap();
-        let late = background!(wait!(client.create("ns", &ConfigMap::new("late", "")))).join().unwrap();
+        let late =
+            background!(wait!(client.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "")))).join().unwrap();
         assert!(late.unwrap_err().is_not_sent());
     });
 }
@@ -232,7 +236,7 @@ fn lost_lease_cancels_and_fences_leader_tasks_then_stops_the_others() {
         assert_eq!(log.lines()[3..], STOPS);
         assert!(cx.is_stopping() && cx.is_cancelled());
         assert!(
-            background!(wait!(cx.client().create("ns", &ConfigMap::new("b", ""))))
+            background!(wait!(cx.client().api::<ConfigMap>().create("ns", &ConfigMap::new("b", ""))))
                 .join()
                 .unwrap()
                 .unwrap_err()

@@ -2,7 +2,7 @@
 
 use informer_controller_sides::{APPS, NAMESPACE, Result};
 use informer_tokio::prelude::*;
-use informer_tokio::{Index, ObjectMeta};
+use informer_tokio::{Index, LossyObjectMeta};
 use serde::Deserialize;
 
 pub(crate) struct Progress {
@@ -27,7 +27,7 @@ impl Progress {
 
 #[derive(Deserialize)]
 pub(crate) struct App {
-    pub(crate) metadata: ObjectMeta,
+    pub(crate) metadata: LossyObjectMeta,
     #[serde(default)]
     status: Status,
 }
@@ -46,13 +46,13 @@ impl App {
 }
 
 impl Object for App {
-    type Meta = ObjectMeta;
+    type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
         APPS
     }
 
-    fn metadata(&self) -> &ObjectMeta {
+    fn metadata(&self) -> &LossyObjectMeta {
         &self.metadata
     }
 }

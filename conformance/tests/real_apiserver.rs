@@ -3,7 +3,7 @@
 //! ```text
 //! peers/apiserver/build
 //! export KUBEBUILDER_ASSETS=$(peers/apiserver/build --where | cut -d' ' -f2-)
-//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --test-threads 1
+//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --test-threads 1
 //! ```
 //!
 //! The tests that need the server are ignored by default, and fail if they are run without it. Those named `slow_…` take
@@ -54,6 +54,8 @@ mod operator;
 mod optional;
 #[path = "real_apiserver/outage.rs"]
 mod outage;
+#[path = "real_apiserver/process.rs"]
+mod process;
 #[path = "real_apiserver/programs.rs"]
 mod programs;
 #[path = "real_apiserver/protobuf.rs"]
@@ -70,6 +72,8 @@ mod restart;
 mod restore;
 #[path = "real_apiserver/sharding.rs"]
 mod sharding;
+#[path = "real_apiserver/soak.rs"]
+mod soak;
 #[path = "real_apiserver/sync.rs"]
 mod sync;
 #[path = "real_apiserver/testkit.rs"]

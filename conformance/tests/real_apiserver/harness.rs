@@ -120,11 +120,16 @@ impl Cluster {
         self.must("stop-server", &["CONT"]);
     }
 
-    /// Makes etcd forget what was before its newest revision, as it does every five minutes.
-    pub(crate) fn compact(&self) {
+    /// Raw requests to etcd's JSON gateway.
+    pub(crate) fn etcd(&self) -> Endpoint {
         let ports = fs::read_to_string(self.dir.join("ports")).expect("the script wrote the ports");
         let port = ports.split_whitespace().next().expect("etcd's port comes first");
-        let etcd = Endpoint(Config::from_url(&format!("http://127.0.0.1:{port}")).expect("a URL"));
+        Endpoint(Config::from_url(&format!("http://127.0.0.1:{port}")).expect("a URL"))
+    }
+
+    /// Makes etcd forget what was before its newest revision, as it does every five minutes.
+    pub(crate) fn compact(&self) {
+        let etcd = self.etcd();
         let newest = etcd.must("POST", "/v3/kv/range", r#"{"key": "AA==", "limit": "1"}"#);
         let revision = newest.pointer("/header/revision").expect("etcd names its revision").clone();
         etcd.must("POST", "/v3/kv/compaction", &format!(r#"{{"revision": {revision}, "physical": true}}"#));

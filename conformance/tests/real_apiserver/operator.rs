@@ -101,7 +101,7 @@ fn client_go_and_the_manager_share_a_lease_and_never_lead_together() {
 }
 
 /// Applies the manifests, and returns a kubeconfig with a token of the operator's service account.
-fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
+pub(crate) fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
     let (admin, mut config) = (cluster.admin(), cluster.config("admin"));
     config.namespace = namespace.into();
     let mut apps = Apps::connect(config).unwrap();

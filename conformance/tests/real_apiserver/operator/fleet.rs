@@ -2,12 +2,11 @@
 
 use super::replica::Program;
 use crate::harness::Cluster;
+use crate::process::Process;
 use informer_blocking::{Client, Key};
 use k8s_openapi::api::coordination::v1::Lease;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
 use std::sync::{Arc, Mutex};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
@@ -27,41 +26,12 @@ pub(super) struct Fleet {
     terms: Arc<Mutex<BTreeMap<i64, String>>>,
 }
 
-struct Process {
-    identity: String,
-    child: Child,
-    log: PathBuf,
-}
-
 impl Process {
-    fn has_exited(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
-    }
-
-    fn signal(&mut self, signal: &str) {
-        if !self.has_exited() {
-            assert!(
-                Command::new("kill").args(["-s", signal, &self.child.id().to_string()]).status().unwrap().success()
-            );
-        }
-    }
-
-    fn log(&self) -> String {
-        fs::read_to_string(&self.log).unwrap()
-    }
-
     fn times(&self, state: &str) -> Vec<i64> {
         self.log()
             .lines()
             .filter_map(|line| line.strip_prefix(state)?.split_whitespace().next()?.parse().ok())
             .collect()
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        _ = self.child.kill();
-        _ = self.child.wait();
     }
 }
 
@@ -77,7 +47,7 @@ impl Fleet {
         let history = Arc::downgrade(&terms);
         spawn(move || {
             while let Some(terms) = history.upgrade() {
-                if let Ok(Lease { spec: Some(spec), .. }) = client.get(&key) {
+                if let Ok(Lease { spec: Some(spec), .. }) = client.api().get(&key) {
                     let since = spec.acquire_time.unwrap().0.as_microsecond();
                     terms.lock().unwrap().insert(since, spec.holder_identity.unwrap());
                 }
@@ -112,11 +82,9 @@ impl Fleet {
                 );
                 let identity = format!("{}-{}", program.name(), self.processes.len());
                 let log = self.kubeconfig.with_extension(format!("{identity}.log"));
-                let file = File::create(&log).unwrap();
-                let child =
-                    program.command(&identity, &self.kubeconfig).stdout(file.try_clone().unwrap()).stderr(file).spawn();
+                let command = program.command(&identity, &self.kubeconfig);
                 *latest = Some(self.processes.len());
-                self.processes.push(Process { identity, child: child.unwrap(), log });
+                self.processes.push(Process::spawn(identity, command, log));
             }
         }
     }

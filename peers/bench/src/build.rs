@@ -40,7 +40,7 @@ pub fn rust(packages: &[&str]) -> Result<PathBuf, Unbuilt> {
 /// Like [`rust`], with more arguments for cargo.
 pub(crate) fn rust_with(packages: &[&str], arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
     let packages = packages.iter().flat_map(|package| ["-p", package]);
-    cargo("the Rust sides", &peers(), &packages.chain(arguments.iter().copied()).collect::<Vec<_>>())
+    cargo("the Rust sides", &peers(), "release", &packages.chain(arguments.iter().copied()).collect::<Vec<_>>())
 }
 
 /// Builds one program of `peers/controllers`, and returns its path.
@@ -48,17 +48,17 @@ pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
     Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
 }
 
-/// Builds an example of the root workspace, and returns its path.
-pub(crate) fn example(name: &str) -> Result<PathBuf, Unbuilt> {
-    Ok(cargo("our example", &peers().join(".."), &["--example", name])?.join("examples").join(name))
+/// Builds an example of the root workspace with one of its profiles, and returns its path.
+pub(crate) fn example(name: &str, profile: &str) -> Result<PathBuf, Unbuilt> {
+    Ok(cargo("our example", &peers().join(".."), profile, &["--example", name])?.join("examples").join(name))
 }
 
-/// Runs a release build in `workspace`, and returns the output folder.
-fn cargo(what: &str, workspace: &Path, arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
+/// Runs a build in `workspace`, and returns the output folder.
+fn cargo(what: &str, workspace: &Path, profile: &str, arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "--release", "--locked"]).args(arguments).env("CARGO_INCREMENTAL", "0");
+    cargo.args(["build", "--profile", profile, "--locked"]).args(arguments).env("CARGO_INCREMENTAL", "0");
     run(what, cargo.current_dir(workspace))?;
-    Ok(workspace.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join("release"))
+    Ok(workspace.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join(profile))
 }
 
 /// Builds a Go program: the package `of` of the module in a folder below `peers`. Gives the program.

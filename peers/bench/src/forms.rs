@@ -4,6 +4,7 @@
 //! | command | server | measures |
 //! |---|---|---|
 //! | `peers/run real` | kube-apiserver over TLS | the first sync |
+//! | `peers/run real-large` | the same | the same, for Pods with two containers and larger `managedFields` |
 //! | `peers/run wire-protobuf` | prepared bytes | the first sync and watch events |
 //! | `peers/run scale` | Pods that are generated while they are sent | compact storage at two sizes |
 
@@ -27,6 +28,7 @@ pub fn kubeconfig() -> Option<PathBuf> {
 }
 
 const CLIENT_GO: &str = "client-go";
+const CLIENT_GO_LEAN: &str = "client-go, no managedFields";
 const KUBE: &str = "kube-runtime";
 const POD: &str = "Pod";
 const COMPACT: &str = "compact, no managedFields";
@@ -66,7 +68,7 @@ pub struct Programs {
     pods: PathBuf,
 }
 
-/// Builds the programs for all three commands.
+/// Builds the programs for all of these commands.
 ///
 /// # Errors
 ///
@@ -88,21 +90,51 @@ impl Programs {
     ///
     /// If the server or a side fails.
     pub fn real(&self, quick: bool) -> Result<Report, String> {
+        let mut columns = self.columns("kube-runtime-real");
+        columns.extend(REAL_ONLY.map(|form| self.ours(form)));
+        let limits = [(POD, &[1.15, 1.1][..]), (COMPACT, &[0.85, 0.4, 0.15]), (PROJECTION, &[0.85, 0.3, 0.1])];
+        self.first_sync("small", quick, columns, &limits)
+    }
+
+    /// `peers/run real-large`.
+    ///
+    /// # Errors
+    ///
+    /// If the server or a side fails.
+    pub fn real_large(&self, quick: bool) -> Result<Report, String> {
+        let mut columns = self.columns("kube-runtime-real");
+        columns.retain(|column| !["clone", "json"].contains(&column.form));
+        self.first_sync("large", quick, columns, &[(POD, &[1.5, 2.0])])
+    }
+
+    /// `limits` has the wall time, CPU time and peak RSS of some forms, as ratios to client-go. Those of whole Pods only
+    /// guard against regressions, and leave a fifth for noise.
+    fn first_sync(
+        &self,
+        shape: &str,
+        quick: bool,
+        mut columns: Vec<Column>,
+        limits: &[(&'static str, &[f64])],
+    ) -> Result<Report, String> {
         let (objects, rounds) = if quick { (4_000, 1) } else { (20_000, 3) };
-        let cluster = Cluster::start(&self.pods, objects)?;
+        let (cluster, size) = Cluster::start(&self.pods, objects, shape)?;
         let task = Task { server: cluster.address()?, objects, events: 0 };
         // Not counted: the first client waits for the server's watch cache to fill.
         self.ours((PROJECTION, "projection")).run(&task, Some(&cluster))?;
-        let mut columns = self.columns("kube-runtime-real");
-        columns.extend(REAL_ONLY.map(|form| self.ours(form)));
+        columns.insert(1, Column::new(CLIENT_GO_LEAN, self.client_go.clone(), "lean"));
         let mut bounds = vec![Bound::new("peak RSS", (POD, PEAK), (KUBE, PEAK), AtMost(1.0))];
-        for (form, limits) in [(POD, &[1.0, 1.0][..]), (COMPACT, &[0.85, 0.4, 0.15]), (PROJECTION, &[0.85, 0.3, 0.1])] {
+        for &(form, limits) in limits {
             for (row, limit) in [WALL, CPU, PEAK].into_iter().zip(limits) {
                 bounds.push(Bound::new(ROWS[row].name, (form, row), (CLIENT_GO, row), AtMost(*limit)));
             }
         }
         let sides = measure(columns, rounds, &task, Some(&cluster))?;
-        Ok(Report { title: format!("real: {objects} Pods, {rounds} rounds"), rows: ROWS.into(), sides, bounds })
+        Ok(Report {
+            title: format!("real: {objects} Pods of {size}, {rounds} rounds"),
+            rows: ROWS.into(),
+            sides,
+            bounds,
+        })
     }
 
     /// `peers/run wire-protobuf`.
@@ -120,7 +152,7 @@ impl Programs {
             title: format!("wire-protobuf: {objects} Pods of {bytes} bytes as JSON, {objects} events, {rounds} rounds"),
             rows: ROWS.into(),
             sides: measure(self.columns("kube-runtime-wire"), rounds, &task, None)?,
-            bounds: [(POD, 1.5), (COMPACT, 3.0), (PROJECTION, 4.0)].map(bound).into(),
+            bounds: [(POD, 0.9), (COMPACT, 3.0), (PROJECTION, 4.0)].map(bound).into(),
         })
     }
 

@@ -89,7 +89,7 @@ pub fn measure(programs: &Programs, options: &Options) -> Result<Report, String>
     let Options { pods, rounds } = *options;
     let mut sides = Vec::new();
     for (pods, ours, floor) in [(SMALL_PODS, SMALL, "floor, small caches"), (pods, LARGE, "floor, large cache")] {
-        let cluster = Cluster::start(&programs.pods, pods)?;
+        let (cluster, _) = Cluster::start(&programs.pods, pods, "small")?;
         let mut columns = [(ours, "wait", Vec::new()), (floor, "no-wait", Vec::new())];
         for round in 1..=rounds {
             let pause_ms = PERIOD_MS + PERIOD_MS * round / rounds;

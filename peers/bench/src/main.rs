@@ -5,8 +5,8 @@ use informer_peers::build::{Unbuilt, peers};
 use informer_peers::{Report, cache, forms, handover, operator, queue, wire};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|scale|cache|queue [--quick]
-       peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE]
+const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue [--quick]
+       peers/run operator [--apps N] [--rounds N] [--only ours,optimized,update,apply,floor] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";
 
 fn main() -> ExitCode {
@@ -25,6 +25,7 @@ fn run(args: &[&str]) -> u8 {
     let measured = match args[..] {
         ["wire-protobuf"] | ["wire-protobuf", "--quick"] => forms::build().map(|built| built.replayed(quick)),
         ["real"] | ["real", "--quick"] => forms::build().map(|built| built.real(quick)),
+        ["real-large"] | ["real-large", "--quick"] => forms::build().map(|built| built.real_large(quick)),
         ["scale"] | ["scale", "--quick"] => forms::build().map(|built| built.scale(quick)),
         ["wire"] => run_wire(wire::Size::WHOLE),
         ["wire", "--quick"] => run_wire(wire::Size::QUICK),

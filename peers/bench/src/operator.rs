@@ -13,11 +13,13 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
 const OURS: &str = "ours";
+const OPTIMIZED: &str = "informer, Cargo's default profile";
 const UPDATE: &str = "controller-runtime, CreateOrUpdate";
 const APPLY: &str = "controller-runtime, always apply";
 const FLOOR: &str = "floor";
 /// The names for `--only`, and their columns.
-const SIDES: [(&str, &str); 4] = [("ours", OURS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
+const SIDES: [(&str, &str); 5] =
+    [("ours", OURS), ("optimized", OPTIMIZED), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
 
 const ROWS: [Row; 10] = [
     Row { name: "time to converge", unit: "s" },
@@ -114,10 +116,12 @@ fn select(names: &str) -> Result<Vec<&'static str>, String> {
 pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> {
     let trial = build::controller_side("operator-trial")?;
     let go = || build::go("controller-runtime", "controller-runtime", ".");
+    let example = |profile| build::example("operator", profile);
     let mut trials = Vec::new();
     for &name in &options.sides {
         let (phases, file, flag) = match name {
-            OURS => ("all", options.ours.clone().map_or_else(|| build::example("operator"), Ok)?, Some("--replica")),
+            OURS => ("all", options.ours.clone().map_or_else(|| example("release"), Ok)?, Some("--replica")),
+            OPTIMIZED => ("all", example("optimized")?, Some("--replica")),
             FLOOR => ("first", build::controller_side("operator-floor")?, None),
             peer => ("all", go()?, (peer == APPLY).then_some("--apply")),
         };
@@ -169,16 +173,16 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
 /// The aims that can be judged with the measured sides.
 fn bounds(sides: &[&'static str]) -> Vec<Bound> {
     let mut bounds = Vec::new();
-    if !sides.contains(&OURS) {
-        return bounds;
-    }
-    for (row, limit) in [(CPU, 0.5), (PEAK, 0.5), (WRITES, 1.0)] {
-        let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
-        if !peers.is_empty() {
-            bounds.push(Bound::beside_least(ROWS[row].name, (OURS, row), &peers, AtMost(limit)).over((FLOOR, row)));
+    for ours in [OURS, OPTIMIZED].into_iter().filter(|ours| sides.contains(ours)) {
+        for (row, limit) in [(CPU, 0.5), (PEAK, 0.5), (WRITES, 1.0)] {
+            let peers: Vec<_> =
+                [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
+            if !peers.is_empty() {
+                bounds.push(Bound::beside_least(ROWS[row].name, (ours, row), &peers, AtMost(limit)).over((FLOOR, row)));
+            }
         }
+        bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (ours, row), AtMost(0.0))));
     }
-    bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (OURS, row), AtMost(0.0))));
     bounds
 }
 

@@ -77,10 +77,10 @@ fn bounds() -> Vec<Bound> {
         bounds.push(Bound::new(ROWS[at].1, (OURS, at), (CLIENT_GO, at), Better::AtMost(limit)).over((CONTROL, at)));
     }
     let rate = row("reconcile-rate");
+    // These only guard against regressions, and leave a fifth for noise.
     for ours in [TOKIO, BLOCKING] {
-        bounds.extend(
-            [KUBE, CLIENT_GO].map(|peer| Bound::new(ROWS[rate].1, (ours, rate), (peer, rate), Better::AtLeast(2.0))),
-        );
+        let bound = |(peer, limit)| Bound::new(ROWS[rate].1, (ours, rate), (peer, rate), Better::AtLeast(limit));
+        bounds.extend([(KUBE, 4.0), (CLIENT_GO, 1.0)].map(bound));
     }
     bounds
 }

@@ -27,11 +27,11 @@ const templateIP = "0.0.0.0"
 // cluster holds the workload template of each Pod. The same size always gives the same Pods.
 type cluster struct{ templates []*corev1.Pod }
 
-func newCluster(size int) *cluster {
+func newCluster(size int, large bool) *cluster {
 	c, r := &cluster{}, seeded(-1)
 	for c.size() < size {
 		count := min(replicas[r.IntN(len(replicas))], size-c.size())
-		c.templates = append(c.templates, slices.Repeat([]*corev1.Pod{workload(r)}, count)...)
+		c.templates = append(c.templates, slices.Repeat([]*corev1.Pod{workload(r, large)}, count)...)
 	}
 	return c
 }
@@ -65,7 +65,8 @@ func (c *cluster) pod(n, version int) *corev1.Pod {
 }
 
 // workload makes a running Pod of a Deployment with random names, labels, images, variables and resources.
-func workload(r random) *corev1.Pod {
+// A large one always has a sidecar, and more fields that a field manager owns.
+func workload(r random, large bool) *corev1.Pod {
 	app, hash := r.word()+"-"+r.word(), r.text(hex, 10)
 	pod := &corev1.Pod{TypeMeta: podType, ObjectMeta: metav1.ObjectMeta{
 		GenerateName: app + "-" + hash + "-", Namespace: "team-" + seeded(r.IntN(100)).word(),
@@ -87,6 +88,9 @@ func workload(r random) *corev1.Pod {
 	// One workload in four has a sidecar.
 	for range 1 + r.IntN(4)/3 {
 		addContainer(pod, r)
+	}
+	if large {
+		enlarge(pod, r)
 	}
 	for _, condition := range []corev1.PodConditionType{"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"} {
 		pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{Type: condition, Status: "True"})
@@ -125,6 +129,21 @@ func addContainer(pod *corev1.Pod, r random) {
 		Name: name, Ready: true, Started: new(true), Image: container.Image, ImageID: repository + "@sha256:" + r.text(hex, 64),
 		State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 	})
+}
+
+func enlarge(pod *corev1.Pod, r random) {
+	if len(pod.Spec.Containers) == 1 {
+		addContainer(pod, r)
+	}
+	for i := range pod.Spec.Containers {
+		container := &pod.Spec.Containers[i]
+		container.LivenessProbe = container.ReadinessProbe.DeepCopy()
+		container.SecurityContext = &corev1.SecurityContext{AllowPrivilegeEscalation: new(false), RunAsNonRoot: new(true)}
+		for range 2 + r.IntN(4) {
+			secret := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: r.word()}, Key: r.word()}
+			container.Env = append(container.Env, corev1.EnvVar{Name: strings.ToUpper(r.word()), ValueFrom: &corev1.EnvVarSource{SecretKeyRef: secret}})
+		}
+	}
 }
 
 // admit adds what admission plugins add, which no field manager owns.

@@ -1,5 +1,6 @@
 // Command wire is client-go as a side of a measurement: a typed shared informer of Pods with one handler.
-// It uses JSON unless PEERS_FORM is "defaults", and the real server if PEERS_CLUSTER is set (peers/bench/src/forms.rs).
+// It uses JSON unless PEERS_FORM is set, drops managedFields if that is "lean", and uses the real server if PEERS_CLUSTER
+// is set (peers/bench/src/forms.rs).
 //
 // It is told HOST:PORT OBJECTS EVENTS and prints one line of JSON, as every side does (peers/bench/src/side.rs).
 package main
@@ -43,7 +44,7 @@ func config(server string) *rest.Config {
 		tls := rest.TLSClientConfig{CAFile: dir + "/pki/ca.crt"}
 		return &rest.Config{Host: "https://" + server, BearerTokenFile: dir + "/pki/token", TLSClientConfig: tls}
 	}
-	if os.Getenv("PEERS_FORM") == "defaults" {
+	if os.Getenv("PEERS_FORM") != "" {
 		return &rest.Config{Host: "http://" + server}
 	}
 	// One whole list, which is twice as fast in client-go as a streaming list when both are JSON.
@@ -53,6 +54,11 @@ func config(server string) *rest.Config {
 		QPS:           -1, // no limit of the client's own
 		ContentConfig: rest.ContentConfig{ContentType: "application/json", AcceptContentTypes: "application/json"},
 	}
+}
+
+func dropManagedFields(object any) (any, error) {
+	object.(*corev1.Pod).ManagedFields = nil
+	return object, nil
 }
 
 func main() {
@@ -71,6 +77,11 @@ func main() {
 		log.Fatalf("client: %v", err)
 	}
 	pods := informers.NewSharedInformerFactory(client, 0).Core().V1().Pods().Informer()
+	if os.Getenv("PEERS_FORM") == "lean" {
+		if err := pods.SetTransform(dropManagedFields); err != nil {
+			log.Fatalf("transform: %v", err)
+		}
+	}
 	handler, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: func(object any) { _ = object.(*corev1.Pod) },
 		UpdateFunc: func(_, object any) {

@@ -2,4 +2,5 @@
 
 mod layers;
 mod messages;
+mod released_exports;
 mod released_paths;

@@ -90,6 +90,10 @@ pub enum Error {
     InvalidSpec(String),
     /// A reconciler's context refused a child, a status or a tracked read, for this reason.
     Context(String),
+    /// A child was not applied, because an object of its name has another owner or was not adopted.
+    NameTaken(String),
+    /// A call about children came too early or too late: an object has changed or is being deleted.
+    TryAgain(String),
     /// A child or tracked read needs this [optional](crate::informer::InformerSpec::optional) resource, which is not installed.
     NotInstalled(String),
 }
@@ -186,7 +190,7 @@ impl fmt::Display for Error {
                 write!(f, "the stop took too long: {count} threads, tasks or calls of user code still run")
             }
             Error::Conflict(conflict) => conflict.fmt(f),
-            Error::Context(message) => write!(f, "{}", informer_core::Escaped(message)),
+            Error::Context(message) | Error::NameTaken(message) | Error::TryAgain(message) => Escaped(message).fmt(f),
             Error::NotInstalled(resource) => write!(f, "the resource {resource} is not installed"),
             Error::InvalidSpec(message) => f.write_str(message),
             Error::Index(error) => error.fmt(f),
@@ -227,6 +231,8 @@ impl std::error::Error for Error {
             | Error::Offline(_)
             | Error::InvalidSpec(_)
             | Error::Context(_)
+            | Error::NameTaken(_)
+            | Error::TryAgain(_)
             | Error::NotInstalled(_)
             | Error::ScopedSource(_)
             | Error::NotFed { .. } => None,
@@ -381,7 +387,9 @@ mod tests {
             Error::Offline("pods".into()),
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
-            Error::Context("cannot apply Secret web/a: its parent is being deleted".into()),
+            Error::Context("invalid child: a Secret needs a metadata.name".into()),
+            Error::NameTaken("cannot apply Secret web/a: it exists without an owner".into()),
+            Error::TryAgain("cannot apply Secret web/a: its parent is being deleted".into()),
             Error::NotInstalled("widgets.example.com".into()),
             Error::NotFed { informer: "pods".into(), why: Refusal::NoList },
             ApiError::from_response(&get, 404, b"404 page not found").into(),
@@ -407,9 +415,11 @@ mod tests {
             Error::InvalidSpec(_) => 14,
             Error::Context(_) => 15,
             Error::NotInstalled(_) => 17,
+            Error::NameTaken(_) => 18,
+            Error::TryAgain(_) => 19,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=17).collect());
+        assert_eq!(seen, (0..=19).collect());
         all
     }
 

@@ -39,6 +39,10 @@ pub enum ErrorKind {
     NotSynced,
     /// A child or a tracked read needs an optional resource that is not installed.
     NotInstalled,
+    /// A child was not applied, because an object of its name has another owner or was not adopted.
+    NameTaken,
+    /// A parent or child has changed or is being deleted. Return the error; a later reconcile sees the new state.
+    TryAgain,
     /// The timeout expired before an object met a condition, or before a stop was complete.
     TimedOut,
     /// The factory or the informer was stopped.
@@ -65,6 +69,8 @@ impl Error {
             Error::Transport { reason, .. } => super::call::transport_kind(reason),
             Error::Config(_) => ErrorKind::Config,
             Error::NotInstalled(_) => ErrorKind::NotInstalled,
+            Error::NameTaken(_) => ErrorKind::NameTaken,
+            Error::TryAgain(_) => ErrorKind::TryAgain,
             Error::Behind(behind) if behind.why == Why::Stopped => ErrorKind::Stopped,
             Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
             Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,

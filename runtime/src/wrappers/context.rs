@@ -51,9 +51,10 @@ macro_rules! __context_ext {
                 ///
                 /// # Errors
                 ///
-                /// If a request fails, the child is invalid or outside its informer's scope, an object of its name is not this
-                /// controller's or is being deleted, or a write is needed while `parent` is being deleted. If its optional kind
-                /// [is not installed](Error::is_not_installed), the other kinds can still be pruned.
+                /// If a request fails, or the child is invalid or outside its informer's scope. [`Error::NameTaken`] if an object
+                /// of its name is not this controller's. [`Error::TryAgain`] if that object is being deleted, or a write is needed
+                /// while `parent` is. If its optional kind [is not installed](Error::is_not_installed), the other kinds can still
+                /// be pruned.
                 #[doc(alias = "CreateOrUpdate")]
                 fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?);
 
@@ -62,8 +63,8 @@ macro_rules! __context_ext {
                 ///
                 /// # Errors
                 ///
-                /// If a request fails. Also, without deleting anything, if an `apply_child` of this reconcile has not succeeded
-                /// or the server has a newer spec, labels or annotations than `parent`.
+                /// If a request fails. Also, without deleting anything, if an `apply_child` of this reconcile has not succeeded,
+                /// and with [`Error::TryAgain`] if the server has a newer spec, labels or annotations than `parent`.
                 fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
                 /// Deletes the children of a `parent` that is being deleted, ahead of the garbage collector. Call it in a
@@ -74,8 +75,8 @@ macro_rules! __context_ext {
                 ///
                 /// # Errors
                 ///
-                /// If a request fails, or `parent` is not being deleted. Also while a finalizer or grace period holds a child; its
-                /// removal runs the reconciler again.
+                /// If a request fails, or `parent` is not being deleted. [`Error::TryAgain`] while a finalizer or grace period
+                /// holds a child; its removal runs the reconciler again.
                 fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
                 /// Writes this controller's status fields and conditions, with the generation of `parent` as `observedGeneration`.

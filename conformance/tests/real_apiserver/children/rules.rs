@@ -1,6 +1,7 @@
 //! Ownership, pruning, the options of a child, and status.
 
 use super::*;
+use informer_blocking::ErrorKind;
 
 fn map(name: &str, value: &str, option: &str) -> Value {
     object("ConfigMap", name, json!({"data": {"v": value}, "option": option}))
@@ -11,8 +12,9 @@ fn owner(of: &Value) -> Value {
 }
 
 #[track_caller]
-fn assert_refused(result: Result<String, String>, cause: &str) {
-    assert!(result.as_ref().is_err_and(|error| error.contains(cause)), "{result:?}");
+fn assert_refused(result: Result<String, String>, kind: ErrorKind, cause: &str) {
+    let prefix = format!("{kind:?}: ");
+    assert!(result.as_ref().is_err_and(|error| error.starts_with(&prefix) && error.contains(cause)), "{result:?}");
 }
 
 #[test]
@@ -33,7 +35,7 @@ fn another_owners_object_is_never_taken_even_on_a_stale_cache() {
         let before = theirs(name);
         match name {
             "pruned" => assert_eq!(scene.run_stale().unwrap(), "GET DELETE GET"),
-            _ => assert_refused(scene.run_stale(), "is controlled by the ConfigMap \"other\""),
+            _ => assert_refused(scene.run_stale(), ErrorKind::NameTaken, "is controlled by the ConfigMap \"other\""),
         }
         assert_eq!(scene.get("ConfigMap", name), before);
     }
@@ -51,7 +53,7 @@ fn adoption_is_explicit_and_removes_the_previous_authors_fields() {
         ));
         scene.send("PATCH", "ConfigMap", &format!("{name}?fieldManager=third"), json!({"data": {"third": ""}}));
     }
-    assert_refused(scene.want(&[map("loose", "1", "")]), "Child::adopt");
+    assert_refused(scene.want(&[map("loose", "1", "")]), ErrorKind::NameTaken, "Child::adopt");
     scene.want(&[map("loose", "1", "adopt"), map("legacy", "1", "")]).unwrap();
     for name in ["loose", "legacy"] {
         assert_eq!(scene.get("ConfigMap", name)["data"], json!({"v": "1", "third": ""}));
@@ -88,11 +90,11 @@ fn stale_or_terminating_parent_neither_prunes_nor_creates() {
     scene.set_spec(json!({}));
     scene.catch_up();
     scene.set_spec(json!({"children": [map("a", "", "")]}));
-    assert_refused(scene.run_stale(), "has changed on the server");
+    assert_refused(scene.run_stale(), ErrorKind::TryAgain, "has changed on the server");
 
     scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["example.com/a"]}}));
     scene.send("DELETE", "Map", "parent", json!({"propagationPolicy": "Orphan"}));
-    assert_refused(scene.want(&[map("b", "", "")]), "its parent is being deleted");
+    assert_refused(scene.want(&[map("b", "", "")]), ErrorKind::TryAgain, "its parent is being deleted");
     assert_eq!(scene.want(&[]).unwrap(), "");
     scene.set_spec(json!({"cleanup": true}));
     assert_eq!(scene.run().unwrap(), "");
@@ -109,10 +111,12 @@ fn delete_children_fails_until_they_are_gone() {
     for (kind, name) in [("Map", "parent"), ("ConfigMap", "held")] {
         scene.send("PATCH", kind, name, json!({"metadata": {"finalizers": ["example.com/a"]}}));
     }
+    scene.send("DELETE", "ConfigMap", "held", json!({}));
+    assert_refused(scene.run(), ErrorKind::TryAgain, "it is being deleted");
     scene.send("DELETE", "Map", "parent", json!({}));
     scene.set_spec(json!({"cleanup": true}));
     for _ in 0..2 {
-        assert_refused(scene.run(), "waiting for ConfigMap children-cleanup/held");
+        assert_refused(scene.run(), ErrorKind::TryAgain, "waiting for ConfigMap children-cleanup/held");
         assert_eq!(scene.get("Service", "s"), Value::Null);
     }
     scene.send("PATCH", "ConfigMap", "held", json!({"metadata": {"finalizers": null}}));
@@ -148,7 +152,7 @@ fn malformed_child_is_rejected_and_not_an_unknown_outcome() {
     ] {
         (container["name"], container["image"]) = ("app".into(), "i".into());
         let child = object("Deployment", "c", workload("a", json!({"containers": [container]})));
-        assert_refused(scene.want(&[child]), "Rejected: ");
+        assert_refused(scene.want(&[child]), ErrorKind::Rejected, "500");
     }
 }
 
@@ -164,10 +168,10 @@ fn recreation_needs_the_option_and_a_valid_replacement() {
     };
     want("a", "i", "").unwrap();
     let first = scene.get("Deployment", "c");
-    assert_refused(want("b", "i", ""), "immutable");
-    assert_refused(want("b", "", "recreate"), "image");
-    assert_refused(want("b", "", "recreate"), "immutable");
-    assert_refused(want("b", "i", "keep recreate"), "exclude each other");
+    assert_refused(want("b", "i", ""), ErrorKind::Invalid, "immutable");
+    assert_refused(want("b", "", "recreate"), ErrorKind::Refused, "image");
+    assert_refused(want("b", "", "recreate"), ErrorKind::Refused, "immutable");
+    assert_refused(want("b", "i", "keep recreate"), ErrorKind::Refused, "exclude each other");
     assert_eq!(scene.get("Deployment", "c"), first);
     want("b", "i", "recreate").unwrap();
     assert_eq!(scene.get("Deployment", "c")["spec"]["selector"]["matchLabels"]["app"], "b");

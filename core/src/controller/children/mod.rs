@@ -63,6 +63,8 @@ pub enum ChildStep {
     Read,
     /// Check that the parent [is current](Parent::is_current) on the server, and decide again.
     ConfirmParent,
+    /// An object of this name is being deleted. The child can be created once it is gone.
+    AwaitDeletion,
     /// Send this merge patch, and decide again with the response.
     Patch(Value),
     /// Force-apply this object. The child is then up to date.
@@ -70,7 +72,7 @@ pub enum ChildStep {
 }
 
 impl Desired {
-    /// Returns the next request, or why the child must be left alone. `verified` is an earlier state of the same object.
+    /// Returns the next request, or why the name is taken. `verified` is an earlier state of the same object.
     pub fn next_step(
         &self,
         parent: &Parent,
@@ -90,6 +92,9 @@ impl Desired {
         if matches!(stored, Stored::Cached(_)) && (!is_marked || !is_owned || is_terminating) {
             return Ok(ChildStep::Read);
         }
+        if is_terminating {
+            return Ok(ChildStep::AwaitDeletion);
+        }
         if let Some(owner) = owner.filter(|_| !is_owned) {
             return Err(format!(
                 "it is controlled by the {} {} with uid {}",
@@ -97,9 +102,6 @@ impl Desired {
                 owner["name"],
                 owner["uid"]
             ));
-        }
-        if is_terminating {
-            return Err("it is being deleted, and is created again afterwards".into());
         }
         let is_adoption = !is_marked && (!is_owned || marker.is_some());
         if is_adoption && !self.options.adopt {

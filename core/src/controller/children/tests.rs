@@ -87,6 +87,43 @@ fn secret_values_stay_out_of_the_marker_and_are_still_applied() {
 }
 
 #[test]
+fn only_a_core_secret_hides_its_data_and_debug_shows_no_body() {
+    let other_group = Resource::namespaced("example.com", "v1", "secrets", "Secret");
+    for resource in [&KINDS[1], &other_group] {
+        let [old, new] = [1, 2].map(|value| {
+            let child = child(json!({"apiVersion": resource.api_version(), "kind": resource.kind, "data": value}));
+            Desired::new(child, &parent(), [resource].into_iter()).unwrap().0
+        });
+        assert_ne!(marker(&old), marker(&new), "{resource}");
+    }
+    let text = format!("{:?}", child(json!({"kind": "Secret", "stringData": {"k": "password"}})));
+    assert!(text.starts_with("Child") && !text.contains("password"), "{text}");
+}
+
+#[test]
+fn child_keeps_its_other_owners_and_names_its_parent_once() {
+    let owners = json!([{"uid": "u", "name": "outdated"}, {"uid": "x"}]);
+    let desired = desired(child(json!({"metadata": {"name": "c", "ownerReferences": owners}})));
+    assert_eq!(desired.body["metadata"]["ownerReferences"], json!([{"uid": "x"}, parent().reference]));
+}
+
+#[test]
+fn recreation_needs_the_option_and_never_deletes_a_create_only_child() {
+    let plain = || child(json!({}));
+    let children = [plain(), plain().create_only(), plain().recreate(), plain().recreate().create_only()];
+    assert_eq!(children.map(|child| desired(child).may_recreate()), [false, false, true, false]);
+}
+
+#[test]
+fn status_writer_does_not_make_an_empty_list_doubtful() {
+    let desired = desired(child(json!({"spec": []})));
+    let mut live = applied(&desired, json!({}));
+    let status = merged(entry("kubelet", "Update", json!({"f:spec": {}})), &json!({"subresource": "status"}));
+    live["metadata"]["managedFields"].as_array_mut().unwrap().push(status);
+    assert_eq!(coverage(&desired.body, &live, "my operator"), Coverage::Unverified);
+}
+
+#[test]
 fn invalid_children_are_refused_with_the_cause() {
     for (changes, namespace, cause) in [
         (json!({"kind": "Other"}), "ns", "Controller::manages"),
@@ -174,7 +211,7 @@ fn only_our_own_or_an_adopted_object_is_written() {
             json!({"ownerReferences": [{"uid": "x", "controller": true}]}),
             ["Read", "controlled", "controlled", "controlled"],
         ),
-        (json!({"deletionTimestamp": "now"}), ["Read", "deleted", "deleted", "deleted"]),
+        (json!({"deletionTimestamp": "now"}), ["Read", "AwaitDeletion", "AwaitDeletion", "AwaitDeletion"]),
     ] {
         let live = json!({"metadata": merged(applied(&plain, json!({}))["metadata"].take(), &changes)});
         let (cached, read) = (Stored::Cached(live.clone()), Stored::Read(live));
@@ -188,6 +225,20 @@ fn only_our_own_or_an_adopted_object_is_written() {
             }
         }
     }
+}
+
+#[test]
+fn create_only_child_is_patched_only_to_restore_its_selector_labels() {
+    let metadata = json!({"name": "c", "labels": {"ours": "yes", "other": "x"}});
+    let mut desired = desired(child(json!({"metadata": metadata, "spec": 1})).create_only());
+    desired.selector = Some("ours=yes".parse().unwrap());
+    let mut live = merged(applied(&desired, json!({})), &json!({"spec": 2}));
+    let step = |live: &Value| desired.next_step(&parent(), &Stored::Read(live.clone()), None, true).unwrap();
+    assert_eq!(step(&live), ChildStep::Done);
+
+    live["metadata"]["labels"].take();
+    let ChildStep::Patch(patch) = step(&live) else { panic!("{:?}", step(&live)) };
+    assert_eq!((&patch["metadata"]["labels"], patch.get("spec")), (&json!({"ours": "yes"}), None));
 }
 
 #[test]
@@ -212,6 +263,11 @@ fn adoption_takes_the_fields_of_previous_authors_only() {
         adoption::without_placeholder(&live).unwrap(),
         json!(live["metadata"]["managedFields"].as_array().unwrap()[..6])
     );
+    // The server ignores an empty list of entries.
+    for manager in ["before-first-apply", "kubectl"] {
+        let live = json!({"metadata": {"managedFields": [entry(manager, "Update", json!({}))]}});
+        assert_eq!(adoption::without_placeholder(&live), None, "{manager}");
+    }
 }
 
 #[test]

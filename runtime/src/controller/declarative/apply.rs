@@ -68,10 +68,10 @@ impl<'a> Apply<'a> {
         let apply = Apply { session, kind: &*kinds[index], desired, index, may_write };
         let (mut progress, Desired { key, fingerprint, .. }) = (session.scope.progress.lock(), &apply.desired);
         if progress.has_pruned {
-            return Err(apply.refused("call prune_children after the last child"));
+            return Err(apply.error(Error::Context, "call prune_children after the last child"));
         }
         if progress.stated.entry((index, key.clone())).or_insert(*fingerprint) != fingerprint {
-            return Err(apply.refused("this reconcile has already applied it with other contents"));
+            return Err(apply.error(Error::Context, "this reconcile has already applied it with other contents"));
         }
         Ok(apply)
     }
@@ -96,7 +96,7 @@ impl<'a> Apply<'a> {
             let target = self.target(&stored);
             let verified = last.as_ref().filter(|(seen, _)| seen.has_uid(&target.uid)).map(|(_, verified)| *verified);
             let step = self.desired.next_step(&self.session.parent, &stored, verified, parent_confirmed);
-            let (patch_type, body) = match step.map_err(|why| self.refused(&why))? {
+            let (patch_type, body) = match step.map_err(|why| self.error(Error::NameTaken, &why))? {
                 ChildStep::Done => {
                     let (Stored::Cached(live) | Stored::Read(live)) = stored else {
                         unreachable!("a missing child is applied")
@@ -104,7 +104,10 @@ impl<'a> Apply<'a> {
                     self.verified(&target.uid, &target.version, live["metadata"]["generation"].as_i64(), was_changed);
                     return Ok(self.applied(State::Parsed(live), was_changed));
                 }
-                _ if !self.may_write => return Err(self.refused("its parent is being deleted")),
+                _ if !self.may_write => return Err(self.error(Error::TryAgain, "its parent is being deleted")),
+                ChildStep::AwaitDeletion => {
+                    return Err(self.error(Error::TryAgain, "it is being deleted, and is created again afterwards"));
+                }
                 ChildStep::Read => {
                     stored = self.read().await?;
                     continue;
@@ -137,7 +140,7 @@ impl<'a> Apply<'a> {
                 Err(error) => return Err(error),
             };
         }
-        Err(self.refused("another client keeps changing it"))
+        Err(self.error(Error::TryAgain, "another client keeps changing it"))
     }
 
     /// A response has the whole object, but using it would hide that later reconciles get only the metadata.
@@ -155,9 +158,8 @@ impl<'a> Apply<'a> {
         verbs.dry_run = true;
         match self.session.send(verbs.create::<DynamicObject>(target.key.namespace(), &self.desired.body)?).await {
             Err(invalid) if !invalid.is_already_exists() => {
-                return Err(
-                    self.refused(&format!("{error}; it was not recreated, because a dry run failed: {invalid}"))
-                );
+                let why = format!("{error}; it was not recreated, because a dry run failed: {invalid}");
+                return Err(self.error(Error::Context, &why));
             }
             Ok(_) | Err(_) => self.session.confirm_parent().await?,
         }
@@ -205,8 +207,8 @@ impl<'a> Apply<'a> {
             .record(&self.session.parent.key, |record| access(record.child(self.index, &self.desired.key)))
     }
 
-    fn refused(&self, why: &str) -> Error {
-        Error::Context(format!("cannot apply {} {}: {why}", self.kind.resource().kind, self.desired.key))
+    fn error(&self, variant: fn(String) -> Error, why: &str) -> Error {
+        variant(format!("cannot apply {} {}: {why}", self.kind.resource().kind, self.desired.key))
     }
 }
 

@@ -43,7 +43,7 @@ async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
     }
     session.scope.progress.lock().stated.clear();
     match session.delete_each(session.unwanted()?).await? {
-        Some(child) => Err(Error::Context(format!("waiting for {child}, which is being deleted"))),
+        Some(child) => Err(Error::TryAgain(format!("waiting for {child}, which is being deleted"))),
         None => Ok(()),
     }
 }
@@ -71,7 +71,7 @@ impl Session {
         }
         // The reconciler may have left out children of a kind that was not installed when it checked.
         if !unwanted.is_empty() && self.state.install_changes() != self.scope.install_changes {
-            return Err(Error::Context(format!(
+            return Err(Error::TryAgain(format!(
                 "no child of {} was deleted, because a kind of children was installed or removed during the reconcile",
                 self.parent.key
             )));

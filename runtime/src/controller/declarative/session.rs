@@ -148,7 +148,7 @@ impl Session {
     pub(super) async fn confirm_parent(&self) -> Result<(), Error> {
         match self.get::<Header>(&self.primary.scope().resource, &self.parent.key).await? {
             Some(live) if self.parent.is_current(&live.metadata) => Ok(()),
-            Some(_) | None => Err(Error::Context(format!(
+            Some(_) | None => Err(Error::TryAgain(format!(
                 "{} has changed on the server, so no child was deleted or adopted",
                 self.parent.key
             ))),

@@ -24,7 +24,7 @@ struct Readme;
 #[cfg(doctest)]
 mod manual;
 
-/// Without an observer, a 403 and the reconcile span reach `tracing`. A doc test has its own process for the subscriber.
+/// Without an observer, failures, recovery and shutdown reach `tracing`. A doc test has its own process for the subscriber.
 ///
 /// ```
 /// use informer_blocking::prelude::*;
@@ -35,19 +35,31 @@ mod manual;
 /// tracing_subscriber::fmt().with_ansi(false).with_writer(std::sync::Mutex::new(writer)).init();
 /// let (sender, lines) = std::sync::mpsc::channel();
 /// std::thread::spawn(move || BufReader::new(reader).lines().for_each(|line| _ = sender.send(line.unwrap())));
-/// let expect = |text: &str| while !lines.recv_timeout(Duration::from_secs(60)).expect(text).contains(text) {};
+/// let mut seen: Vec<String> = Vec::new();
+/// let mut expect = |parts: &[&str]| {
+///     while !seen.iter().any(|line| parts.iter().all(|part| line.contains(part))) {
+///         seen.push(lines.recv_timeout(Duration::from_secs(60)).unwrap_or_else(|_| panic!("no {parts:?} in {seen:#?}")));
+///     }
+/// };
 ///
 /// let cluster = Cluster::new().unwrap();
 /// cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}").unwrap();
 /// cluster.inject(Fault::fail(403).method("GET"));
-/// let factory: Factory = cluster.factory().unwrap();
-/// Controller::new(factory.informer_of::<DynamicObject>("configmaps".parse().unwrap())).named("maps").start(|_, _| {
+/// let manager = Manager::new(Client::connect(cluster.config()).unwrap(), ManagerOptions::new()).unwrap();
+/// let maps = manager.factory().informer_of::<DynamicObject>("configmaps".parse().unwrap());
+/// Controller::new(maps).named("maps").start(|_, _| {
 ///     tracing::info!("inside");
-///     Ok(Outcome::done())
+///     Err(ReconcileError::give_up("broken"))
 /// });
-/// factory.start();
-/// expect("code=403");
-/// expect(r#"reconcile{controller="maps" key="default/a" attempt=1 trigger="configmaps"}"#);
+/// let handle = manager.handle();
+/// let running = std::thread::spawn(|| manager.run());
+/// expect(&["code=403", "advice=grant the verb"]);
+/// expect(&[r#"reconcile{controller="maps" key="default/a" attempt=1 trigger="configmaps"}"#]);
+/// expect(&["WARN", "default/a: attempt 1 failed: broken", r#"controller="maps""#]);
+/// expect(&[r#"INFO informer{reads="configmaps"}"#, "recovered"]);
+/// handle.stop();
+/// expect(&["INFO", "shutting down: stopped on request"]);
+/// running.join().unwrap().unwrap();
 /// ```
 #[cfg(doctest)]
 struct TracingByDefault;

@@ -82,7 +82,8 @@ impl Failure {
         }
     }
 
-    fn advice(&self) -> Option<String> {
+    /// What the user can do about it, if that is known.
+    pub fn advice(&self) -> Option<String> {
         let verb = if self.phase == Phase::Listing { "list" } else { "watch" };
         let text = match (self.code, self.reason.as_str()) {
             (401, _) => "check the token or the client certificate".to_string(),

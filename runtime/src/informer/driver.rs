@@ -306,7 +306,10 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             Notice::Phase(phase) => {
                 *status.phase.lock() = *phase;
                 if matches!(phase, Phase::Watching | Phase::Polling) {
-                    *status.failure.lock() = None;
+                    let was_failing = status.failure.lock().take().is_some_and(|failure| !failure.quarantined);
+                    if was_failing && *phase == Phase::Watching {
+                        self.span.iter().for_each(Span::recovered);
+                    }
                 }
             }
             Notice::Failure(failure) => {

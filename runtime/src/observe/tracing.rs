@@ -26,8 +26,15 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         Observed::Request(_) | Observed::Notice { .. } => {} // in the informer's span
         Observed::HeldUp { .. } | Observed::Resumed { .. } => quietly(|| tracing::info!(target: TARGET, "{observed}")),
         Observed::Election { .. } if !observed.is_failure() => quietly(|| tracing::info!(target: TARGET, "{observed}")),
-        Observed::Reconcile(_)
-        | Observed::Election { .. }
+        Observed::Reconcile(finished) => quietly(|| {
+            let controller = Some(&*finished.controller).filter(|name| !name.is_empty());
+            if observed.is_failure() {
+                tracing::warn!(target: TARGET, controller, "{observed}");
+            } else {
+                tracing::debug!(target: TARGET, controller, "{observed}");
+            }
+        }),
+        Observed::Election { .. }
         | Observed::Overdue(_)
         | Observed::ControllerWaits { .. }
         | Observed::ControllerStopped { .. }
@@ -90,6 +97,10 @@ impl Span {
         });
     }
 
+    pub(crate) fn recovered(&self) {
+        quietly(|| self.0.in_scope(|| tracing::info!(target: TARGET, "recovered, and watching")));
+    }
+
     #[allow(clippy::wildcard_enum_match_arm)] // a notice to come is traced in full
     pub(crate) fn notice(&self, notice: &Notice) {
         quietly(|| {
@@ -97,9 +108,10 @@ impl Span {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
                 Notice::Progress(progress) => tracing::debug!(target: TARGET, "{progress}"),
                 Notice::Synced | Notice::NotInstalled | Notice::Installed => tracing::info!(target: TARGET, "{notice}"),
-                Notice::Failure(Failure { code, reason, message, repeats, retry_in, .. }) => {
+                Notice::Failure(failure @ Failure { code, reason, message, repeats, retry_in, .. }) => {
                     let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
-                    tracing::warn!(target: TARGET, code, reason, message, repeats, ?retry_in, "failure");
+                    let advice = failure.advice().map(|text| tracing::field::display(Escaped(&text).to_string()));
+                    tracing::warn!(target: TARGET, code, reason, message, repeats, ?retry_in, advice, "failure");
                 }
                 other => tracing::info!(target: TARGET, notice = ?other),
             });

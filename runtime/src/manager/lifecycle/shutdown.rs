@@ -11,6 +11,7 @@
 //! later ones fail too.
 
 use super::{ManagerCore, ManagerStep, POLL_INTERVAL, Phase};
+use crate::guard;
 use crate::manager::exit::{ManagerError, StopReason};
 use crate::manager::task::RunWhen;
 use crate::sharding::{ABORT_TIMEOUT, ShardGroup};
@@ -49,6 +50,10 @@ impl ManagerCore {
         now: Instant,
         result: Result<StopReason, ManagerError>,
     ) -> Option<ManagerStep> {
+        _ = guard::call(|| match &result {
+            Ok(reason) => tracing::info!("shutting down: {reason}"),
+            Err(error) => tracing::warn!("shutting down: {error}"),
+        });
         self.handle.0.failed.store(result.is_err(), Ordering::Release);
         self.result = result;
         let (tasks, deadline) = (&self.handle.0.tasks, deadline(now, self.shutdown_timeout));
@@ -60,6 +65,7 @@ impl ManagerCore {
 
     pub(super) fn begin_abort(&mut self, now: Instant, error: ManagerError) -> Option<ManagerStep> {
         self.abort();
+        _ = guard::call(|| tracing::warn!("aborting: {error}"));
         self.fail(error);
         let (until, deadline) = (now + ABORT_TIMEOUT, self.shutdown_deadline(now));
         self.phase = Phase::Stopping(Shutdown { stage: Stage::Aborting, until, deadline, is_aborted: true });

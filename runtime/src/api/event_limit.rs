@@ -19,6 +19,11 @@ pub(super) struct EventLimit {
 }
 
 impl EventLimit {
+    /// Frees the buckets that are full.
+    pub(super) fn sweep(&mut self, now: Instant) {
+        self.full_at.retain(|_, full_at| *full_at > now);
+    }
+
     /// Takes a token for a new Event. Returns false if there is none.
     pub(super) fn admit(&mut self, event: &Event, now: Instant) -> bool {
         if self.full_at.len() >= MAX_BUCKETS {

@@ -19,6 +19,8 @@ const MAX_PENDING: usize = 4096;
 const MAX_SERIES: usize = 2 * MAX_PENDING;
 /// A series ends after this long without an occurrence, as in client-go.
 const SERIES_TIMEOUT: Duration = Duration::from_secs(6 * 60);
+/// How often ended series are freed.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// The delay between updates of one series, and between tries of a failed write.
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a write is tried, as in client-go.
@@ -38,6 +40,7 @@ struct State {
     /// The series with unwritten occurrences, by due time and id. One stays here while its request is in flight.
     pending: BTreeMap<Slot, Arc<Event>>,
     limit: EventLimit,
+    next_sweep: Option<Instant>,
     next_id: u64,
     has_job: bool,
     flushing: bool,
@@ -53,6 +56,12 @@ struct Series {
     is_pending: bool,
     exists: bool,
     failures: u32,
+}
+
+impl Series {
+    fn has_ended(&self, now: Instant) -> bool {
+        !self.is_pending && now.saturating_duration_since(self.last_seen) > SERIES_TIMEOUT
+    }
 }
 
 /// The right to write the events of a queue. There is at most one at a time.
@@ -163,12 +172,17 @@ impl EventQueues {
 impl State {
     /// The error says why the event is dropped.
     fn record(&mut self, event: &Arc<Event>, now: Instant) -> Result<(), &'static str> {
+        if self.next_sweep.is_none_or(|at| at <= now) {
+            self.next_sweep = Some(now + SWEEP_INTERVAL);
+            self.series.retain(|_, series| !series.has_ended(now));
+            self.limit.sweep(now);
+        }
         let known = self.series.get(event);
         if !known.is_some_and(|series| series.is_pending) {
             if self.pending.len() >= MAX_PENDING {
                 return Err("too many events are waiting to be written");
             }
-            if known.is_none_or(|series| now.saturating_duration_since(series.last_seen) > SERIES_TIMEOUT) {
+            if known.is_none_or(|series| series.has_ended(now)) {
                 if !self.limit.admit(event, now) {
                     return Err("its object has too many distinct events; keep changing values out of the note");
                 }

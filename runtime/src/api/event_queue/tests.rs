@@ -98,3 +98,15 @@ fn abandoned_events_are_counted_and_the_queue_stays_usable() {
     queue.record(event("a"), now);
     assert_eq!(drain(&queue, &mut now, &[]), ["0 POST null"]);
 }
+
+#[test]
+fn ended_series_are_freed_and_unwritten_ones_are_kept() {
+    let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+    queue.record(event("written"), now);
+    drain(&queue, &mut now, &[]);
+    queue.record(event("unwritten"), now);
+    now += 2 * SERIES_TIMEOUT;
+    queue.record(event("new"), now);
+    assert_eq!(queue.state.lock().series.len(), 2);
+    assert_eq!(drain(&queue, &mut now, &[]), ["0 POST null"; 2]);
+}

@@ -211,9 +211,11 @@ impl Dependencies {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::object::LossyObjectMeta;
+    use crate::object::{DynamicObject, LossyObjectMeta, Object};
     use crate::rng::Rng;
+    use crate::store::{IndexDef, Store};
     use alloc::collections::BTreeSet;
+    use alloc::string::ToString;
 
     fn pick<'a>(rng: &mut Rng, choices: &[&'a str]) -> &'a str {
         choices[rng.below(choices.len() as u64) as usize]
@@ -242,6 +244,27 @@ mod tests {
             }
         };
         cache.iter().filter(matches).collect()
+    }
+
+    #[test]
+    fn queries_are_described_with_their_namespace() {
+        let describe = |namespace: &str| Query::Selector(namespace.into(), "a=1".parse().unwrap()).to_string();
+        assert_eq!(["", "x"].map(describe), ["labels \"a=1\"", "labels \"a=1\" in namespace x"]);
+    }
+
+    #[test]
+    fn index_values_come_from_the_named_index() {
+        let mut store = Store::<DynamicObject>::new(1);
+        [IndexDef::namespace(), IndexDef::label("a")].into_iter().for_each(|index| store.add_index(index).unwrap());
+        let json = br#"{"metadata": {"namespace": "x", "name": "n", "resourceVersion": "1", "labels": {"a": "1"}}}"#;
+        let object = Obj::of(DynamicObject::decode(json, &"pods".parse().unwrap()).unwrap()).unwrap();
+        let names = [IndexDef::<DynamicObject>::namespace(), IndexDef::label("a"), IndexDef::label("b")];
+        let values = names.map(|index| {
+            let mut found = String::new();
+            index_values(&store.indexers(), index.name(), &object, &mut |value| found.push_str(value));
+            found
+        });
+        assert_eq!(values, ["x", "1", ""]);
     }
 
     #[test]

@@ -64,6 +64,29 @@ fn renewal_received_after_the_deadline_does_not_restore_leadership() {
 }
 
 #[test]
+fn acquisition_that_is_late_or_names_another_holder_does_not_lead() {
+    for (received, holder) in [(10_000, "me"), (1, "rewritten by a webhook")] {
+        let mut election = standby();
+        exchange(&mut election, lease("1", ""));
+        next_request(&mut election);
+        election.handle(Time::from_millis(received), Input::Response(lease("2", holder)));
+        assert_eq!((election.leading_until(), election.ended()), (None, None), "{holder}");
+    }
+}
+
+#[test]
+fn request_timeout_leaves_time_for_a_second_attempt() {
+    let timeout = |election: &mut Election| match election.poll_output() {
+        Output::Send { timeout, .. } => timeout,
+        other @ (Output::Wait(_) | Output::Ended(_)) => panic!("{other:?}"),
+    };
+    assert_eq!(timeout(&mut standby()), Duration::from_secs(5));
+    let mut election = leader();
+    election.handle(Time::from_millis(7_000), Input::Tick);
+    assert_eq!(timeout(&mut election), Duration::from_secs(3));
+}
+
+#[test]
 fn takeover_waits_for_the_duration_in_the_lease() {
     assert_eq!(first_write(&mut standby(), &Response::Lease(record("1", "other", 40))), (40_000, claim("1")));
 }
@@ -137,6 +160,28 @@ fn release_ends_leadership_first_and_does_not_wait_for_an_unreachable_server() {
 }
 
 #[test]
+fn release_of_a_standby_that_never_wrote_sends_nothing() {
+    let mut election = standby();
+    exchange(&mut election, lease("1", "other"));
+    election.handle(Time::ZERO, Input::Release);
+    assert_eq!(election.poll_output(), Output::Ended(End::Released));
+}
+
+#[test]
+fn release_is_not_undone_by_a_renewal_in_flight_and_times_out() {
+    let mut election = leader();
+    next_request(&mut election);
+    election.handle(Time::from_millis(2_000), Input::Release);
+    election.handle(Time::from_millis(2_001), Input::Response(lease("3", "me")));
+    assert_eq!(election.leading_until(), None);
+    assert_eq!(next_request(&mut election), (2_001, Request::Update(record("3", "", 1))));
+    election.handle(Time::from_millis(11_999), Input::Tick);
+    assert_eq!(election.ended(), None);
+    election.handle(Time::from_millis(12_000), Input::Tick);
+    assert_eq!(election.ended().unwrap().to_string(), "it was left to expire");
+}
+
+#[test]
 fn failing_writes_are_spaced_by_the_retry_period() {
     let mut election = leader();
     let times = [(); 4].map(|()| {
@@ -154,7 +199,10 @@ fn timing_is_validated_and_the_lease_duration_is_rounded_up() {
         Timing::new(lease, renew, retry)
     };
     assert_eq!(timing([14_001, 10_000, 2_000]), Ok(Timing::default()));
+    let longest = timing([86_400_000, 3_000, 1_000]).unwrap();
+    assert_eq!([longest.renew_deadline(), longest.retry_period()], [3, 1].map(Duration::from_secs));
     for (millis, rule) in [
+        ([86_400_001, 10_000, 2_000], "24 hours"),
         ([u64::MAX, 10_000, 2_000], "24 hours"),
         ([10_000, 10_000, 2_000], "longer than the renew deadline"),
         ([15_000, 2_400, 2_000], "1.2 retry periods"),

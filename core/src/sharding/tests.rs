@@ -73,9 +73,27 @@ fn only_one_layout_is_assigned_shards() {
 fn shard_starts_after_a_later_list_shows_no_holder_of_another_layout() {
     let mut view = Assignment::new("op", ShardBy::Key, 4, "a");
     view.listed(at(1), at(3), [lease("4-shard-1", "b", 1), lease("6-shard-5", "", 1)]);
-    assert!(view.may_start(at(0)) && !view.may_start(at(2)));
+    assert_eq!(view.listed_at(), at(1));
+    assert_eq!([0, 1, 2].map(|acquired| view.may_start(at(acquired))), [true, false, false]);
     for (sent, received, may_start) in [(4, 5, false), (19, 21, false), (21, 21, true)] {
         view.listed(at(sent), at(received), [lease("6-shard-5", "c", 2)]);
         assert_eq!(view.may_start(at(2)), may_start, "at {sent}");
     }
+}
+
+#[test]
+fn only_a_listed_lease_without_a_holder_is_released() {
+    let mut view = Assignment::new("op", ShardBy::Key, 4, "a");
+    for now in [0, 60] {
+        view.listed(at(now), at(now), [lease("4-shard-0", "", 1), lease("4-shard-1", "b", 1)]);
+        let released = Shard::all(ShardBy::Key, 3).map(|shard| view.is_released(&view.shard_lease(shard)));
+        assert!(released.eq([true, false, false]), "at {now}");
+    }
+}
+
+#[test]
+fn lease_names_are_those_of_the_released_format() {
+    let (view, shard) = (Assignment::new("op", ShardBy::Uid, 12, "a"), Shard::all(ShardBy::Uid, 12).last().unwrap());
+    assert_eq!([view.shard_lease(shard), format!("{shard}")], ["op-uid-12-shard-11", "shard-11"]);
+    assert_eq!(view.member_lease(0xab), "op-uid-12-member-00000000000000ab");
 }

@@ -212,3 +212,46 @@ fn own_write_evidence_sets_when_the_cache_is_asked_to_catch_up() {
         assert_eq!(model.running.len(), 1);
     }
 }
+
+#[test]
+fn held_key_is_reported_once_for_each_reason() {
+    let (mut model, key) = (Model::new(1), Key::new("ns", "a"));
+    assert!(!model.admission.recheck(HoldReason::Undecodable));
+    model.world.undecodable.insert(key.clone());
+    for round in 0..4 {
+        model.world.unready.extend((round == 2).then(|| key.clone()));
+        model.enqueue(key.clone());
+        model.dispatch_and_check();
+    }
+    assert_eq!(model.events, [HoldReason::Undecodable, HoldReason::Namespace].map(KeyEvent::Held));
+    assert_eq!(PER_KEY.map(|reason| model.admission.recheck(reason)), [true, false, false]);
+}
+
+#[test]
+fn keys_of_a_namespace_that_became_ready_run_after_other_released_keys() {
+    let (mut model, backlog, written) = (Model::new(1), Key::new("new", "a"), Key::new("ns", "b"));
+    model.world.unready.insert(backlog.clone());
+    model.start_write(written.clone());
+    model.end_write(1, Evidence::Event);
+    [&backlog, &written].into_iter().for_each(|key| model.enqueue(key.clone()));
+    model.dispatch_and_check();
+
+    model.world.unready.clear();
+    model.world.missing.clear();
+    PER_KEY.iter().for_each(|reason| _ = model.admission.recheck(*reason));
+    model.dispatch_and_check();
+    assert!(model.running.iter().map(Run::key).eq([&written, &backlog]));
+}
+
+#[test]
+fn forgotten_writes_hold_no_key_but_those_in_flight_do() {
+    let (mut model, ended, in_flight) = (Model::new(1), Key::new("ns", "a"), Key::new("ns", "b"));
+    [&in_flight, &ended].into_iter().for_each(|key| model.start_write(key.clone()));
+    model.end_write(1, Evidence::Event);
+    [&ended, &in_flight].into_iter().for_each(|key| model.enqueue(key.clone()));
+    model.dispatch_and_check();
+
+    model.admission.forget_writes();
+    let mut next = || model.admission.next(model.now, &mut model.controller, OPEN, &mut model.world);
+    assert_eq!([next(), next()].map(|run| run.map(|run| run.key().clone())), [Some(ended), None]);
+}

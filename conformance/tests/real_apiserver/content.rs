@@ -85,7 +85,7 @@ fn new_default_reaches_the_cache_by_relist_and_after_preload() {
             if response.status == 201 { Ok(()) } else { Err(response.body) }
         });
     }
-    let running = Run::sync(&cluster, spec(&GADGETS, ListStrategy::Streaming));
+    let running = Run::sync(&cluster, spec(&GADGETS, cluster.newest_strategy()));
     let [unset, set] = ["unset", "set"].map(|name| running.lister.named(name).unwrap());
 
     // The server replaces the resource's watch cache, so the informer's version expires and it lists again.
@@ -116,7 +116,7 @@ fn state_saved_in_another_api_version_is_never_served_after_sync() {
         "maxReplicas": 3, "targetCPUUtilizationPercentage": 50,
     }});
     cluster.admin().must("POST", &v1.path(Some(&cluster.namespace(NAMESPACE))), &hpa.to_string());
-    let file = Run::sync(&cluster, spec(&v1, ListStrategy::Streaming)).file;
+    let file = Run::sync(&cluster, spec(&v1, cluster.newest_strategy())).file;
     assert_eq!(Run::sync(&cluster, preloaded(&v1, &file).unwrap()).kept, ["a"], "a list item hashes like its event");
     assert!(matches!(preloaded(&v2, &file), Err(SavedError::Other { .. })));
 

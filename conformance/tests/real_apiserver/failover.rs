@@ -221,7 +221,9 @@ fn catch_up_of_a_large_quiet_cache_needs_no_list() {
     cluster.admin().must("DELETE", &format!("/api/v1/namespaces/{}/pods/a", proxy.config.namespace), "");
     cluster.namespace("catch-up-unrelated-write");
     factory.catch_up(PATIENCE).unwrap();
-    assert_eq!((pods.lister().len(), factory.health().informers[0].lists), (2, 1), "{:#?}", proxy.requests());
+    // Without this feature, the bookmarks of a quiet resource do not advance.
+    let lists = if cluster.has_feature("ConsistentListFromCache") { 1 } else { 2 };
+    assert_eq!((pods.lister().len(), factory.health().informers[0].lists), (2, lists), "{:#?}", proxy.requests());
 }
 
 #[test]

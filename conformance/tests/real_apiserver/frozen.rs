@@ -38,7 +38,9 @@ fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_re
         let spec = || spec().strategy(strategy);
         Watcher::pair(&cluster.config_through(&proxy), Some(&namespace), spec).unwrap()
     };
-    let (listing, streaming) = (pair(ListStrategy::Paged), pair(ListStrategy::Streaming));
+    let newest = cluster.newest_strategy();
+    let newest_phase = if newest == ListStrategy::Streaming { Phase::Streaming } else { Phase::Listing };
+    let (listing, streaming) = (pair(ListStrategy::Paged), pair(newest));
     eventually("all lists have begun", || {
         let stalls = proxy.struck().stalls.load(Ordering::Relaxed);
         let say = |watcher: &Watcher<ConfigMap>| format!("{}: {:?}", watcher.name, watcher.log());
@@ -50,7 +52,7 @@ fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_re
         watcher.fails(reason::DEADLINE, 2);
         assert_eq!(watcher.cached().len(), 40, "{}: what is cached can be read all the time", watcher.name);
     }
-    for (pair, phase) in [(&listing, Phase::Listing), (&streaming, Phase::Streaming)] {
+    for (pair, phase) in [(&listing, Phase::Listing), (&streaming, newest_phase)] {
         for watcher in pair {
             watcher.fails(reason::DEADLINE, 2);
             assert!(watcher.failures().iter().all(|failure| failure.phase == phase), "{:?}", watcher.failures());

@@ -6,6 +6,7 @@
 
 use crate::http::Endpoint;
 use crate::proxy::Proxy;
+use informer_core::reflector::ListStrategy;
 use informer_runtime::Config;
 use std::fs;
 use std::net::SocketAddr;
@@ -167,6 +168,21 @@ impl Cluster {
     /// Raw requests of the administrator.
     pub(crate) fn admin(&self) -> Endpoint {
         self.endpoint("admin")
+    }
+
+    /// True if this feature gate is on. The tests also run on older servers.
+    pub(crate) fn has_feature(&self, gate: &str) -> bool {
+        let prefix = format!("kubernetes_feature_enabled{{name=\"{gate}\",");
+        self.admin()
+            .ask("GET", "/metrics", "")
+            .body
+            .lines()
+            .any(|line| line.starts_with(&prefix) && line.ends_with(" 1"))
+    }
+
+    /// Streaming lists if the server has them, and pages otherwise.
+    pub(crate) fn newest_strategy(&self) -> ListStrategy {
+        if self.has_feature("WatchList") { ListStrategy::Streaming } else { ListStrategy::Paged }
     }
 
     /// An empty namespace for one test.

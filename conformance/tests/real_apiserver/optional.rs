@@ -104,6 +104,21 @@ impl Scene {
         }
     }
 
+    /// The server may accept a create just after the CRD was marked, so the controller can restore its Monitor for a moment.
+    fn delete_crd(&self) {
+        self.admin.must("DELETE", &self.crd_path(), "");
+        until("the kind is missing, and each Monitor was reported as deleted", || {
+            let mut history = self.history.lock().unwrap();
+            let count = |line: &str| history.iter().filter(|found| *found == line).count();
+            let is_complete = count("not installed") == 1 && count("deleted") == count("added") + 1;
+            assert_eq!(count("installed"), 0);
+            if is_complete {
+                history.clear();
+            }
+            is_complete
+        });
+    }
+
     /// Checks that the controller applies and prunes the other kind.
     fn replace_secret(&self, name: &str) {
         let patch = json!([{"op": "replace", "path": "/metadata/labels/secret", "value": name}]);
@@ -162,8 +177,7 @@ fn optional_kind_follows_its_crd_across_restarts_without_permission_on_crds() {
     until("the watch is open", || scene.is_watching());
     scene.expect(&[]);
 
-    scene.admin.must("DELETE", &scene.crd_path(), "");
-    scene.expect(&["deleted", "not installed"]);
+    scene.delete_crd();
     scene.replace_secret("removed");
     scene.serve(true, false);
     scene.expect(&["installed", "added"]);
@@ -209,8 +223,7 @@ fn optional_saved_objects_are_deleted_if_their_crd_was_removed_meanwhile() {
     scene.expect(&["installed", "added"]);
     let spec = InformerSpec::of(scene.monitors.resource().clone()).namespace(&scene.namespace).optional();
     let spec = spec.preloaded(scene.monitors.saved().unwrap());
-    scene.admin.must("DELETE", &scene.crd_path(), "");
-    scene.expect(&["deleted", "not installed"]);
+    scene.delete_crd();
 
     let factory = Factory::new(Client::connect(cluster.config("admin")).unwrap());
     let monitors = factory.informer_with(spec);

@@ -111,7 +111,7 @@ fn by_key<T>(lister: &Lister<T>, value: impl Fn(&T) -> Value) -> BTreeMap<String
 fn sparse_objects_of_all_kinds_equal_their_json() {
     let cluster = cluster();
     let (admin, namespace) = (cluster.admin(), cluster.namespace("protobuf"));
-    let factories = [ListStrategy::Paged, ListStrategy::Streaming]
+    let factories = [ListStrategy::Paged, cluster.newest_strategy()]
         .map(|strategy| factory(&cluster, InformerDefaults::new().strategy(strategy)));
     let discovery = factories[0].client().discover().unwrap();
     let mut created = Vec::new();
@@ -123,7 +123,7 @@ fn sparse_objects_of_all_kinds_equal_their_json() {
     }
     let resources = discovery.preferred().filter(|found| found.supports("watch")).map(|found| &found.resource);
     let resources: Vec<_> = resources.filter(|resource| Whole::<false>::protobuf_schema(resource).is_some()).collect();
-    assert!(resources.len() > 50);
+    assert!(resources.len() > 40);
     for factory in &factories {
         for &resource in &resources {
             // Other tests leave many objects in their namespaces.
@@ -227,7 +227,7 @@ fn custom_resources_work_compact_and_metadata_only() {
     };
     let mut expected = vec![create("first")];
     for defaults in [InformerDefaults::new(), InformerDefaults::new().json_only()] {
-        for strategy in [ListStrategy::Paged, ListStrategy::Streaming] {
+        for strategy in [ListStrategy::Paged, cluster.newest_strategy()] {
             let factory = factory(&cluster, defaults.clone().strategy(strategy));
             let metadata = factory.informer_of::<MetadataOnly<DynamicObject>>(parts.clone()).lister();
             let compact = factory.informer_of::<Compact<DynamicObject>>(parts.clone()).lister();

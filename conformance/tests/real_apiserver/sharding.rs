@@ -50,7 +50,8 @@ fn replica(kubeconfig: String, run: String) {
                 Ok(Outcome::requeue_after(Duration::from_millis(1)))
             });
         };
-        let strategy = if by == ShardBy::Namespace { ListStrategy::Paged } else { ListStrategy::Streaming };
+        let streams = by != ShardBy::Namespace && std::env::var_os("SHARDING_STREAMS").is_some();
+        let strategy = if streams { ListStrategy::Streaming } else { ListStrategy::Paged };
         let sharding = Sharding::new(&format!("{run}-{by}"), SHARDS).by(by).timing(lease, renew, retry);
         let spec = move || if by == ShardBy::Uid { spec().json_only() } else { spec() };
         manager.sharded(sharding, move || spec().strategy(strategy), setup).unwrap();
@@ -69,6 +70,7 @@ fn spawn(cluster: &Cluster, run: &str, history: &History) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "sharding::shards_fail_over_with_the_client_side_filter", "--ignored", "--nocapture"]);
     command.env("SHARDING_KUBECONFIG", cluster.kubeconfig("admin")).env("SHARDING_RUN", run);
+    command.envs(cluster.has_feature("WatchList").then_some(("SHARDING_STREAMS", "1")));
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let (output, history) = (BufReader::new(child.stdout.take().unwrap()), Arc::clone(history));
     thread::spawn(move || {

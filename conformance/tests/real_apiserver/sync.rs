@@ -110,7 +110,9 @@ fn follow<T: Send + Sync + 'static>(
             assert_eq!(story("c"), ["added"], "{} as {user}", watcher.name);
             objects.explains(&watcher.name, &seen);
         }
-        assert_eq!(watcher.failures(), [], "{} as {user}", watcher.name);
+        let codes: Vec<_> = watcher.failures().iter().map(|failure| failure.code).collect();
+        let expected: &[u16] = if cluster.has_feature("WatchList") { &[] } else { &[422] };
+        assert_eq!(codes, expected, "{} as {user}: {:?}", watcher.name, watcher.failures());
         // One that comes late is told the same state.
         watcher.add_handler();
         watcher.agrees_with(&cluster.admin());

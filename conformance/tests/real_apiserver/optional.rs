@@ -24,6 +24,7 @@ struct Scene {
     monitors: Informer<DynamicObject>,
     /// The notifications of the Monitors, and the changes of their kind.
     history: Arc<Mutex<Vec<String>>>,
+    reconciling: Arc<Mutex<()>>,
     handle: ManagerHandle,
     run: JoinHandle<()>,
 }
@@ -68,8 +69,11 @@ impl Scene {
                 log.lock().unwrap().push(verb.into());
             }
         });
+        let reconciling = Arc::new(Mutex::new(()));
+        let turn = Arc::clone(&reconciling);
         let controller = Controller::new(factory.informer_with(spec(PARENTS))).field_manager("test");
         controller.manages(&monitors).manages(&factory.informer_with(spec(SECRETS))).start(move |key, cx| {
+            let _turn = turn.lock().unwrap();
             let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
             cx.apply_child(&parent, child(&SECRETS, parent.metadata().label("secret").unwrap()))?;
             match cx.apply_child(&parent, child(&kind, key.name())) {
@@ -83,7 +87,7 @@ impl Scene {
         admin.must("POST", &PARENTS.path(Some(&namespace)), &parent.to_string());
         let handle = manager.handle();
         let run = std::thread::spawn(move || _ = manager.run().unwrap());
-        Scene { admin, namespace, monitors, history, handle, run }
+        Scene { admin, namespace, monitors, history, reconciling, handle, run }
     }
 
     fn crd_path(&self) -> String {
@@ -104,19 +108,11 @@ impl Scene {
         }
     }
 
-    /// The server may accept a create just after the CRD was marked, so the controller can restore its Monitor for a moment.
+    /// Holds back the reconciler, because a server can accept an apply while it deletes the CRD, and then keeps that object.
     fn delete_crd(&self) {
+        let _paused = self.reconciling.lock().unwrap();
         self.admin.must("DELETE", &self.crd_path(), "");
-        until("the kind is missing, and each Monitor was reported as deleted", || {
-            let mut history = self.history.lock().unwrap();
-            let count = |line: &str| history.iter().filter(|found| *found == line).count();
-            let is_complete = count("not installed") == 1 && count("deleted") == count("added") + 1;
-            assert_eq!(count("installed"), 0);
-            if is_complete {
-                history.clear();
-            }
-            is_complete
-        });
+        self.expect(&["deleted", "not installed"]);
     }
 
     /// Checks that the controller applies and prunes the other kind.

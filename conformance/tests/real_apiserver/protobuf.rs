@@ -106,6 +106,13 @@ fn by_key<T>(lister: &Lister<T>, value: impl Fn(&T) -> Value) -> BTreeMap<String
     lister.list().iter().map(|object| (object.key().to_string(), value(object))).collect()
 }
 
+/// Older servers send an unset `creationTimestamp`, as in a Pod template, as null in JSON.
+fn without_null_timestamps(object: Value) -> Value {
+    let text =
+        object.to_string().replace(r#""creationTimestamp":null,"#, "").replace(r#""creationTimestamp":null"#, "");
+    serde_json::from_str(&text).unwrap()
+}
+
 #[test]
 #[ignore = "needs a real API server"]
 fn sparse_objects_of_all_kinds_equal_their_json() {
@@ -134,7 +141,7 @@ fn sparse_objects_of_all_kinds_equal_their_json() {
             eventually(&resource.plural, || {
                 let (protobuf, json) = (
                     by_key(&protobuf.lister(), |whole| whole.0.clone()),
-                    by_key(&json.lister(), |object| json!(object)),
+                    by_key(&json.lister(), |object| without_null_timestamps(json!(object))),
                 );
                 if protobuf == json { Ok(()) } else { Err(format!("\n{}\n{}", json!(protobuf), json!(json))) }
             });

@@ -59,7 +59,8 @@ fn compare(status: Option<&Status>, tree: &Value) {
             text("status") == "Failure"
                 || text("status") == "Success"
                 || !text("reason").is_empty()
-                || whole(object.get("code")) > 0,
+                || whole(object.get("code")) > 0
+                || Status { message: text("message").into(), ..Status::default() }.is_expired(),
             "without a kind one field of a Status makes it one"
         ),
     }

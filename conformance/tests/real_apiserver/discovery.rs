@@ -50,7 +50,7 @@ fn every_watchable_name_resolves_and_syncs() {
         informers.push(factory.try_informer(InformerSpec::<DynamicObject>::of(resource.clone())).unwrap());
     }
     println!("{} watchable resources", informers.len());
-    assert!(informers.len() >= 50);
+    assert!(informers.len() >= if cluster.minor_version() >= 36 { 59 } else { 50 });
     factory.start();
     factory.synced(PATIENCE).unwrap();
     factory.stop(PATIENCE).unwrap();

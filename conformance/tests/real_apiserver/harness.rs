@@ -170,6 +170,11 @@ impl Cluster {
         self.endpoint("admin")
     }
 
+    /// The 36 of Kubernetes 1.36.
+    pub(crate) fn minor_version(&self) -> u32 {
+        self.admin().must("GET", "/version", "")["minor"].as_str().unwrap().trim_end_matches('+').parse().unwrap()
+    }
+
     /// True if this feature gate is on. The tests also run on older servers.
     pub(crate) fn has_feature(&self, gate: &str) -> bool {
         let prefix = format!("kubernetes_feature_enabled{{name=\"{gate}\",");

@@ -130,7 +130,7 @@ fn sparse_objects_of_all_kinds_equal_their_json() {
     }
     let resources = discovery.preferred().filter(|found| found.supports("watch")).map(|found| &found.resource);
     let resources: Vec<_> = resources.filter(|resource| Whole::<false>::protobuf_schema(resource).is_some()).collect();
-    assert!(resources.len() > 40);
+    assert!(resources.len() > if cluster.minor_version() >= 36 { 50 } else { 40 });
     for factory in &factories {
         for &resource in &resources {
             // Other tests leave many objects in their namespaces.

@@ -3,6 +3,7 @@
 use crate::error::Error;
 use crate::fixtures;
 use crate::objects::{self, Objects, key, lookup};
+use crate::pod_state::PodState;
 use crate::real::{Identity, Real};
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
@@ -12,7 +13,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -76,8 +77,9 @@ impl Cluster {
     /// Starts `etcd` and `kube-apiserver` from the folder in `KUBEBUILDER_ASSETS`, which takes a few seconds. They end
     /// with the last clone, or with this process, even if it is killed.
     ///
-    /// No controller manager runs, so nothing collects garbage. A deletion that needs it fails [`delete`](Self::delete)
-    /// or [`wait_idle`](Self::wait_idle).
+    /// If the folder has `kube-controller-manager`, that runs too. It collects garbage, deletes namespaces and creates the
+    /// Pods of workloads, which [`run_pods`](Self::run_pods) can mark as ready. Without it, a deletion that needs garbage
+    /// collection fails [`delete`](Self::delete) or [`wait_idle`](Self::wait_idle).
     ///
     /// # Errors
     ///
@@ -110,7 +112,8 @@ impl Cluster {
         Cluster { backend, identity: None, timeout: DEFAULT_TIMEOUT, max_writes: 5_000 }
     }
 
-    /// Sets how long [`wait_idle`](Self::wait_idle) may take. The default is 2 minutes.
+    /// Sets how long [`wait_idle`](Self::wait_idle), and the garbage collection after a [`delete`](Self::delete), may take.
+    /// The default is 2 minutes.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -148,6 +151,43 @@ impl Cluster {
             Backend::Simulated(served) => Config::from_url(&served.url()).expect("a loopback address is a valid URL"),
             Backend::Real(real) => real.config(self.identity.as_ref()),
         }
+    }
+
+    /// The path of a kubeconfig file with which kubectl and other programs act as the administrator. Their requests go
+    /// straight to kube-apiserver, so faults do not affect them. The file is removed when the server stops.
+    ///
+    /// # Errors
+    ///
+    /// On the simulator.
+    pub fn kubeconfig(&self) -> Result<PathBuf, Error> {
+        Ok(self.require_real("kubeconfig")?.kubeconfig())
+    }
+
+    /// Stands in for the kubelet: brings each Pod to the state that `rule` returns for it. No container runs, and Pods get
+    /// no node and no IP address.
+    ///
+    /// The existing Pods are marked before this returns. A thread then calls the rule for each Pod about ten times a second,
+    /// until the server stops or a later call replaces the rule. Pods that have succeeded or failed stay so, and deleted Pods
+    /// end at once. The rule must not use or own a clone of this `Cluster`.
+    ///
+    /// ```no_run
+    /// use informer_testkit::{Cluster, PodState};
+    ///
+    /// let cluster = Cluster::real()?;
+    /// cluster.run_pods(|pod| match pod["spec"]["containers"][0]["image"].as_str() {
+    ///     Some("db:broken") => PodState::Failing,
+    ///     _ => PodState::Ready,
+    /// })?;
+    /// # Ok::<(), informer_testkit::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// On the simulator, which has no workload controllers. Also if the rule panics or the server rejects a status; when
+    /// that happens later, [`wait_idle`](Self::wait_idle) fails.
+    #[doc(alias = "kubelet")]
+    pub fn run_pods(&self, rule: impl FnMut(&Value) -> PodState + Send + 'static) -> Result<(), Error> {
+        self.require_real("run_pods")?.kubelet.run(Box::new(rule))
     }
 
     /// A new `Factory` with default options and its own client.
@@ -234,15 +274,23 @@ impl Cluster {
             let path = objects::path(&resource, &key(&resource, name));
             objects::patch(server, &path, "application/merge-patch+json", "", patch)?;
             server.await_effects()
-        })
+        })?;
+        let may_leave_garbage = ["/metadata/finalizers", "/metadata/ownerReferences"];
+        if may_leave_garbage.iter().any(|field| patch.pointer(field).is_some()) {
+            self.await_collection()?;
+        }
+        Ok(())
     }
 
     /// Deletes an object with background propagation and no grace period. Finalizers still hold it.
     ///
+    /// It returns when the dependents, or the contents of a Namespace, have been deleted too, unless finalizers hold them.
+    ///
     /// # Errors
     ///
-    /// If it does not exist. On a real server, also if it is a Namespace or leaves dependents behind, because nothing
-    /// would finish that deletion.
+    /// If it does not exist. On a real server without kube-controller-manager, also if it is a Namespace or leaves
+    /// dependents behind, because nothing would finish that deletion. With it, [`Error::Timeout`] if the garbage is not
+    /// collected within the [`timeout`](Self::timeout).
     pub fn delete(&self, resource: &str, name: &str) -> Result<(), Error> {
         self.objects(|server| {
             let resource = lookup(server, resource)?;
@@ -250,7 +298,8 @@ impl Cluster {
                 true => server.await_effects(),
                 false => Err(Error::setup(format_args!("cannot delete {resource} {name}"), "not found")),
             }
-        })
+        })?;
+        self.await_collection()
     }
 
     /// An object, or `None` if it does not exist.
@@ -266,7 +315,7 @@ impl Cluster {
     }
 
     /// The objects of all namespaces, ordered by key. The namespaced objects that a real server creates for itself, such as
-    /// the Service `kubernetes`, are left out.
+    /// the Service `kubernetes` and the ServiceAccounts `default`, are left out.
     ///
     /// # Errors
     ///
@@ -276,6 +325,22 @@ impl Cluster {
             let resource = lookup(server, resource)?;
             server.read_all(&resource)
         })
+    }
+
+    fn await_collection(&self) -> Result<(), Error> {
+        match &self.backend {
+            Backend::Simulated(_) => Ok(()),
+            Backend::Real(real) => real.await_collection(self.timeout),
+        }
+    }
+
+    fn require_real(&self, method: &str) -> Result<&Real, Error> {
+        match &self.backend {
+            Backend::Real(real) => Ok(real),
+            Backend::Simulated(_) => Err(Error::Setup(format!(
+                "Cluster::{method} needs a real server; use Cluster::real(), or set INFORMER_TEST_SERVER=real"
+            ))),
+        }
     }
 
     /// On the simulator, clients see all of `work` as one step.

@@ -9,6 +9,7 @@ mod observer;
 use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
 use crate::panics;
+use crate::real::Activity;
 use informer_core::Resource;
 use informer_core::time::Time;
 use informer_runtime::__private::{failing_keys, is_sharded};
@@ -22,6 +23,8 @@ use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
 const BETWEEN_CHECKS: Duration = Duration::from_millis(1);
+
+const WHILE_CLUSTER_IS_BUSY: Duration = Duration::from_millis(20);
 
 /// How often retries and requeues must run without changing anything before they count as periodic.
 const QUIET_ROUNDS: usize = 3;
@@ -44,6 +47,10 @@ impl Cluster {
     /// no reconcile is queued or running. Keys that wait for a retry or requeue are run at once, until three rounds in a
     /// row change nothing but timestamps. Work on the program's own threads and queues is not seen, nor are unsent Events.
     ///
+    /// With [kube-controller-manager](Self::real), it also waits until the garbage that is due has been collected and the
+    /// workload controllers have reacted to every change, including those of [`run_pods`](Self::run_pods). It does not wait
+    /// for their timers, such as `minReadySeconds` or the backoff of a Job.
+    ///
     /// With the factory of a `Manager`, it starts nothing. It waits until `run` has been called, the manager leads, and each
     /// shard runs here or belongs to another replica.
     ///
@@ -53,7 +60,8 @@ impl Cluster {
     ///
     /// [`Error::NeverSettles`] after [`max_writes`](Self::max_writes), [`Error::Timeout`] with what was still busy after
     /// the [`timeout`](Self::timeout), and [`Error::Setup`] if the factory is empty, has stopped or watches an unknown
-    /// resource. On a real server, also if RBAC denies an informer or a Lease, or a deletion needs garbage collection.
+    /// resource. On a real server, also if RBAC denies an informer or a Lease, or a deletion needs garbage collection
+    /// and there is no controller manager.
     pub fn wait_idle(&self, factory: &impl AnyFactory) -> Result<Idle, Error> {
         start(factory)?;
         self.wait(factory.core(), || false)
@@ -188,6 +196,12 @@ impl<'a> Wait<'a> {
         {
             return busy(cause);
         }
+        let activity = self.observer.activity()?;
+        if let Some(Activity::Busy(work)) = &activity {
+            // Each check of a real cluster takes many requests, which compete with the work that it waits for.
+            std::thread::sleep(WHILE_CLUSTER_IS_BUSY);
+            return busy(work);
+        }
         let mut watched = Vec::new();
         for probe in testing::with_shards(self.factory, testing::probe_informers) {
             let mut progress = self.reply(&probe)?;
@@ -209,7 +223,8 @@ impl<'a> Wait<'a> {
                 }
             }
         }
-        let unchanged = reconciles() == before
+        let unchanged = self.observer.activity()? == activity
+            && reconciles() == before
             && version.is_some()
             && self.observer.version() == version
             && testing::with_shards(self.factory, FactoryCore::controllers).len() == controllers.len()

@@ -1,7 +1,7 @@
 //! Test Kubernetes controllers without a cluster, on any of this library's runtimes.
 //!
 //! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
-//!   controllers are idle, so that tests need no sleeps.
+//!   controllers are idle, so that tests need no sleeps. With kube-controller-manager, workloads roll out there too.
 //! - [`Explorer`] runs a controller through a workload many times, each time with one crash, lost response, stale cache
 //!   or missed change, and reports the runs whose result or history differs. `docs/exploration.md` describes it.
 //!
@@ -14,6 +14,7 @@ mod fixtures;
 mod idle;
 mod objects;
 mod panics;
+mod pod_state;
 mod real;
 mod state;
 mod yaml;
@@ -23,3 +24,4 @@ pub use error::{BoxError, Error};
 pub use explore::{Explorer, Finding, Objects, Report};
 pub use idle::Idle;
 pub use informer_sim::{Fault, Server};
+pub use pod_state::PodState;

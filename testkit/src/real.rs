@@ -1,33 +1,40 @@
-//! [`Real`]: a real kube-apiserver and etcd.
+//! [`Real`]: a real kube-apiserver and etcd, and kube-controller-manager if the assets folder has one.
 //!
 //! ```text
 //! clients ── HTTP ──► proxy (fault rules) ──► gateway (records writes) ── TLS ──► kube-apiserver ──► etcd
-//!                          the test's own calls ──┘
+//!                          the test's own calls ──┘                                       ▲
+//!                                                  kube-controller-manager and kubectl ──┘
 //! ```
 
 mod caches;
 mod garbage;
 mod gateway;
 mod http;
+mod kubelet;
+mod live;
 mod process;
 mod proxy;
 mod rbac;
 mod resources;
 
+pub(crate) use live::Activity;
 pub(crate) use rbac::Identity;
 
 use crate::error::Error;
-use crate::objects::{Objects, Refusal, items, key_of, path};
+use crate::objects::{Objects, Refusal, encode, items, key_of, path};
 use gateway::Gateway;
 use informer_core::{Key, Resource};
 use informer_runtime::Config;
 use informer_sim::__private::Rules;
 use informer_sim::HttpRequest;
+use kubelet::{Kubelet, Pass};
+use live::{ControllerManager, Versions};
 use process::Servers;
 use proxy::Proxy;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -35,25 +42,85 @@ use std::time::{Duration, Instant};
 /// How long a server may take to start or to act on a change. A start takes over a minute on an overloaded machine.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(300);
 
+const BETWEEN_POLLS: Duration = Duration::from_millis(20);
+
 pub(crate) struct Real {
     proxy: Proxy,
     pub(crate) gateway: Arc<Gateway>,
     /// What discovery returned last.
     resources: Mutex<Vec<Resource>>,
-    /// Those that fixtures have used. A namespace never goes away here.
+    /// Those that fixtures have used. Without the controller manager, a namespace never goes away.
     namespaces: Mutex<BTreeSet<String>>,
     /// How many service account tokens were issued.
     tokens: AtomicU64,
-    _servers: Servers,
+    pub(crate) kubelet: Arc<Kubelet>,
+    controller_manager: Option<ControllerManager>,
+    servers: Mutex<Servers>,
 }
 
 impl Real {
     pub(crate) fn start() -> Result<Real, Error> {
-        let (servers, gateway) = Servers::start()?;
+        let (mut servers, gateway) = Servers::start()?;
+        let controller_manager = ControllerManager::start(&mut servers)?;
         let gateway = Arc::new(gateway);
         let proxy = Proxy::start(Arc::clone(&gateway)).map_err(|error| Error::setup("the proxy", error))?;
-        let (resources, namespaces, tokens) = Default::default();
-        Ok(Real { proxy, gateway, resources, namespaces, tokens, _servers: servers })
+        Ok(Real {
+            proxy,
+            kubelet: Kubelet::new(Arc::clone(&gateway)),
+            gateway,
+            resources: Mutex::default(),
+            namespaces: Mutex::default(),
+            tokens: AtomicU64::new(0),
+            controller_manager,
+            servers: Mutex::new(servers),
+        })
+    }
+
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
+        lock(&self.servers).kubeconfig()
+    }
+
+    /// Brings the Pods up to date, and checks the controller manager once.
+    pub(crate) fn activity(&self) -> Result<Activity, Error> {
+        if self.kubelet.sync()? == Pass::Changed {
+            return Ok(Activity::Busy("run_pods keeps changing Pods".into()));
+        }
+        match &self.controller_manager {
+            Some(manager) => manager.activity(self),
+            None => Ok(Activity::AtRest(Versions::new())),
+        }
+    }
+
+    /// Waits for the garbage collector, if there is one.
+    pub(crate) fn await_collection(&self, timeout: Duration) -> Result<(), Error> {
+        self.controller_manager.as_ref().map_or(Ok(()), |manager| manager.await_collection(self, timeout))
+    }
+
+    /// Makes sure that the garbage collector, if there is one, knows each CRD.
+    fn discover_definitions(&self) -> Result<(), Error> {
+        self.controller_manager.as_ref().map_or(Ok(()), |manager| manager.discover_definitions(self))
+    }
+
+    fn create_namespace(&self, name: &str) -> Result<(), Error> {
+        let body = json!({"metadata": {"name": name}}).to_string();
+        match self.gateway.call(HttpRequest::new("POST", "/api/v1/namespaces").body(body)) {
+            Ok(_) | Err(Refusal { code: 409, .. }) => Ok(()),
+            Err(refusal) => Err(Error::Setup(refusal.message)),
+        }
+    }
+
+    /// Creates a namespace if need be, and waits for its ServiceAccount `default`, without which Pods are rejected.
+    fn prepare_live_namespace(&self, name: &str) -> Result<(), Error> {
+        let path = format!("/api/v1/namespaces/{}", encode(name));
+        poll(&format!("the namespace {name} has its ServiceAccount"), || {
+            if self.gateway.get(&format!("{path}/serviceaccounts/default"))?.is_some() {
+                return Ok(Some(()));
+            }
+            match self.gateway.get(&path)? {
+                Some(namespace) => Ok((namespace["status"]["phase"] == "Terminating").then_some(())),
+                None => self.create_namespace(name).map(|()| None),
+            }
+        })
     }
 
     pub(crate) fn config(&self, identity: Option<&Identity>) -> Config {
@@ -94,8 +161,14 @@ impl Objects for &Real {
     fn read_all(&mut self, resource: &Resource) -> Result<Vec<Value>, Error> {
         let list = self.gateway.get(&resource.path(None))?;
         let list = list.ok_or_else(|| crate::objects::not_served(&resource.to_string()))?;
-        let is_own =
-            |it: &Value| items(it, "/metadata/managedFields").iter().any(|it| it["manager"] == "kube-apiserver");
+        let is_own = |object: &Value| match items(object, "/metadata/managedFields") {
+            [] => {
+                self.controller_manager.is_some()
+                    && resource.to_string() == "serviceaccounts"
+                    && object["metadata"]["name"] == "default"
+            }
+            managers => managers.iter().any(|it| it["manager"] == "kube-apiserver"),
+        };
         let mut objects = items(&list, "/items").to_vec();
         objects.retain(|object| !(resource.namespaced && is_own(object)));
         objects.sort_by_cached_key(key_of);
@@ -115,19 +188,20 @@ impl Objects for &Real {
     }
 
     fn prepare_namespace(&mut self, name: &str) -> Result<(), Error> {
+        if self.controller_manager.is_some() {
+            return self.prepare_live_namespace(name);
+        }
         let mut known = lock(&self.namespaces);
         if !known.contains(name) {
-            let body = json!({"metadata": {"name": name}}).to_string();
-            match self.gateway.call(HttpRequest::new("POST", "/api/v1/namespaces").body(body)) {
-                Err(refusal) if refusal.code != 409 => return Err(Error::Setup(refusal.message)),
-                Ok(_) | Err(_) => known.insert(name.into()),
-            };
+            self.create_namespace(name)?;
+            known.insert(name.into());
         }
         Ok(())
     }
 
     fn await_effects(&mut self) -> Result<(), Error> {
         self.await_definitions()?;
+        self.discover_definitions()?;
         self.await_rbac()
     }
 }
@@ -150,7 +224,7 @@ fn poll<T>(what: &str, mut check: impl FnMut() -> Result<Option<T>, Error>) -> R
         match check()? {
             Some(value) => return Ok(value),
             None if since.elapsed() >= SERVER_TIMEOUT => return Err(Error::Timeout(format!("waiting until {what}"))),
-            None => std::thread::sleep(Duration::from_millis(20)),
+            None => std::thread::sleep(BETWEEN_POLLS),
         }
     }
 }

@@ -1,11 +1,13 @@
 //! What `informer-testkit` does only on a real server. The tests that run on both servers are in the examples crate.
 
+#[path = "testkit/live.rs"]
+mod live;
 #[path = "testkit/process.rs"]
 mod process;
 
 use informer_blocking::prelude::*;
 use informer_blocking::{DeleteOptions, PropagationPolicy};
-use informer_testkit::{Cluster, Fault};
+use informer_testkit::{Cluster, Fault, PodState};
 use serde_json::json;
 use std::fmt::Debug;
 use std::io::{Read, Write};
@@ -30,6 +32,13 @@ fn the_simulator_refuses_to_check_rbac() {
     let cluster = Cluster::simulated().unwrap();
     cluster.apply(RBAC).unwrap();
     assert_fails(cluster.as_service_account("app-operator"), "the simulator has no RBAC");
+}
+
+#[test]
+fn run_pods_and_kubeconfig_need_a_real_server() {
+    let cluster = Cluster::simulated().unwrap();
+    assert_fails(cluster.run_pods(|_| PodState::Ready), "Cluster::run_pods needs a real server");
+    assert_fails(cluster.kubeconfig(), "Cluster::kubeconfig needs a real server");
 }
 
 #[test]
@@ -127,6 +136,38 @@ fn deletions_that_need_garbage_collection_fail() {
 
     let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| cluster.server(|_| ()))).unwrap_err();
     assert!(panic.downcast_ref::<&str>().unwrap().contains("Cluster::server needs the simulator"));
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn delete_accepts_a_finalizer_that_deletes_the_dependent_meanwhile() {
+    const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
+    let cluster = Cluster::real().unwrap();
+    let client = Client::connect(cluster.config()).unwrap();
+    let maps = client.api_of::<DynamicObject>(MAPS);
+    let secrets = client.api_of::<DynamicObject>(SECRETS);
+    // `delete` lists the ConfigMaps, then these, then the Secrets, which leaves time for the cleanup in between.
+    for kind in ["Endpoints", "LimitRange", "ResourceQuota"] {
+        cluster.apply(&format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: filler}}}}")).unwrap();
+    }
+    let key = Key::new("default", "a");
+    for _ in 0..25 {
+        cluster
+            .apply("{apiVersion: v1, kind: Secret, metadata: {name: a, finalizers: [example.com/cleanup]}}")
+            .unwrap();
+        let uid = cluster.get("secrets", "a").unwrap().unwrap()["metadata"]["uid"].take();
+        let owners = json!([{"apiVersion": "v1", "kind": "Secret", "name": "a", "uid": uid}]);
+        cluster.apply(&map("a", json!({"ownerReferences": owners}))).unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while cluster.get("secrets", "a").unwrap().unwrap()["metadata"]["deletionTimestamp"].is_null() {}
+                _ = maps.delete(&key, DeleteOptions::default()).unwrap();
+                secrets.merge_patch(&key, &json!({"metadata": {"finalizers": null}})).unwrap();
+            });
+            cluster.delete("secrets", "a").unwrap();
+        });
+        assert_eq!(cluster.get("secrets", "a").unwrap(), None);
+    }
 }
 
 #[test]

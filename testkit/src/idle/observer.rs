@@ -2,7 +2,7 @@
 
 use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
-use crate::real::Real;
+use crate::real::{Activity, Real};
 use crate::state::{self, State};
 use informer_core::Resource;
 use informer_runtime::factory::FactoryCore;
@@ -39,6 +39,14 @@ impl<'a> Observer<'a> {
         match self {
             Observer::Simulated { cluster, .. } => Some(cluster.server(|server| server.version())),
             Observer::Real { real, .. } => real.gateway.activity(),
+        }
+    }
+
+    /// What the cluster's own controllers are doing. `None` on the simulator, which collects garbage as part of each write.
+    pub(super) fn activity(&self) -> Result<Option<Activity>, Error> {
+        match self {
+            Observer::Simulated { .. } => Ok(None),
+            Observer::Real { real, .. } => real.activity().map(Some),
         }
     }
 

@@ -1,15 +1,19 @@
-//! Finds deletions that only kube-controller-manager would finish.
+//! Finds deletions that would need kube-controller-manager, on a server that has none.
 
 use super::Real;
 use super::gateway::METADATA_LIST;
 use crate::error::Error;
-use crate::objects::{items, key_of, text};
+use crate::objects::{items, key_of, path, text};
+use informer_core::Resource;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 impl Real {
     /// Fails once for each object that waits for the garbage collector or the namespace controller.
     pub(crate) fn check_garbage(&self) -> Result<(), Error> {
+        if self.controller_manager.is_some() {
+            return Ok(());
+        }
         // Taken before the lists, so that an owner that is missing from them is really gone.
         let deleted = self.gateway.record().deleted.clone();
         if deleted.values().all(|(_, metadata)| text(metadata, "/name").starts_with(super::rbac::MARKER)) {
@@ -39,6 +43,7 @@ impl Real {
                 waits.then_some("stays, because it was deleted with foreground or orphan propagation")
             };
             if let Some(cause) = cause
+                && self.is_unchanged(resource, object)?
                 && self.gateway.record().reported.insert(text(object, "/metadata/uid").into())
             {
                 stuck.push(format!("{resource} {} {cause}", key_of(object)));
@@ -47,7 +52,16 @@ impl Real {
         let Some(first) = stuck.first() else { return Ok(()) };
         let others = if stuck.len() > 1 { format!(" (and {} more)", stuck.len() - 1) } else { String::new() };
         Err(Error::Setup(format!(
-            "{first}{others}: a real test server has no garbage collection; use Cluster::simulated() for this test"
+            "{first}{others}: a real test server has no garbage collection; use Cluster::simulated() for this test, \
+             or add kube-controller-manager to KUBEBUILDER_ASSETS"
         )))
+    }
+
+    /// Reads a listed object again. The lists are from different moments: after a dependent was listed, a finalizer may have
+    /// deleted or released it, and then let its owner go.
+    fn is_unchanged(&self, resource: &Resource, listed: &Value) -> Result<bool, Error> {
+        let Some(current) = self.gateway.get(&path(resource, &key_of(listed)))? else { return Ok(false) };
+        let fields = ["uid", "ownerReferences", "deletionTimestamp"];
+        Ok(fields.iter().all(|field| current["metadata"][field] == listed["metadata"][field]))
     }
 }

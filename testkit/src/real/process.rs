@@ -1,4 +1,4 @@
-//! [`Servers`]: starts etcd and kube-apiserver, and makes sure that they end with this process.
+//! [`Servers`]: starts the programs of a real cluster, and makes sure that they end with this process.
 //!
 //! Destructors do not run when a process aborts or is killed. So the servers join the process group of a watchdog: a shell
 //! that reads a pipe, which the kernel closes when this process ends. Signals to the test's own group do not reach it.
@@ -11,6 +11,7 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use informer_runtime::Config;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair};
+use serde_json::json;
 use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -21,7 +22,7 @@ use std::process::{Child, Command, Stdio};
 
 const WATCHDOG: &str = r#"read -r line; command -p rm -rf -- "$1"; kill -s KILL 0"#;
 
-/// Another process can take the chosen port before kube-apiserver binds it.
+/// Another process can take the chosen port before a server binds it.
 const MAX_STARTS: usize = 5;
 
 /// etcd has no authentication, so it listens on Unix sockets in the private folder. It wants a port in their names.
@@ -29,19 +30,24 @@ const ETCD_FLAGS: &str = "--data-dir=data --unsafe-no-fsync \
     --listen-client-urls=unix://client:0 --advertise-client-urls=unix://client:0 --listen-peer-urls=unix://peer:0 \
     --initial-advertise-peer-urls=unix://peer:0 --initial-cluster=default=unix://peer:0";
 
-/// The server makes its own certificate in `--cert-dir`. The two disabled plugins rely on a controller manager: one rejects
-/// Pods until their ServiceAccount exists, and the other adds a finalizer to volumes and claims.
+/// The server makes its own certificate in `--cert-dir`. With aggregator routing, it calls a webhook or an APIService at the
+/// endpoints of its Service, and so fails if there are none. Otherwise it would dial the cluster IP on this machine's network.
 const APISERVER_FLAGS: &str = "--etcd-servers=unix://client:0 --cert-dir=. --bind-address=127.0.0.1 \
     --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --token-auth-file=tokens.csv --authorization-mode=RBAC \
     --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=accounts.pub \
     --service-account-signing-key-file=accounts.key --service-cluster-ip-range=10.96.0.0/16 --allow-privileged=true \
-    --disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection --profiling=false";
+    --enable-aggregator-routing=true --profiling=false";
+
+/// These plugins rely on a controller manager: one rejects Pods until their ServiceAccount exists, and the other adds a
+/// finalizer to volumes and claims.
+const WITHOUT_CONTROLLER_MANAGER: &str = "--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection";
 
 /// The DER of a `SubjectPublicKeyInfo` for P-256, up to the point itself.
 const P256_PUBLIC_KEY_PREFIX: &[u8] =
     b"\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00";
 
 pub(super) struct Servers {
+    assets: PathBuf,
     folder: PathBuf,
     watchdog: Child,
     running: Vec<(&'static str, Child)>,
@@ -54,16 +60,52 @@ impl Servers {
         loop {
             starts += 1;
             let mut servers =
-                Servers::new().map_err(|error| Error::setup("cannot prepare a temporary folder", error))?;
-            match servers.launch(&assets) {
+                Servers::new(&assets).map_err(|error| Error::setup("cannot prepare a temporary folder", error))?;
+            match servers.launch() {
                 Ok(gateway) => return Ok((servers, gateway)),
-                Err(_) if starts < MAX_STARTS && servers.log("kube-apiserver").contains("address already in use") => {}
+                Err(_) if starts < MAX_STARTS && servers.has_lost_port("kube-apiserver") => {}
                 Err(error) => return Err(error),
             }
         }
     }
 
-    fn new() -> io::Result<Servers> {
+    pub(super) fn has_controller_manager(&self) -> bool {
+        self.assets.join("kube-controller-manager").is_file()
+    }
+
+    /// The administrator's kubeconfig file.
+    pub(super) fn kubeconfig(&self) -> PathBuf {
+        self.folder.join("kubeconfig")
+    }
+
+    /// Starts a program that serves HTTPS with kube-apiserver's certificate, after ending it if it runs.
+    pub(super) fn restart(
+        &mut self,
+        name: &'static str,
+        flags: &str,
+        is_ready: impl Fn(&Upstream) -> bool,
+    ) -> Result<Upstream, Error> {
+        let mut starts = 0;
+        loop {
+            starts += 1;
+            self.stop(name);
+            let address = free_address()?;
+            self.spawn(name, &format!("{flags} --secure-port={}", address.port()))?;
+            match self.wait_for(name, |folder| upstream(folder, address).filter(&is_ready)) {
+                Err(_) if starts < MAX_STARTS && self.has_lost_port(name) => {}
+                result => return result,
+            }
+        }
+    }
+
+    fn stop(&mut self, name: &str) {
+        for (_, mut child) in self.running.extract_if(.., |(running, _)| *running == name) {
+            _ = child.kill();
+            _ = child.wait();
+        }
+    }
+
+    fn new(assets: &Path) -> io::Result<Servers> {
         let folder = std::path::absolute(std::env::temp_dir().join(format!("informer-testkit-{}", random()?)))?;
         let (mut shell, mut builder) = (Command::new("/bin/sh"), DirBuilder::new());
         shell.args(["-c", WATCHDOG, "informer-testkit-watchdog"]).arg(&folder);
@@ -73,19 +115,35 @@ impl Servers {
         builder.mode(0o700);
         let watchdog = shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let watchdog = watchdog.map_err(|error| io::Error::other(format!("cannot run /bin/sh: {error}")))?;
-        let servers = Servers { folder, watchdog, running: Vec::new() };
+        let servers = Servers { assets: assets.into(), folder, watchdog, running: Vec::new() };
         builder.create(&servers.folder)?;
         Ok(servers)
     }
 
-    fn launch(&mut self, assets: &Path) -> Result<Gateway, Error> {
+    fn launch(&mut self) -> Result<Gateway, Error> {
         let token = self.write_credentials().map_err(|error| Error::setup("cannot write the credentials", error))?;
-        self.spawn(assets, "etcd", ETCD_FLAGS)?;
+        self.spawn("etcd", ETCD_FLAGS)?;
         self.wait_for("etcd", |folder| folder.join("client:0").exists().then_some(()))?;
-        let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
-        let address = address.map_err(|error| Error::setup("no port is free", error))?;
-        self.spawn(assets, "kube-apiserver", &format!("{APISERVER_FLAGS} --secure-port={}", address.port()))?;
-        self.wait_for("kube-apiserver", |folder| connect(folder, address, &token))
+        let address = free_address()?;
+        let admission = if self.has_controller_manager() { "" } else { WITHOUT_CONTROLLER_MANAGER };
+        self.spawn("kube-apiserver", &format!("{APISERVER_FLAGS} {admission} --secure-port={}", address.port()))?;
+        let gateway = self.wait_for("kube-apiserver", |folder| connect(folder, address, &token))?;
+        self.write_kubeconfig(address, &token).map_err(|error| Error::setup("cannot write the kubeconfig", error))?;
+        Ok(gateway)
+    }
+
+    fn write_kubeconfig(&self, address: SocketAddr, token: &str) -> io::Result<()> {
+        let authority = BASE64_STANDARD.encode(fs::read(self.folder.join("apiserver.crt"))?);
+        let cluster = json!({"server": format!("https://{address}"), "certificate-authority-data": authority});
+        let kubeconfig = json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": [{"name": "testkit", "cluster": cluster}],
+            "users": [{"name": "admin", "user": {"token": token}}],
+            "contexts": [{"name": "testkit", "context": {"cluster": "testkit", "user": "admin", "namespace": "default"}}],
+            "current-context": "testkit",
+        });
+        fs::write(self.kubeconfig(), kubeconfig.to_string())
     }
 
     /// Returns the administrator's token.
@@ -104,14 +162,15 @@ impl Servers {
         Ok(token)
     }
 
-    fn spawn(&mut self, assets: &Path, name: &'static str, flags: &str) -> Result<(), Error> {
-        let mut command = Command::new(assets.join(name));
+    fn spawn(&mut self, name: &'static str, flags: &str) -> Result<(), Error> {
+        let program = self.assets.join(name);
+        let mut command = Command::new(&program);
         command.args(flags.split_whitespace()).current_dir(&self.folder).stdin(Stdio::null());
         #[cfg(unix)]
         command.process_group(self.watchdog.id().cast_signed());
         let log = File::create(self.folder.join(format!("{name}.log")));
         let child = log.and_then(|log| command.stdout(log.try_clone()?).stderr(log).spawn());
-        self.running.push((name, child.map_err(|error| Error::setup(assets.join(name).display(), error))?));
+        self.running.push((name, child.map_err(|error| Error::setup(program.display(), error))?));
         Ok(())
     }
 
@@ -129,8 +188,12 @@ impl Servers {
         result.map_err(|error| Error::Setup(format!("{error}; its log ends with: {}", self.log(culprit))))
     }
 
+    fn has_lost_port(&self, name: &str) -> bool {
+        self.log(name).contains("address already in use")
+    }
+
     /// The last lines of a server's log.
-    fn log(&self, name: &str) -> String {
+    pub(super) fn log(&self, name: &str) -> String {
         let log = fs::read(self.folder.join(format!("{name}.log"))).unwrap_or_default();
         let log = String::from_utf8_lossy(&log[log.len().saturating_sub(2_000)..]);
         log.lines().collect::<Vec<_>>().join(" | ")
@@ -161,11 +224,21 @@ fn assets() -> Result<PathBuf, Error> {
     }
 }
 
-/// Returns a gateway once the server is ready. It trusts only the certificate in our own folder.
-fn connect(folder: &Path, address: SocketAddr, token: &str) -> Option<Gateway> {
+fn free_address() -> Result<SocketAddr, Error> {
+    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
+    address.map_err(|error| Error::setup("no port is free", error))
+}
+
+/// Trusts only the certificate in our own folder. `None` until kube-apiserver has written it.
+fn upstream(folder: &Path, address: SocketAddr) -> Option<Upstream> {
     let config = Config::from_url(&format!("https://{address}")).ok()?;
     let tls = config.with_ca(fs::read(folder.join("apiserver.crt")).ok()?).tls_config().ok()??;
-    let gateway = Gateway::new(Upstream::new(address, tls), token.into());
+    Some(Upstream::new(address, tls))
+}
+
+/// Returns a gateway once the server is ready.
+fn connect(folder: &Path, address: SocketAddr, token: &str) -> Option<Gateway> {
+    let gateway = Gateway::new(upstream(folder, address)?, token.into());
     // The server reports ready before it has created these.
     let paths = ["/readyz", "/api/v1/namespaces/default", "/api/v1/namespaces/default/services/kubernetes"];
     paths.iter().all(|path| matches!(gateway.get(path), Ok(Some(_)))).then_some(gateway)

@@ -9,20 +9,25 @@ use serde_json::Value;
 
 impl Real {
     pub(super) fn find_resource(&self, is_wanted: &dyn Fn(&Resource) -> bool) -> Result<Option<Resource>, Error> {
-        let find = || lock(&self.resources).iter().find(|it| is_wanted(it)).cloned();
-        if let Some(resource) = find() {
-            return Ok(Some(resource));
+        if let Some(resource) = lock(&self.resources).iter().find(|it| is_wanted(it)) {
+            return Ok(Some(resource.clone()));
         }
         // A client may have created the CRD.
         self.await_definitions()?;
+        Ok(self.discover_all()?.into_iter().find(is_wanted))
+    }
+
+    /// The resources that are served now, in each of their versions.
+    pub(super) fn discover_all(&self) -> Result<Vec<Resource>, Error> {
         let groups = self.gateway.get("/apis")?.unwrap_or_default();
         // The server lists built-in groups first, and each group's preferred version first.
         let versions = items(&groups, "/groups").iter().flat_map(|group| {
             items(group, "/versions").iter().map(|version| (text(group, "/name"), text(version, "/version")))
         });
         let all = [("", "v1")].into_iter().chain(versions).flat_map(|(group, version)| self.discover(group, version));
-        *lock(&self.resources) = all.collect();
-        Ok(find())
+        let all: Vec<Resource> = all.collect();
+        lock(&self.resources).clone_from(&all);
+        Ok(all)
     }
 
     /// Empty if the group is not available, like that of an APIService without a backend.

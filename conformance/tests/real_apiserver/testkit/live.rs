@@ -1,6 +1,7 @@
 //! The test kit with kube-controller-manager. A cluster takes seconds to start, so each test checks several things.
 
 use super::{MAPS, assert_fails, map};
+use crate::harness::eventually;
 use informer_blocking::prelude::*;
 use informer_blocking::{DeleteOptions, PropagationPolicy};
 use informer_testkit::{Cluster, Fault, PodState};
@@ -237,6 +238,39 @@ fn workloads_follow_the_rule_of_run_pods() {
     cluster.run_pods(|_| panic!("a bad rule")).unwrap();
     live.apply(&bound);
     assert_fails(cluster.wait_idle(&live.factory), "the rule of run_pods panicked: a bad rule");
+}
+
+#[test]
+#[ignore = "needs kube-controller-manager"]
+fn wait_ends_although_a_webhook_without_endpoints_blocks_a_rollout() {
+    let live = Live::start();
+    // The Service is headless, so that there is no address to dial however the server routes.
+    let webhook = "
+{apiVersion: v1, kind: Service, metadata: {name: hook}, spec: {clusterIP: None, ports: [{port: 443}]}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: hook}
+webhooks:
+- name: hook.example.com
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  clientConfig: {service: {namespace: default, name: hook}}
+  rules: [{apiGroups: [apps], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [replicasets]}]";
+    live.cluster.apply(webhook).unwrap();
+    let mut probe = workload("ReplicaSet", "probe", "v1");
+    probe["spec"]["replicas"] = 0.into();
+    eventually("the webhook is in effect", || {
+        probe["spec"]["minReadySeconds"] = (probe["spec"]["minReadySeconds"].as_u64().unwrap_or(0) + 1).into();
+        match live.cluster.apply(&probe.to_string()) {
+            Err(error) if error.to_string().contains("no endpoints available for service") => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    });
+
+    live.apply(&workload("Deployment", "web", "v1"));
+    live.settle();
+    assert_eq!(live.get("deployments", "web")["status"]["conditions"][0]["reason"], "ReplicaSetCreateError");
 }
 
 #[test]

@@ -148,12 +148,15 @@ pub(super) fn has_condition(object: &Value, kind: &str) -> bool {
 
 /// Null if the resource is gone or cannot be listed.
 fn list(real: &Real, resource: &Resource, accept: &str) -> Result<Value, Error> {
-    let path = resource.path(None);
+    // With a limit, the server reads etcd if the resource's watch cache is not ready, instead of responding with 429.
+    let path = format!("{}?limit={}", resource.path(None), i32::MAX);
     poll(&format!("{resource} can be listed"), || {
         match real.gateway.call(HttpRequest::get(&path).header("accept", accept)) {
             Ok(list) => Ok(Some(list)),
             Err(Refusal { code: 404 | 405, .. }) => Ok(Some(Value::Null)),
-            // The resource's watch cache is starting or lags.
+            // A conversion webhook or an aggregated server is down, so the garbage collector cannot read it either.
+            Err(Refusal { code: 500 | 503, .. }) if resource.group.contains('.') => Ok(Some(Value::Null)),
+            // The resource's watch cache lags.
             Err(Refusal { code: 429 | 504, .. }) => Ok(None),
             Err(refusal) => Err(Error::setup(&path, refusal.message)),
         }

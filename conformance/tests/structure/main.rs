@@ -2,5 +2,6 @@
 
 mod layers;
 mod messages;
+mod released_0d60a83;
 mod released_exports;
 mod released_paths;

@@ -3,4 +3,5 @@
 mod controller;
 mod fence;
 mod own_writes;
+mod released_paths;
 mod support;

@@ -55,6 +55,7 @@ pub mod listener;
 pub mod lister;
 pub mod object;
 pub mod queue;
+mod redact;
 pub mod reflector;
 pub mod rng;
 pub mod selector;

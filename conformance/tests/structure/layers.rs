@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const CORE: &str = "time rng escape object guard event selector queue wire store decode reflector fifo listener lister informer \
+const CORE: &str = "time rng escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
     controller credentials leader sharding __private compat";
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
     controller testing leader sharding manager executor __private wrappers exports prelude compat";

@@ -94,14 +94,22 @@ impl ReconcileError {
 /// The most sources of an error that are told: an error that is its own source must not hang us.
 const SOURCES: usize = 16;
 
+/// The text of an error. That of a `serde_json` error loses the values that it quotes, which may be a Secret's.
+fn describe(error: &(dyn Error + 'static)) -> String {
+    match error.downcast_ref::<serde_json::Error>() {
+        Some(error) => crate::redact::describe_json_error(error),
+        None => error.to_string(),
+    }
+}
+
 impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for ReconcileError {
     fn from(error: E) -> Self {
         let error = error.into();
-        let mut message = error.to_string();
+        let mut message = describe(&*error);
         let mut source = error.source();
         for _ in 0..SOURCES {
             let Some(cause) = source else { break };
-            let cause_text = cause.to_string();
+            let cause_text = describe(cause);
             if !message.contains(&cause_text) {
                 message.push_str(": ");
                 message.push_str(&cause_text);

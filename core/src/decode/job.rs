@@ -349,7 +349,7 @@ mod tests {
     fn a_bad_item_is_put_aside_with_key_version_and_reason() {
         let seen = decode::<Sized>(ItemKind::Listed, &[&item("1"), &item("\"big\""), &item("-1"), &item("2")]);
         assert_eq!((seen[0].as_str(), seen[3].as_str()), ("n/a@7", "n/a@7"));
-        for (bad, why) in [(&seen[1], "invalid type: string \"big\", expected u32"), (&seen[2], "invalid value")] {
+        for (bad, why) in [(&seen[1], "invalid type: string, expected u32"), (&seen[2], "invalid value")] {
             assert!(bad.starts_with("n/a at version 7 cannot be used: ") && bad.contains(why), "{bad}");
         }
     }
@@ -370,7 +370,7 @@ mod tests {
             ),
             (
                 r#"{"metadata":{"name":"a","resourceVersion":7}}"#,
-                "a cannot be used: metadata.resourceVersion: invalid type: integer `7`",
+                "a cannot be used: metadata.resourceVersion: invalid type: integer",
             ),
             (
                 r#"{"metadata":{"name":5,"resourceVersion":"7"}}"#,
@@ -450,9 +450,10 @@ mod tests {
 
     #[test]
     fn a_reason_is_short_and_on_one_line_whatever_the_object_is() {
-        let json = item(&format!("{:?}", "x".repeat(1 << 20)));
+        let labels = format!(r#""labels":{{"{}":1}},"name""#, "x".repeat(1 << 20));
+        let json = item("1").replace(r#""name""#, &labels);
         let seen = decode::<Sized>(ItemKind::Listed, &[&json]);
-        assert!(seen[0].contains("\"xxx") && seen[0].len() < 1024 + 100, "{} bytes", seen[0].len());
+        assert!(seen[0].contains("labels.xxx") && seen[0].len() < 1024 + 100, "{} bytes", seen[0].len());
 
         let kind =
             format!(r#"{{"kind":"a\n{}","metadata":{{"name":"x\ny\u001b","resourceVersion":"7"}}}}"#, "k".repeat(999));

@@ -110,7 +110,7 @@ impl DynamicObject {
 impl<'de> Deserialize<'de> for DynamicObject {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let json = Box::<RawValue>::deserialize(deserializer)?;
-        let header: Header = serde_json::from_str(json.get()).map_err(serde::de::Error::custom)?;
+        let header: Header = super::json::from_str(json.get()).map_err(serde::de::Error::custom)?;
         Ok(DynamicObject {
             api_version: header.api_version,
             kind: header.kind,

@@ -3,9 +3,9 @@
 use super::DecodeError;
 use super::json_path::Path;
 use super::presized::{Document, Presized};
+use crate::redact::redact_json_error;
 use alloc::borrow::Cow;
-use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use serde::de::DeserializeOwned;
 
 /// Replaces each byte that is not valid UTF-8 with U+FFFD, as Go's JSON decoder does. `String::from_utf8_lossy` differs: it
@@ -22,6 +22,11 @@ pub(crate) fn repair_utf8(bytes: &[u8]) -> Cow<'_, str> {
     Cow::Owned(text)
 }
 
+/// Deserializes a response or an object. An error names the field, and has none of the input's values.
+pub fn decode_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, DecodeError> {
+    from_str(&repair_utf8(json))
+}
+
 /// Deserializes `json`. An error starts with the path of the field, as in `spec.ports[1].addr: invalid IP address syntax`.
 pub(super) fn from_str<T: DeserializeOwned>(json: &str) -> Result<T, DecodeError> {
     let (document, mut parser) = (Document { json, path: Path::default() }, serde_json::Deserializer::from_str(json));
@@ -32,10 +37,9 @@ pub(super) fn from_str<T: DeserializeOwned>(json: &str) -> Result<T, DecodeError
 
 #[cold]
 fn locate(document: &Document<'_>, error: &serde_json::Error) -> DecodeError {
-    let message = error.to_string();
-    let position = format!(" at line {} column {}", error.line(), error.column());
-    let message = message.strip_suffix(&position).unwrap_or(&message);
-    match document.path.describe(document.json).as_str() {
+    let place = document.path.locate(document.json);
+    let message = redact_json_error(error, &place.value);
+    match place.path.as_str() {
         "" => DecodeError::new(message),
         path => DecodeError::new(format_args!("{}: {message}", path.escape_debug())),
     }
@@ -45,6 +49,8 @@ fn locate(document: &Document<'_>, error: &serde_json::Error) -> DecodeError {
 mod tests {
     use super::*;
     use alloc::collections::BTreeMap;
+    use alloc::format;
+    use alloc::string::ToString;
     use alloc::vec::Vec;
     use core::net::IpAddr;
 
@@ -59,7 +65,7 @@ mod tests {
             (r#"{"ports":[{"addr":"::1"},{"addr":"x"}]}"#, "ports[1].addr: invalid IP address syntax"),
             (r#"{"ports":[{}]}"#, "ports[0]: missing field `addr`"),
             (r#"{"a\n":[{}]}"#, "a\\n[0]: missing field `addr`"),
-            ("7", "invalid type: integer `7`, expected a map"),
+            ("7", "invalid type: integer, expected a map"),
             ("{} x", "trailing characters at line 1 column 4"),
         ] {
             assert_eq!(from_str::<BTreeMap<String, Vec<Port>>>(json).unwrap_err().to_string(), expected);

@@ -7,7 +7,8 @@ use alloc::format;
 use alloc::string::String;
 use core::cell::Cell;
 use core::fmt;
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::Value;
 
 /// Longer paths are cut off.
 const MAX_DEPTH: usize = 32;
@@ -37,25 +38,38 @@ impl Path {
         self.len.set(depth);
     }
 
-    /// The path as in `spec.ports[1].addr`. It is empty for the whole document.
-    pub(super) fn describe(&self, json: &str) -> String {
-        let (mut text, counts) = (String::new(), &self.counts[..self.len.get().min(MAX_DEPTH)]);
+    /// Looks the path up in the document.
+    pub(super) fn locate(&self, json: &str) -> Place {
+        let mut place = Place::default();
+        let counts = &self.counts[..self.len.get().min(MAX_DEPTH)];
         // This stops in the middle of the document, which serde_json reports as an error.
-        _ = Follow { counts, text: &mut text }.deserialize(&mut serde_json::Deserializer::from_str(json));
-        text
+        _ = Follow { counts, place: &mut place }.deserialize(&mut serde_json::Deserializer::from_str(json));
+        place
     }
+}
+
+#[derive(Default)]
+pub(super) struct Place {
+    /// As in `spec.ports[1].addr`. It is empty for the whole document.
+    pub(super) path: String,
+    /// Null if it is malformed.
+    pub(super) value: Value,
 }
 
 struct Follow<'a> {
     counts: &'a [Cell<usize>],
-    text: &'a mut String,
+    place: &'a mut Place,
 }
 
 impl<'de> DeserializeSeed<'de> for Follow<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        if self.counts.is_empty() { Ok(()) } else { deserializer.deserialize_any(self) }
+        if !self.counts.is_empty() {
+            return deserializer.deserialize_any(self);
+        }
+        self.place.value = Value::deserialize(deserializer)?;
+        Ok(())
     }
 }
 
@@ -71,7 +85,7 @@ impl<'de> Visitor<'de> for Follow<'_> {
         for _ in 0..index {
             array.next_element::<IgnoredAny>()?;
         }
-        self.text.push_str(&format!("[{index}]"));
+        self.place.path.push_str(&format!("[{index}]"));
         array.next_element_seed(Follow { counts: &self.counts[1..], ..self }).map(drop)
     }
 
@@ -80,7 +94,7 @@ impl<'de> Visitor<'de> for Follow<'_> {
             object.next_entry::<IgnoredAny, IgnoredAny>()?;
         }
         let Some(key) = object.next_key::<String>()? else { return Ok(()) };
-        self.text.extend([if self.text.is_empty() { "" } else { "." }, &key]);
+        self.place.path.extend([if self.place.path.is_empty() { "" } else { "." }, &key]);
         object.next_value_seed(Follow { counts: &self.counts[1..], ..self })
     }
 }

@@ -42,7 +42,7 @@ mod from_value;
 mod identity;
 #[cfg(feature = "k8s-openapi")]
 mod interop;
-mod json;
+pub(crate) mod json;
 mod json_path;
 mod meta;
 mod metadata;
@@ -186,12 +186,12 @@ impl<T: Object> AsObject for Obj<T> {
     }
 }
 
-/// Why an object could not be decoded.
+/// Why an object could not be decoded. This library's messages name the field and what was expected, but not the value.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DecodeError(String);
 
 impl DecodeError {
-    /// An error with the message `reason`, for your own `decode` or transform.
+    /// An error with the message `reason`, for your own `decode` or transform. It is logged as it is.
     pub fn new(reason: impl fmt::Display) -> Self {
         DecodeError(reason.to_string())
     }
@@ -208,9 +208,9 @@ crate::debug_is_display!(DecodeError);
 impl core::error::Error for DecodeError {}
 
 impl From<serde_json::Error> for DecodeError {
-    /// Its text, for `?` in a `decode` or an encoder of your own.
+    /// Its text without the values that it quotes, for `?` in a `decode` or an encoder of your own.
     fn from(error: serde_json::Error) -> Self {
-        DecodeError::new(error)
+        DecodeError(crate::redact::describe_json_error(&error))
     }
 }
 

@@ -200,7 +200,7 @@ pub struct BadItem {
 
 impl BadItem {
     pub(crate) fn new(key: Option<Key>, version: Version, reason: impl fmt::Display) -> Self {
-        // Decoders quote text from the server, such as the name of an unknown variant.
+        // A reason can contain text from the server, such as the key of a map.
         let text = reason.to_string();
         let mut reason = String::new();
         for character in text.chars().take(REASON_BYTES + 1) {

@@ -3,15 +3,23 @@
 use crate::escape::Escaped;
 use alloc::string::String;
 use core::fmt::Write;
+use memchr::memmem;
 
 /// Bytes of a foreign body that an error quotes: a line of text, not a page of HTML (B022).
 pub(crate) const EXCERPT_BYTES: usize = 200;
+
+/// An excerpt ends after one of these, because the contents of an object follow. The last one starts a protobuf body.
+const BEFORE_CONTENTS: [&str; 6] =
+    ["\"data\"", "\"stringData\"", "\"binaryData\"", "\"spec\"", "\"annotations\"", "k8s\0"];
 
 /// The first [`EXCERPT_BYTES`] bytes of `body`, on one line: control characters escaped, invalid UTF-8 replaced, `…`
 /// at the end if something was cut off.
 pub(crate) fn excerpt(body: &[u8]) -> String {
     let body = body.trim_ascii();
     let head = &body[..body.len().min(EXCERPT_BYTES)];
+    let contents =
+        BEFORE_CONTENTS.iter().filter_map(|mark| Some(memmem::find(head, mark.as_bytes())? + mark.len())).min();
+    let head = &head[..contents.unwrap_or(head.len())];
     let is_cut = head.len() < body.len();
     let mut text = String::with_capacity(head.len() + 3);
     let mut chunks = head.utf8_chunks().peekable();

@@ -18,12 +18,19 @@
 
 use super::ApiRequest;
 use crate::error::ApiError;
+use informer_core::__private::{MessageOrigin, redact};
 use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
+use serde_json::Value;
 
 impl ApiError {
-    /// The error for a `status` received in response to `request`.
-    pub fn new(request: &ApiRequest, status: Status) -> Self {
+    /// The error for a `status` received in response to `request`. A Secret's values are removed from its message.
+    pub fn new(request: &ApiRequest, mut status: Status) -> Self {
+        status.message = if is_about_secrets(request) {
+            redact(&status.message, MessageOrigin::Secret(&secret_contents(request)))
+        } else {
+            redact(&status.message, MessageOrigin::Server)
+        };
         let advice = not_found_advice(request, &status);
         ApiError { request: request.describe(), status, name: request.name.clone(), advice }
     }
@@ -32,6 +39,27 @@ impl ApiError {
     pub fn from_response(request: &ApiRequest, code: u16, body: &[u8]) -> Self {
         ApiError::new(request, Status::from_response(code, body))
     }
+}
+
+/// Goes by the path, because a raw request has no resource.
+fn is_about_secrets(request: &ApiRequest) -> bool {
+    let path = request.target.split('?').next().unwrap_or_default();
+    path.strip_prefix("/api/v1/namespaces/").is_some_and(|rest| rest.split('/').nth(1) == Some("secrets"))
+}
+
+/// The body of a request without the members that identify the Secret, which a message should keep.
+fn secret_contents(request: &ApiRequest) -> Value {
+    let mut body = serde_json::from_slice(&request.body).unwrap_or_default();
+    match &mut body {
+        Value::Object(members) => members.retain(|name, _| matches!(name.as_str(), "data" | "stringData")),
+        Value::Array(json_patch) => {
+            for operation in json_patch {
+                *operation = operation["value"].clone();
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+    body
 }
 
 fn not_found_advice(request: &ApiRequest, status: &Status) -> Option<String> {
@@ -85,6 +113,36 @@ mod tests {
         // What is missing is the namespace, even if it is called like the new object.
         let create = ApiRequest::create(&CONFIG_MAPS, "a", &json!({"metadata": {"name": "a"}})).unwrap();
         assert!(!ApiError::from_response(&create, 404, status("a", "namespaces").as_bytes()).is_not_found());
+    }
+
+    #[test]
+    fn webhook_denial_loses_the_values_of_a_secret_only() {
+        let key = Key::new("web", "a");
+        let patch = json!({"metadata": {"name": "a"}, "data": {"password": "aHVudGVyMg=="}});
+        let message = |resource: &Resource| {
+            let request = ApiRequest::merge_patch(resource, &key, &patch).unwrap();
+            ApiError::from_response(&request, 403, b"a: hunter2 is too weak").status.message
+        };
+        assert_eq!(message(&Resource::namespaced("", "v1", "secrets", "Secret")), "a: <redacted> is too weak");
+        assert_eq!(message(&CONFIG_MAPS), "a: hunter2 is too weak");
+    }
+
+    #[test]
+    fn errors_of_encoding_and_decoding_have_no_value() {
+        struct Unserializable;
+        impl serde::Serialize for Unserializable {
+            fn serialize<S: serde::Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
+                Err(serde::ser::Error::custom("cannot encode \"hunter2\""))
+            }
+        }
+        let key = Key::new("web", "a");
+        let error = ApiRequest::merge_patch(&CONFIG_MAPS, &key, &Unserializable).unwrap_err();
+        let with_sources = informer_core::controller::ReconcileError::from(error);
+        assert!(with_sources.message().ends_with("as JSON: cannot encode <redacted>"), "{with_sources:?}");
+
+        let get = ApiRequest::get(&CONFIG_MAPS, &key).unwrap();
+        let error = get.read_json::<Vec<u8>>(200, br#"["hunter2"]"#).unwrap_err().to_string();
+        assert!(error.ends_with("[0]: invalid type: string, expected u8"), "{error}");
     }
 
     #[test]

@@ -233,6 +233,8 @@ impl ApiRequest {
     }
 
     fn unserializable(&self, error: serde_json::Error) -> Error {
+        // The source is printed too, and callers may downcast it.
+        let error: serde_json::Error = serde::ser::Error::custom(informer_core::object::DecodeError::from(error));
         Error::not_sent(self.describe(), format!("the body cannot be serialized as JSON: {error}"), Some(error.into()))
     }
 }

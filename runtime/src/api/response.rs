@@ -3,6 +3,7 @@
 use super::deletion::Deletion;
 use super::request::ApiRequest;
 use crate::error::{ApiError, Error};
+use informer_core::__private::decode_json;
 use informer_core::Object;
 use informer_core::object::DecodeError;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -45,7 +46,7 @@ impl ApiRequest {
     }
 
     pub(super) fn read_json<R: DeserializeOwned>(&self, code: u16, body: &[u8]) -> Result<R, Error> {
-        serde_json::from_slice(self.read(code, body)?).map_err(|error| self.undecodable(body, error.into()))
+        decode_json(self.read(code, body)?).map_err(|error| self.undecodable(body, error))
     }
 
     pub(super) fn read_nothing(&self, code: u16, body: &[u8]) -> Result<(), Error> {

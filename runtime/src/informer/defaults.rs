@@ -3,7 +3,6 @@
 use super::spec::{InformerSpec, require};
 use crate::guard::Quiet;
 use crate::sync::Arc;
-use informer_core::object::DecodeError;
 use informer_core::reflector::{ListStrategy, Tuning};
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::time::Duration;
@@ -178,9 +177,9 @@ impl InformerDefaults {
                 transforms.iter().map(|one| format!(" default for JSON at {:p};", Arc::as_ptr(one).cast::<()>())),
             );
             spec.codec = spec.codec.map_json(move |json| {
-                let mut object = serde_json::from_str(&String::from_utf8_lossy(json)).map_err(DecodeError::new)?;
+                let mut object = serde_json::from_str(&String::from_utf8_lossy(json))?;
                 transforms.iter().for_each(|transform| transform(&mut object));
-                serde_json::to_vec(&object).map_err(DecodeError::new)
+                Ok(serde_json::to_vec(&object)?)
             });
         }
         for transform in self.typed_transforms.iter().filter_map(|one| one.downcast_ref::<TypedTransform<T>>().cloned())

@@ -291,7 +291,8 @@ impl<T> Saved<T> {
     ) -> Result<Self, SavedError> {
         let mut lines = lines.into_iter();
         let header = lines.next().ok_or_else(|| SavedError::at(1, "the file is empty"))?;
-        let header: Header<'_> = serde_json::from_str(header).map_err(|error| SavedError::at(1, error))?;
+        let header: Header<'_> =
+            serde_json::from_str(header).map_err(|error| SavedError::at(1, DecodeError::from(error)))?;
         if header.informer_state != FORM {
             let form = header.informer_state;
             return Err(SavedError::at(1, format_args!("unsupported format version {form}, expected {FORM}")));
@@ -307,7 +308,8 @@ impl<T> Saved<T> {
         let mut objects = Vec::new();
         for (at, line) in lines.enumerate() {
             let at = at + 2;
-            let read: Read<'_> = serde_json::from_str(line).map_err(|error| SavedError::at(at, error))?;
+            let read: Read<'_> =
+                serde_json::from_str(line).map_err(|error| SavedError::at(at, DecodeError::from(error)))?;
             let key: Key = read.key.parse().map_err(|error| SavedError::at(at, error))?;
             let version = Version::new(&read.resource_version);
             let value = build(read.object.get())

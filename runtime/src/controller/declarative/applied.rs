@@ -2,7 +2,7 @@
 
 use super::kinds::Cached;
 use crate::error::Error;
-use serde::Deserialize;
+use informer_core::__private::decode_json;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::fmt;
@@ -29,12 +29,13 @@ impl AppliedChild {
     ///
     /// # Errors
     ///
-    /// If the object does not fit `K`, or the child's informer caches only metadata.
+    /// If the object does not fit `K`, or the child's informer caches only metadata. The message names the field, but
+    /// not its value.
     pub fn parse<K: DeserializeOwned>(&self) -> Result<K, Error> {
         let parsed = match &self.state {
-            State::Cached(cached) => serde_json::from_value(cached.to_json()?),
-            State::Parsed(object) => Deserialize::deserialize(object),
-            State::Response(body) => serde_json::from_slice(body),
+            State::Cached(cached) => decode_json(cached.to_json()?.to_string().as_bytes()),
+            State::Parsed(object) => decode_json(object.to_string().as_bytes()),
+            State::Response(body) => decode_json(body),
             State::MetadataOnly => {
                 let why = "its informer caches only metadata; pass `manages` an informer of whole objects";
                 return Err(Error::Context(format!("cannot decode the child: {why}")));

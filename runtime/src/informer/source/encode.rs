@@ -3,6 +3,7 @@
 use super::{SourceError, SourceEvent};
 use crate::transport::error::Fault;
 use informer_core::Version;
+use informer_core::object::DecodeError;
 use informer_core::wire::Head;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -65,6 +66,7 @@ fn frame(kind: &str, object: &impl Serialize) -> Result<Vec<u8>, SourceError> {
 
 fn write(buffer: &mut Vec<u8>, object: &impl Serialize) -> Result<(), SourceError> {
     serde_json::to_writer(buffer, object)
+        .map_err(DecodeError::from)
         .map_err(|error| SourceError::new(format_args!("cannot serialize an object from the source: {error}")))
 }
 

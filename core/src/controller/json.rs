@@ -8,7 +8,9 @@ use xxhash_rust::xxh64::Xxh64;
 
 /// Converts through text, because `to_value` would widen the `f32` 0.1 to 0.10000000149011612.
 pub(super) fn to_json(value: &impl Serialize) -> Result<Value, String> {
-    serde_json::to_vec(value).and_then(|text| serde_json::from_slice(&text)).map_err(|error| error.to_string())
+    serde_json::to_vec(value)
+        .and_then(|text| serde_json::from_slice(&text))
+        .map_err(|error| crate::redact::describe_json_error(&error))
 }
 
 /// Removes null members and writes whole numbers as integers, as the server does.

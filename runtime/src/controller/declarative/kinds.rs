@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use informer_core::__private::Parent;
-use informer_core::object::Meta;
+use informer_core::object::{DecodeError, Meta};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
 use serde_json::Value;
@@ -28,8 +28,9 @@ impl<K: Object + Serialize> Cached for Obj<K> {
             Some(object) => serde_json::from_str(object.json()),
             None => serde_json::to_value(&**self),
         };
-        let mut json: Value =
-            json.map_err(|error| Error::Context(format!("cannot serialize {}: {error}", self.key())))?;
+        let mut json: Value = json
+            .map_err(DecodeError::from)
+            .map_err(|error| Error::Context(format!("cannot serialize {}: {error}", self.key())))?;
         // Writes need these as preconditions, even if a transform has removed them.
         let metadata = json.get_mut("metadata").filter(|metadata| metadata.is_object());
         let metadata =

@@ -10,6 +10,7 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::Arc;
 use informer_core::__private::Parent;
+use informer_core::object::DecodeError;
 use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -75,7 +76,8 @@ pub(super) struct Revision {
 }
 
 pub(super) fn decode<R: DeserializeOwned>(body: &[u8]) -> Result<R, Error> {
-    serde_json::from_slice(body).map_err(|error| Error::Context(format!("the response is not an object: {error}")))
+    serde_json::from_slice(body)
+        .map_err(|error| Error::Context(format!("the response is not an object: {}", DecodeError::from(error))))
 }
 
 impl Session {

@@ -74,6 +74,8 @@ mod restore;
 mod sharding;
 #[path = "real_apiserver/soak.rs"]
 mod soak;
+#[path = "real_apiserver/status.rs"]
+mod status;
 #[path = "real_apiserver/sync.rs"]
 mod sync;
 #[path = "real_apiserver/testkit.rs"]

@@ -4,7 +4,7 @@ pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason
 pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::children::{ChildStep, Desired, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
-pub use crate::controller::status::{StatusStep, StatusUpdate};
+pub use crate::controller::status::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::object::json::decode_json;
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::wire::status::may_be_applied;

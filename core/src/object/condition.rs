@@ -26,6 +26,9 @@ pub struct Condition {
     /// When `status` last changed, in RFC 3339 format. `set_condition` maintains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_transition_time: Option<String>,
+    /// Made by [`absent`](Self::absent).
+    #[serde(skip)]
+    pub(crate) is_absent: bool,
 }
 
 impl Condition {
@@ -38,6 +41,20 @@ impl Condition {
         };
         let (type_, status, reason, message) = (type_.into(), status.into(), reason.into(), message.into());
         Condition { type_, status, reason, message, ..Condition::default() }
+    }
+
+    /// Stands for no condition of this type: `set_status`, `set_condition` and [`set_in`](Self::set_in) remove the entry.
+    ///
+    /// ```
+    /// use informer_core::object::Condition;
+    ///
+    /// let mut conditions = vec![Condition::new("Degraded", true, "DiskFull", "")];
+    /// assert!(Condition::absent("Degraded").set_in(&mut conditions, "2026-01-01T00:00:00Z"));
+    /// assert!(conditions.is_empty());
+    /// ```
+    #[doc(alias = "RemoveStatusCondition", alias = "remove_condition")]
+    pub fn absent(type_: &str) -> Self {
+        Condition { type_: type_.into(), is_absent: true, ..Condition::default() }
     }
 
     /// Sets the `metadata.generation` that the condition is based on.
@@ -55,8 +72,13 @@ impl Condition {
     /// Adds this condition to a list, or replaces the entry of its type. Returns true if the list changed.
     ///
     /// `lastTransitionTime` becomes `now` (RFC 3339) if the entry is new or its status changes. The runtimes'
-    /// `set_condition` calls this with the system time.
+    /// `set_condition` calls this with the system time. An [`absent`](Self::absent) condition removes the entry.
     pub fn set_in<C: StatusCondition>(mut self, conditions: &mut Vec<C>, now: &str) -> bool {
+        if self.is_absent {
+            let before = conditions.len();
+            conditions.retain(|old| old.to_condition().type_ != self.type_);
+            return conditions.len() < before;
+        }
         self.last_transition_time = Some(now.into());
         let existing = conditions.iter().map(C::to_condition).enumerate().find(|(_, old)| old.type_ == self.type_);
         let Some((index, old)) = existing else {
@@ -140,6 +162,9 @@ mod tests {
             assert_eq!(list[0].to_condition().last_transition_time, Some(time(since)));
         }
         assert_eq!(list.iter().map(|entry| entry.to_condition().status).collect::<Vec<_>>(), ["True", "Unknown"]);
+        assert!(Condition::absent("Ready").set_in(&mut list, &time(7)));
+        assert!(!Condition::absent("Ready").set_in(&mut list, &time(8)));
+        assert_eq!(list.iter().map(|entry| entry.to_condition().type_).collect::<Vec<_>>(), ["Other"]);
     }
 
     #[test]

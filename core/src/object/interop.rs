@@ -156,11 +156,11 @@ impl StatusCondition for v1::Condition {
     fn to_condition(&self) -> Condition {
         let v1::Condition { type_, status, reason, message, observed_generation, last_transition_time } = self.clone();
         let last_transition_time = Some(last_transition_time.0.to_string());
-        Condition { type_, status, reason, message, observed_generation, last_transition_time }
+        Condition { type_, status, reason, message, observed_generation, last_transition_time, is_absent: false }
     }
 
     fn from_condition(condition: Condition) -> Self {
-        let Condition { type_, status, reason, message, observed_generation, last_transition_time } = condition;
+        let Condition { type_, status, reason, message, observed_generation, last_transition_time, .. } = condition;
         let last_transition_time =
             v1::Time(last_transition_time.and_then(|time| time.parse().ok()).unwrap_or_default());
         v1::Condition { type_, status, reason, message, observed_generation, last_transition_time }

@@ -8,6 +8,7 @@ use informer_core::wire::rfc3339;
 ///
 /// `lastTransitionTime` is set to the current time only if the entry is new or its status changes. Start from the
 /// object's current conditions and write the status only if it changed, so that a converged controller stops writing.
+/// [`Condition::absent`] removes the entry.
 ///
 /// ```
 /// use informer_core::object::Condition;

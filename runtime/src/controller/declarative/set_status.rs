@@ -2,18 +2,28 @@
 
 use super::kinds::Cached;
 use super::records::Seen;
-use super::session::{Header, MAX_CONFLICTS, Pending, Revision, SendRequest, Session, decode};
+use super::session::{MAX_CONFLICTS, Pending, SendRequest, Session, decode};
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
 use crate::controller::Context;
-use crate::error::Error;
-use informer_core::__private::{StatusStep, StatusUpdate};
+use crate::error::{Error, ErrorKind};
+use informer_core::__private::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 use informer_core::object::Condition;
 use informer_core::wire::rfc3339;
 use informer_core::{DynamicObject, Obj, Object};
 use serde::Serialize;
 use serde_json::Value;
+
+/// What a controller remembers about the status of one object.
+#[derive(Clone)]
+pub(super) struct StatusRecord {
+    /// The object when its status last matched an update, or before a write that may have failed.
+    seen: Seen,
+    /// Of the update that it matched.
+    fingerprint: Option<u64>,
+    fields: Option<StatedFields>,
+}
 
 /// Implements `ContextExt::set_status`.
 pub fn set_status<T: Object + Serialize>(
@@ -37,56 +47,113 @@ pub fn set_status<T: Object + Serialize>(
 
 async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cached>) -> Result<bool, Error> {
     let (update, session) = call?;
-    let (key, uid, resource) = (&session.parent.key, &session.parent.reference.uid, &session.primary.scope().resource);
-    let (fingerprint, now) = (update.fingerprint(), rfc3339(system_wall_clock().as_secs()));
-    let mut version = cached.identity().1.to_string();
-    let remember = |version: &str, fingerprint: Option<u64>| {
-        session
-            .state
-            .record(key, |record| record.status = Some((Seen::new(uid, version, &*session.primary), fingerprint)));
-    };
-    let is_behind =
-        session.scope.progress.lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own));
-    let mut step = match session.state.record(key, |record| record.status.clone()).filter(|(seen, _)| seen.has_uid(uid))
-    {
-        _ if is_behind => StatusStep::Read,
-        // The cache may still show the status from before the last write.
-        Some((seen, last)) if last != Some(fingerprint) || seen.is_after(&*cached) => StatusStep::Read,
-        Some((seen, _)) if seen.is(&*cached, &*session.primary) => return Ok(false),
-        Some(_) | None => update.step(cached.to_json()?, &now),
-    };
-    let (verbs, mut conflicts, mut was_not_found) = (Verbs::new(resource.clone(), &update.manager), 0, false);
-    loop {
-        step = match step {
-            StatusStep::Done => {
-                remember(&version, Some(fingerprint));
-                return Ok(false);
-            }
-            StatusStep::Read => {
-                let live = session.get::<Value>(resource, key).await?;
-                let Some(live) = live.filter(|live| live["metadata"]["uid"] == *uid) else { return Ok(false) };
-                if was_not_found {
+    let uid = &session.parent.reference.uid;
+    let fingerprint = Some(update.fingerprint());
+    let last = session.state.record(&session.parent.key, |record| record.status.clone());
+    let last = last.filter(|last| last.seen.has_uid(uid));
+    // The cache may still show the status from before the last write.
+    let may_be_stale =
+        session.scope.progress.lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own))
+            || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(&*cached));
+    if !may_be_stale && last.as_ref().is_some_and(|last| last.seen.is(&*cached, &*session.primary)) {
+        return Ok(false);
+    }
+
+    let mut verbs = Verbs::new(session.primary.scope().resource.clone(), &update.manager);
+    verbs.force = true;
+    let cached = cached.to_json()?;
+    let fields = last.and_then(|last| last.fields);
+    let write = StatusWrite::new(update, fields.as_ref(), &cached, rfc3339(system_wall_clock().as_secs()));
+    let mut call = Call { session, verbs, write, fields, has_changed: false };
+    let object = if !may_be_stale && call.write.is_settled(&cached) { Some(cached) } else { call.converge().await? };
+    if let Some(object) = object {
+        call.fields = call.write.stated_fields().or(call.fields);
+        call.remember(&object, fingerprint);
+    }
+    Ok(call.has_changed)
+}
+
+/// Sends the requests that a [`StatusWrite`] asks for.
+struct Call {
+    session: Session,
+    verbs: Verbs,
+    write: StatusWrite,
+    /// Those of the last successful call.
+    fields: Option<StatedFields>,
+    has_changed: bool,
+}
+
+impl Call {
+    /// Returns the object with the wanted status, or `None` if it is gone.
+    async fn converge(&mut self) -> Result<Option<Value>, Error> {
+        let mut conflicts = 0;
+        loop {
+            let Some(live) = self.read().await? else { return Ok(None) };
+            match self.send_steps(live).await {
+                Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
+                Err(error) if error.has_status(404) => {
+                    let Some(_) = self.read().await? else { return Ok(None) };
+                    let resource = &self.session.primary.scope().resource;
                     return Err(Error::Context(format!("{resource} has no status subresource; enable it in the CRD")));
                 }
-                version = live["metadata"]["resourceVersion"].as_str().unwrap_or_default().into();
-                update.patch(&live, &now).map_or(StatusStep::Done, StatusStep::Patch)
+                result => return result.map(Some),
             }
-            StatusStep::Patch(patch) => {
-                remember(&version, None);
-                match session
-                    .send(verbs.patch::<DynamicObject>(key.borrowed(), Some("status"), PatchType::Merge, &patch)?)
-                    .await
-                {
-                    Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
-                    Err(Error::Api(refused)) if refused.status.code == 404 => was_not_found = true,
-                    response => {
-                        let Header::<Revision> { metadata } = decode(&response?)?;
-                        remember(&metadata.resource_version, Some(fingerprint));
-                        return Ok(metadata.resource_version != version);
-                    }
-                }
-                StatusStep::Read
-            }
-        };
+        }
     }
+
+    async fn read(&self) -> Result<Option<Value>, Error> {
+        let parent = &self.session.parent;
+        let live = self.session.get::<Value>(&self.session.primary.scope().resource, &parent.key).await?;
+        Ok(live.filter(|live| live["metadata"]["uid"] == parent.reference.uid))
+    }
+
+    /// Sends at most one patch, and one claim before and after it.
+    async fn send_steps(&mut self, mut live: Value) -> Result<Value, Error> {
+        let mut source = StatusSource::Read;
+        let mut is_patched = false;
+        loop {
+            match self.write.next(&live, source) {
+                StatusStep::Done => return Ok(live),
+                StatusStep::Patch(patch) => {
+                    live = self.send(&live, PatchType::Merge, &patch).await?;
+                    source = StatusSource::Patch;
+                    is_patched = true;
+                }
+                StatusStep::Claim(claim) => {
+                    match self.send(&live, PatchType::Apply, &claim).await {
+                        // A server or an object that does not allow an apply must not block the status.
+                        Err(error) if is_rejection(&error) => {
+                            tracing::debug!("cannot take ownership of status fields: {error}");
+                        }
+                        response => live = response?,
+                    }
+                    if is_patched {
+                        return Ok(live);
+                    }
+                    source = StatusSource::Claim;
+                }
+            }
+        }
+    }
+
+    async fn send(&mut self, live: &Value, kind: PatchType, body: &Value) -> Result<Value, Error> {
+        self.remember(live, None);
+        let operation =
+            self.verbs.patch::<DynamicObject>(self.session.parent.key.borrowed(), Some("status"), kind, body)?;
+        let response: Value = decode(&self.session.send(operation).await?)?;
+        self.has_changed |= response["status"] != live["status"];
+        Ok(response)
+    }
+
+    fn remember(&self, object: &Value, fingerprint: Option<u64>) {
+        let Session { parent, primary, state, .. } = &self.session;
+        let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
+        let seen = Seen::new(&parent.reference.uid, version, &**primary);
+        let status = StatusRecord { seen, fingerprint, fields: self.fields.clone() };
+        state.record(&parent.key, |record| record.status = Some(status));
+    }
+}
+
+fn is_rejection(error: &Error) -> bool {
+    matches!(error.kind(), ErrorKind::Invalid | ErrorKind::Forbidden | ErrorKind::Rejected) && !error.has_status(404)
 }

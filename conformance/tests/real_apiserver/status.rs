@@ -1,0 +1,352 @@
+//! `set_status`, and errors about Secrets, on a real server. The cases share one server, and each has its own namespace.
+
+use crate::failover::until;
+use crate::harness::PATIENCE;
+use crate::http::Endpoint;
+use crate::late_watches::LateWatches;
+use informer_blocking::prelude::*;
+use informer_blocking::{ErrorKind, RunningController};
+use informer_core::object::MetadataOnly;
+use informer_testkit::Cluster;
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex, mpsc};
+
+const SITES: Resource = Resource::namespaced("status.test", "v1", "sites", "Site");
+
+#[test]
+#[ignore = "needs a real API server"]
+fn status_is_written_exactly_and_errors_hide_secrets() {
+    let cluster = Cluster::real().unwrap();
+    cluster.apply(&definition().to_string()).unwrap();
+    stated_field_of_earlier_code_goes_when_it_is_dropped(&cluster);
+    restored_status_is_claimed_once(&cluster);
+    dropped_keys_go_without_managed_fields_on_the_server(&cluster);
+    dropped_keys_go_without_managed_fields_in_the_cache(&cluster);
+    released_status_rests_and_loses_dropped_fields(&cluster);
+    condition_is_removed_in_the_same_write(&cluster);
+    hidden_conditions_of_a_pod_stay(&cluster);
+    errors_have_no_value_of_a_secret(&cluster);
+}
+
+fn stated_field_of_earlier_code_goes_when_it_is_dropped(cluster: &Cluster) {
+    let stated =
+        json!({"phase": "Ready", "error": "x", "map": {"a": 1, "b": 1}, "atomic": {"a": 1}, "keyed": [{"name": "a"}]});
+    for (method, manager) in [("PATCH", "legacy"), ("APPLY", "legacy"), ("PATCH", "test"), ("APPLY", "test")] {
+        let mut scene = Scene::site(cluster, &format!("status-{}-{manager}", method.to_lowercase()));
+        scene.write_status(method, manager, &stated);
+        scene.write_status("APPLY", "other", &json!({"theirs": 1, "map": {"theirs": 1}}));
+        assert_eq!(scene.state(&stated), "GET PATCH PATCH");
+        scene.assert_rests(&stated);
+
+        scene.restart();
+        let fewer = json!({"phase": "Ready", "map": {"a": 1}});
+        assert_eq!(scene.state(&fewer), "GET PATCH");
+        assert_eq!(scene.fields(), json!({"phase": "Ready", "theirs": 1, "map": {"a": 1, "theirs": 1}}));
+        scene.assert_rests(&fewer);
+        scene.state(&json!({}));
+        assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"theirs": 1}}));
+        scene.assert_rests(&json!({}));
+    }
+}
+
+fn restored_status_is_claimed_once(cluster: &Cluster) {
+    let mut scene = Scene::site(cluster, "status-restored");
+    scene.write_status(
+        "PATCH",
+        "restore",
+        &json!({"observedGeneration": 1, "phase": "Ready", "error": "x", "late": 1}),
+    );
+    let stated = json!({"phase": "Ready", "error": "x"});
+    let fields = stated.clone();
+    let requests =
+        scene.run(move |cx, site| assert!(!cx.set_status(site, fields, []).unwrap(), "a claim is no change"));
+    assert_eq!(requests, "GET PATCH");
+    scene.assert_rests(&stated);
+    assert_eq!(scene.state(&json!({"phase": "Ready", "error": "x", "late": 1})), "GET PATCH");
+    scene.restart();
+    scene.state(&json!({"phase": "Ready"}));
+    assert_eq!(scene.fields(), json!({"phase": "Ready"}));
+}
+
+fn dropped_keys_go_without_managed_fields_on_the_server(cluster: &Cluster) {
+    let both = json!({"error": "x", "map": {"a": 1, "b": 1}});
+    let fewer = json!({"map": {"a": 1}});
+    for order in ["strip-state-restart", "state-strip", "state-strip-state-restart", "state-strip-restart-state"] {
+        let mut scene = Scene::site(cluster, &format!("status-{order}"));
+        scene.write_status("PATCH", "other", &json!({"theirs": 1, "map": {"theirs": 1}}));
+        for step in order.split('-') {
+            match step {
+                "strip" => scene.strip_managed_fields(),
+                "state" => drop(scene.state(&both)),
+                _ => scene.restart(),
+            }
+        }
+        scene.state(&fewer);
+        assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"a": 1, "theirs": 1}}), "{order}");
+        scene.assert_rests(&fewer);
+    }
+
+    // The first write is recorded although there was no status to claim before it.
+    let mut scene = Scene::site(cluster, "status-never-tracked");
+    scene.strip_managed_fields();
+    scene.state(&both);
+    scene.restart();
+    scene.state(&fewer);
+    assert_eq!(scene.fields(), fewer);
+
+    // No record is left at all.
+    scene.state(&json!({"map": {"a": 1, "b": 1}}));
+    scene.write_status("PATCH", "other", &json!({"theirs": 1}));
+    scene.strip_managed_fields();
+    scene.send("PATCH", "", &json!({"spec": {"changed": true}}));
+    scene.restart();
+    scene.state(&fewer);
+    assert_eq!(scene.fields(), json!({"theirs": 1, "map": {"a": 1}}));
+    scene.assert_rests(&fewer);
+}
+
+fn dropped_keys_go_without_managed_fields_in_the_cache(cluster: &Cluster) {
+    let spec = || InformerSpec::<DynamicObject>::of(SITES).without_managed_fields();
+    let mut scene = Scene::new(cluster, "status-lean-cache", SITES, json!({}), spec);
+    scene.write_status("PATCH", "legacy", &json!({"map": {"b": 1}}));
+    let both = json!({"map": {"a": 1, "b": 1}});
+    scene.state(&both);
+    scene.assert_rests(&both);
+    scene.restart();
+    let fewer = json!({"map": {"a": 1}});
+    scene.state(&fewer);
+    assert_eq!(scene.fields(), fewer);
+    scene.assert_rests(&fewer);
+}
+
+/// The previous release sent only merge patches of what differed, as `NAME-status`.
+fn released_status_rests_and_loses_dropped_fields(cluster: &Cluster) {
+    for is_tracked in [true, false] {
+        let mut scene = Scene::site(cluster, &format!("status-released-{is_tracked}"));
+        scene.write_status("PATCH", "legacy", &json!({"error": "x"}));
+        scene.write_status("PATCH", "test-status", &json!({"observedGeneration": 1, "map": {"a": 1, "b": 1}}));
+        if !is_tracked {
+            scene.strip_managed_fields();
+        }
+        scene.assert_rests(&json!({"error": "x", "map": {"a": 1, "b": 1}}));
+        scene.state(&json!({"map": {"a": 1}}));
+        assert_eq!(scene.fields(), json!({"map": {"a": 1}}));
+    }
+}
+
+fn condition_is_removed_in_the_same_write(cluster: &Cluster) {
+    let mut scene = Scene::site(cluster, "status-conditions");
+    scene.write_status("APPLY", "other", &json!({"conditions": [{"type": "Other"}, {"type": "Degraded"}]}));
+    let conditions = [Condition::absent("Degraded"), Condition::new("Ready", true, "Test", "")];
+    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &conditions), "GET PATCH");
+    assert_eq!(scene.condition_types(), ["Other", "Ready"]);
+    scene.restart();
+    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &conditions), "");
+
+    let conditions = [Condition::absent("Other"), Condition::absent("Ready")];
+    assert_eq!(scene.set_status(Value::Null, &conditions), "GET PATCH");
+    assert_eq!(scene.get()["status"], json!({"phase": "Ready", "observedGeneration": 1}));
+    scene.restart();
+    assert_eq!(scene.set_status(Value::Null, &conditions), "");
+}
+
+fn hidden_conditions_of_a_pod_stay(cluster: &Cluster) {
+    let pod = json!({"containers": [{"name": "app", "image": "i"}], "schedulingGates": [{"name": "example.com/wait"}]});
+    let mut scene = Scene::new(cluster, "status-pod", Pod::resource(), pod, InformerSpec::<MetadataOnly<Pod>>::new);
+    assert_eq!(scene.condition_types(), ["PodScheduled"]);
+    scene.set_status(Value::Null, &[Condition::new("example.com/Ready", true, "Test", "")]);
+    assert_eq!(scene.condition_types(), ["PodScheduled", "example.com/Ready"]);
+    scene.restart();
+    scene.set_status(Value::Null, &[Condition::absent("example.com/Ready")]);
+    assert_eq!(scene.condition_types(), ["PodScheduled"]);
+}
+
+fn errors_have_no_value_of_a_secret(cluster: &Cluster) {
+    const MARKER: &str = "hunter2-marker";
+    const ENCODED: &str = "aHVudGVyMi1tYXJrZXI=";
+    const PIN: u32 = 73_737_373;
+    #[derive(Debug, Deserialize)]
+    struct Numbers {
+        #[serde(rename = "data")]
+        _data: std::collections::BTreeMap<String, u16>,
+    }
+
+    let scene = Scene::site(cluster, "status-secrets");
+    // The first result is the server's response, and the second the cached object.
+    for _ in 0..2 {
+        scene.run(|cx, site| {
+            let secret =
+                json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": {"key": MARKER}});
+            let error = cx.apply_child(site, secret).unwrap().parse::<Numbers>().unwrap_err().to_string();
+            assert!(error.ends_with("data.key: invalid type: string, expected u16"), "{error}");
+        });
+    }
+
+    let secrets = Client::connect(cluster.config()).unwrap().with_field_manager("user").api::<Secret>();
+    let key = Key::new("status-secrets", "s");
+    let docker = json!({"type": "kubernetes.io/dockerconfigjson", "stringData": {".dockerconfigjson": MARKER}});
+    let errors = [
+        (secrets.merge_patch(&key, &json!({"data": {"other": "not base64"}})), ErrorKind::Invalid, "illegal base64"),
+        (secrets.merge_patch(&key, &json!({"stringData": {"pin": PIN}})), ErrorKind::Invalid, "stringData"),
+        (
+            secrets.apply(&key, &json!({"stringData": {"pin": PIN}})),
+            ErrorKind::Rejected,
+            ".stringData.pin: expected string",
+        ),
+        (secrets.apply(&key, &json!({"stringData": [MARKER]})), ErrorKind::Rejected, ".stringData: expected map"),
+        (secrets.apply(&key, &json!({"data": {"other": MARKER}})), ErrorKind::Rejected, "illegal base64"),
+        (secrets.apply(&Key::new("status-secrets", "docker"), &docker), ErrorKind::Invalid, "data[.dockerconfigjson]"),
+    ];
+    for (result, kind, cause) in errors {
+        let error = result.unwrap_err();
+        let text = format!("{error} {error:?}");
+        assert!(error.kind() == kind && text.contains(cause), "{:?}: {text}", error.kind());
+        assert!([MARKER, ENCODED, &PIN.to_string(), "'h'"].iter().all(|value| !text.contains(value)), "{text}");
+    }
+}
+
+fn definition() -> Value {
+    let any = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+    let list_by = |key: &str| {
+        let item = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true, "required": [key], "properties": {key: {"type": "string"}}});
+        json!({"type": "array", "items": item, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [key]})
+    };
+    let mut status = any.clone();
+    status["properties"] = json!({
+        "conditions": list_by("type"),
+        "keyed": list_by("name"),
+        "map": {"type": "object", "additionalProperties": {"type": "integer"}},
+        "atomic": {"type": "object", "additionalProperties": {"type": "integer"}, "x-kubernetes-map-type": "atomic"},
+    });
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": any, "status": status}}});
+    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "sites.status.test"}, "spec": {
+        "group": "status.test", "scope": "Namespaced", "names": {"kind": "Site", "plural": "sites"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "subresources": {"status": {}}, "schema": schema}],
+    }})
+}
+
+type Job<T> = Box<dyn FnOnce(&Context<T>, &Obj<T>) + Send>;
+
+/// One parent, and a controller with the field manager `test` that runs one job at a time.
+struct Scene<T> {
+    admin: Endpoint,
+    proxy: LateWatches,
+    resource: Resource,
+    spec: fn() -> InformerSpec<T>,
+    controller: Option<(Factory, RunningController)>,
+    job: Arc<Mutex<Option<Job<T>>>>,
+}
+
+impl Scene<DynamicObject> {
+    fn site(cluster: &Cluster, namespace: &str) -> Self {
+        Scene::new(cluster, namespace, SITES, json!({"size": 1}), || InformerSpec::of(SITES))
+    }
+}
+
+impl<T: Object + Serialize> Scene<T> {
+    fn new(
+        cluster: &Cluster,
+        namespace: &str,
+        resource: Resource,
+        spec: Value,
+        informer: fn() -> InformerSpec<T>,
+    ) -> Self {
+        let admin = Endpoint(cluster.config());
+        admin.must("POST", "/api/v1/namespaces", &json!({"metadata": {"name": namespace}}).to_string());
+        let parent = json!({"apiVersion": resource.api_version(), "kind": resource.kind, "metadata": {"name": "parent"}, "spec": spec});
+        admin.must("POST", &resource.path(Some(namespace)), &parent.to_string());
+        let proxy = LateWatches::to(cluster.config(), namespace);
+        let mut scene = Scene { admin, proxy, resource, spec: informer, controller: None, job: Arc::default() };
+        scene.restart();
+        scene
+    }
+
+    fn restart(&mut self) {
+        if let Some((old, _)) = self.controller.take() {
+            old.stop(PATIENCE).unwrap();
+        }
+        let namespace = &self.proxy.config.namespace;
+        let factory = Factory::new(Client::connect(self.proxy.config.clone()).unwrap());
+        let secrets = factory.informer_with(InformerSpec::<DynamicObject>::of(Secret::resource()).namespace(namespace));
+        let parents = factory.informer_with((self.spec)().namespace(namespace));
+        let job = Arc::clone(&self.job);
+        let running = Controller::new(parents).field_manager("test").manages(&secrets).start(move |key, cx| {
+            let job = job.lock().unwrap().take();
+            if let Some(job) = job {
+                job(&cx, &cx.get(&key).unwrap());
+            }
+            Ok(Outcome::done())
+        });
+        factory.start();
+        factory.synced(PATIENCE).unwrap();
+        self.controller = Some((factory, running));
+    }
+
+    /// Runs `job` in a reconcile on current caches. Returns the methods of its requests.
+    fn run(&self, job: impl FnOnce(&Context<T>, &Obj<T>) + Send + 'static) -> String {
+        let (factory, running) = self.controller.as_ref().unwrap();
+        factory.catch_up(PATIENCE).unwrap();
+        until("an idle controller", || running.is_idle());
+        let before = self.proxy.requests().len();
+        let (done, ended) = mpsc::channel();
+        *self.job.lock().unwrap() = Some(Box::new(move |cx, parent| {
+            job(cx, parent);
+            done.send(()).unwrap();
+        }));
+        running.enqueue(Key::new(&self.proxy.config.namespace, "parent"));
+        ended.recv_timeout(PATIENCE).expect("the job failed");
+        let requests = self.proxy.requests().split_off(before);
+        let calls = requests.iter().filter(|line| line.contains("/parent"));
+        calls.map(|line| line.split(' ').next().unwrap()).collect::<Vec<_>>().join(" ")
+    }
+
+    fn set_status(&self, fields: Value, conditions: &[Condition]) -> String {
+        let conditions = conditions.to_vec();
+        self.run(move |cx, parent| _ = cx.set_status(parent, fields, conditions).unwrap())
+    }
+
+    fn state(&self, fields: &Value) -> String {
+        self.set_status(fields.clone(), &[])
+    }
+
+    /// Asserts that stating `fields` sends nothing, also after a restart.
+    #[track_caller]
+    fn assert_rests(&mut self, fields: &Value) {
+        assert_eq!(self.state(fields), "", "at rest in {}", self.proxy.config.namespace);
+        self.restart();
+        assert_eq!(self.state(fields), "", "after a restart in {}", self.proxy.config.namespace);
+    }
+
+    fn send(&self, method: &str, suffix: &str, body: &Value) -> Value {
+        let path = format!("{}/parent{suffix}", self.resource.path(Some(&self.proxy.config.namespace)));
+        self.admin.must(method, &path, &if body.is_null() { String::new() } else { body.to_string() })
+    }
+
+    fn get(&self) -> Value {
+        self.send("GET", "", &Value::Null)
+    }
+
+    fn write_status(&self, method: &str, manager: &str, status: &Value) {
+        let body =
+            json!({"apiVersion": "status.test/v1", "kind": "Site", "metadata": {"name": "parent"}, "status": status});
+        self.send(method, &format!("/status?fieldManager={manager}"), &body);
+    }
+
+    fn strip_managed_fields(&self) {
+        let stripped = self.send("PATCH", "", &json!({"metadata": {"managedFields": [{}]}}));
+        assert_eq!(stripped["metadata"]["managedFields"], Value::Null);
+    }
+
+    /// The stored status without `observedGeneration`.
+    fn fields(&self) -> Value {
+        let mut status = self.get()["status"].take();
+        status.as_object_mut().unwrap().remove("observedGeneration");
+        status
+    }
+
+    fn condition_types(&self) -> Vec<Value> {
+        self.get()["status"]["conditions"].as_array().unwrap().iter().map(|entry| entry["type"].clone()).collect()
+    }
+}

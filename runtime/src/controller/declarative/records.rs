@@ -22,8 +22,7 @@ const REWRITE_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct KeyRecord {
     /// Sorted by kind and key.
     children: Vec<ChildRecord>,
-    /// The object when its status last matched an update with this fingerprint; none after a write that may have failed.
-    pub(super) status: Option<(Seen, Option<u64>)>,
+    pub(super) status: Option<super::set_status::StatusRecord>,
     runs: VecDeque<RunRecord>,
 }
 

@@ -1,11 +1,14 @@
 //! [`Dependencies`]: which keys have read what from one cache.
 //!
-//! Queries of one *shape* test the same properties of an object for equality, and are filed under a hash of the values that
-//! they require. An event costs one lookup per shape, however many keys there are.
+//! Each query is filed under a hash, its *topic*. An event computes the topics that it may concern from the object's key, its
+//! index values and its labels, so its cost does not depend on the number of keys.
+
+mod selectors;
 
 use crate::object::{Key, KeyRef, Meta, Obj};
-use crate::selector::{LabelSelector, LabelTest};
+use crate::selector::LabelSelector;
 use crate::store::Indexers;
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -14,6 +17,7 @@ use core::fmt;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
 use hashbrown::{HashMap, HashTable};
+use selectors::{Link, SelectorIndex};
 use smallvec::SmallVec;
 
 /// One read of a cache.
@@ -27,30 +31,12 @@ pub enum Query {
     Selector(String, LabelSelector),
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Shape {
-    Key,
-    Index(String),
-    Labels { in_namespace: bool, names: Vec<String> },
-}
-
 impl Query {
-    fn shape(&self) -> Shape {
-        match self {
-            Query::Key(_) => Shape::Key,
-            Query::Index(name, _) => Shape::Index(name.clone()),
-            Query::Selector(namespace, selector) => Shape::Labels {
-                in_namespace: !namespace.is_empty(),
-                names: required(selector).map(|(name, _)| name.into()).collect(),
-            },
-        }
-    }
-
     fn topic(&self, hasher: &FixedState) -> u64 {
         match self {
             Query::Key(key) => hasher.hash_one(key.as_str()),
             Query::Index(name, value) => hasher.hash_one((name, value)),
-            Query::Selector(namespace, selector) => label_topic(hasher, namespace, required(selector)),
+            Query::Selector(namespace, selector) => hasher.hash_one((namespace, selector)),
         }
     }
 }
@@ -66,24 +52,6 @@ impl fmt::Display for Query {
     }
 }
 
-/// The labels that can have only one value.
-fn required(selector: &LabelSelector) -> impl Iterator<Item = (&str, &str)> {
-    selector.requirements().filter_map(|requirement| match requirement.test() {
-        LabelTest::Equals(value) => Some((requirement.key(), &**value)),
-        LabelTest::In(values) => (values.len() == 1).then(|| (requirement.key(), &*values[0])),
-        LabelTest::NotEquals(_)
-        | LabelTest::NotIn(_)
-        | LabelTest::Exists
-        | LabelTest::Absent
-        | LabelTest::Greater(_)
-        | LabelTest::Less(_) => None,
-    })
-}
-
-fn label_topic<'a>(hasher: &FixedState, namespace: &str, labels: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
-    labels.fold(hasher.hash_one((namespace, 0)), |hash, label| hasher.hash_one((hash, label)))
-}
-
 /// Passes the values that the index `name` has for `object` to `found`.
 pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, found: &mut dyn FnMut(&str)) {
     let Some(index) = indexers.list.iter().find(|index| index.name() == name) else { return };
@@ -96,6 +64,8 @@ pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, foun
 struct Readers {
     topic: u64,
     query: Arc<Query>,
+    /// Where a selector is in the [`SelectorIndex`].
+    path: Box<[Link]>,
     /// True if the key's current reconcile has made the read.
     keys: HashMap<Key, bool, FixedState>,
 }
@@ -104,8 +74,9 @@ struct Readers {
 pub struct Dependencies {
     hasher: FixedState,
     readers: HashTable<Readers>,
-    /// How many queries have each shape.
-    shapes: BTreeMap<Shape, usize>,
+    /// How many queries read each index.
+    indexes: BTreeMap<String, usize>,
+    selectors: SelectorIndex,
     by_key: HashMap<Key, SmallVec<[Arc<Query>; 2]>, FixedState>,
 }
 
@@ -115,9 +86,10 @@ impl Dependencies {
         let hasher = FixedState::with_seed(seed);
         Dependencies {
             by_key: HashMap::with_hasher(hasher.clone()),
+            selectors: SelectorIndex::new(hasher.clone()),
             hasher,
             readers: HashTable::new(),
-            shapes: BTreeMap::new(),
+            indexes: BTreeMap::new(),
         }
     }
 
@@ -126,8 +98,13 @@ impl Dependencies {
         let topic = query.topic(&self.hasher);
         let mut entry =
             self.readers.entry(topic, |known| *known.query == query, |known| known.topic).or_insert_with(|| {
-                *self.shapes.entry(query.shape()).or_default() += 1;
-                Readers { topic, query: Arc::new(query), keys: HashMap::with_hasher(self.hasher.clone()) }
+                let mut path = Box::default();
+                match &query {
+                    Query::Key(_) => {}
+                    Query::Index(name, _) => *self.indexes.entry(name.clone()).or_default() += 1,
+                    Query::Selector(namespace, selector) => path = self.selectors.insert(namespace, selector, topic),
+                }
+                Readers { topic, query: Arc::new(query), path, keys: HashMap::with_hasher(self.hasher.clone()) }
             });
         if entry.get_mut().keys.insert(reader.clone(), true).is_none() {
             self.by_key.entry(reader.clone()).or_default().push(Arc::clone(&entry.get().query));
@@ -158,9 +135,15 @@ impl Dependencies {
             }
             keys.remove(reader);
             if keys.is_empty() {
-                entry.remove();
-                let (shape, count) = self.shapes.remove_entry(&query.shape()).expect("every query is counted");
-                self.shapes.extend((count > 1).then_some((shape, count - 1)));
+                let (removed, _) = entry.remove();
+                match &**query {
+                    Query::Key(_) => {}
+                    Query::Index(name, _) => {
+                        let (name, count) = self.indexes.remove_entry(name).expect("every query is counted");
+                        self.indexes.extend((count > 1).then_some((name, count - 1)));
+                    }
+                    Query::Selector(..) => self.selectors.remove(&removed.path),
+                }
             }
             false
         });
@@ -184,14 +167,13 @@ impl Dependencies {
         keys: &mut Vec<Key>,
     ) {
         let mut topics = SmallVec::<[u64; 4]>::new();
-        for shape in self.shapes.keys() {
-            match shape {
-                Shape::Key => topics.push(self.hasher.hash_one(object.as_str())),
-                Shape::Index(name) => index_values(name, &mut |value| topics.push(self.hasher.hash_one((name, value)))),
-                Shape::Labels { in_namespace, names } => topics.extend(states.clone().map(|state| {
-                    let labels = names.iter().map(|name| (name.as_str(), state.label(name).unwrap_or_default()));
-                    label_topic(&self.hasher, if *in_namespace { object.namespace() } else { "" }, labels)
-                })),
+        topics.push(self.hasher.hash_one(object.as_str()));
+        for name in self.indexes.keys() {
+            index_values(name, &mut |value| topics.push(self.hasher.hash_one((name, value))));
+        }
+        if !self.selectors.is_empty() {
+            for node in states.clone().flat_map(|state| self.selectors.reached(object.namespace(), state)) {
+                topics.extend(self.selectors.topics(node));
             }
         }
         topics.sort_unstable();
@@ -226,7 +208,25 @@ mod tests {
     }
 
     fn query(rng: &mut Rng) -> Query {
-        let selectors = ["", "a=1", "a=", "a=1,b=2", "a in (1)", "a in (1,2)", "a=2,b!=1", "!b", "b>1"];
+        let selectors = [
+            "",
+            "a=1",
+            "a=",
+            "a=1,b=2",
+            "a in (1)",
+            "a in (1,2)",
+            "a=2,b!=1",
+            "!b",
+            "b>1",
+            "a",
+            "a,b",
+            "c,d=1",
+            "a,a=1",
+            "a in (,2),b in (1,2)",
+            "a in (1,2),b in (2,3)",
+            "a notin (1),d",
+            "b<2",
+        ];
         match rng.below(3) {
             0 => Query::Key(key(rng)),
             1 => Query::Index(pick(rng, &["a", "b"]).into(), pick(rng, &["1", "2"]).into()),
@@ -265,6 +265,42 @@ mod tests {
             found
         });
         assert_eq!(values, ["x", "1", ""]);
+    }
+
+    /// The nodes that an event visits and the selectors that it checks, if each of `keys` keys has its own selector. `#`
+    /// stands for the number of a key, and the object has the labels of key 7.
+    fn work_per_event(selector: &str, labels: &str, keys: usize) -> usize {
+        let mut dependencies = Dependencies::new(1);
+        for number in (0..keys).map(|number| number.to_string()) {
+            let query = Query::Selector("x".into(), selector.replace('#', &number).parse().unwrap());
+            dependencies.register(&Key::new("x", &number), query);
+        }
+        let labels = serde_json::from_str(&labels.replace('#', "7")).unwrap();
+        let object = LossyObjectMeta { labels, ..Default::default() };
+        let mut affected = Vec::new();
+        dependencies.affected(Key::new("x", "o").borrowed(), [&object].into_iter(), |_, _| {}, &mut affected);
+        assert_eq!(affected, [Key::new("x", "7")], "{selector}");
+        let nodes = dependencies.selectors.reached("x", &object);
+        nodes.len() + nodes.iter().flat_map(|node| dependencies.selectors.topics(*node)).count()
+    }
+
+    #[test]
+    fn selector_work_per_event_does_not_grow_with_the_keys() {
+        for (selector, labels) in [
+            ("a=#", r##"{"a": "#"}"##),
+            ("a in (x#,y#)", r#"{"a": "y#"}"#),
+            ("a=1,b in (x#,y#),c!=#", r#"{"a": "1", "b": "x#"}"#),
+            ("a in (1,2),b in (x#,y#)", r#"{"a": "1", "b": "x#"}"#),
+            ("a in (all,x#),b in (x#,y#)", r#"{"a": "all", "b": "x#"}"#),
+            ("a in (x#,y#),b in (all,x#)", r#"{"a": "x#", "b": "all"}"#),
+            ("own-#=1", r#"{"own-#": "1"}"#),
+            ("own-#", r#"{"own-#": ""}"#),
+            ("a in (all,x#),own-#,z", r#"{"a": "all", "own-#": "", "z": ""}"#),
+        ] {
+            let work = work_per_event(selector, labels, 10);
+            assert!(work < 10, "{selector}: {work}");
+            assert_eq!(work_per_event(selector, labels, 1000), work, "{selector}");
+        }
     }
 
     #[test]
@@ -310,9 +346,8 @@ mod tests {
                 assert_eq!(BTreeSet::from_iter(&affected), expected.map(|(key, _)| key).collect(), "seed {seed}");
             }
             reads.keys().for_each(|reader| dependencies.forget(reader));
-            assert!(
-                dependencies.readers.is_empty() && dependencies.shapes.is_empty() && dependencies.by_key.is_empty()
-            );
+            assert!(dependencies.readers.is_empty() && dependencies.by_key.is_empty());
+            assert!(dependencies.indexes.is_empty() && dependencies.selectors.is_empty());
         }
     }
 }

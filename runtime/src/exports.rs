@@ -77,7 +77,7 @@ pub mod handlers {
 pub mod monitoring {
     pub use crate::clock::WallClock;
     pub use crate::informer::{Health, InformerHealth};
-    pub use crate::observe::{Awaited, ElectionEvent, Gate, Observed, Observer};
+    pub use crate::observe::{Awaited, ChildAction, ChildChange, ElectionEvent, Gate, Observed, Observer};
     pub use crate::{Behind, Lagging};
     pub use informer_core::Escaped;
     pub use informer_core::controller::{Counts, Finished, Overdue, Verdict};

@@ -1,5 +1,6 @@
 //! Reports requests, phases, failures and panics to an observer and to `tracing`.
 
+mod child_change;
 mod election;
 mod event;
 pub(crate) mod panics;
@@ -8,6 +9,7 @@ pub(crate) mod tracing;
 pub use crate::clock::WallClock;
 #[doc(hidden)]
 pub use crate::clock::{AsyncRuntime, Clock, random_seed};
+pub use child_change::{ChildAction, ChildChange};
 pub use election::ElectionEvent;
 pub use event::{Awaited, HandlerCall, Observed};
 

@@ -587,6 +587,12 @@ impl Controller {
     }
 }
 
+/// Runs `key` after `delay` at the latest, whatever its current run returns.
+pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Duration) {
+    controller.queue.add_after(controller.clock.advance(now), key, delay);
+    controller.check_step();
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

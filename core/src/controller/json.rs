@@ -15,12 +15,25 @@ pub(super) fn to_json(value: &impl Serialize) -> Result<Value, String> {
 
 /// Removes null members and writes whole numbers as integers, as the server does.
 pub(super) fn normalize(value: &mut Value) {
+    remove_nulls(value);
+    normalize_numbers(value);
+}
+
+fn remove_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(normalize);
+            fields.values_mut().for_each(remove_nulls);
         }
-        Value::Array(items) => items.iter_mut().for_each(normalize),
+        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+pub(super) fn normalize_numbers(value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(normalize_numbers),
+        Value::Array(items) => items.iter_mut().for_each(normalize_numbers),
         Value::Number(number) => {
             if let Some(whole) = number.as_f64().filter(|float| number.is_f64() && *float as i64 as f64 == *float) {
                 *number = (whole as i64).into();

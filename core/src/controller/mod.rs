@@ -85,7 +85,7 @@ pub mod acked;
 pub(crate) mod admission;
 pub(crate) mod children;
 pub(crate) mod dependencies;
-mod dispatch;
+pub(crate) mod dispatch;
 mod json;
 mod outcome;
 mod overdue;

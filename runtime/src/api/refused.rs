@@ -18,7 +18,7 @@
 
 use super::ApiRequest;
 use crate::error::ApiError;
-use informer_core::__private::{MessageOrigin, redact};
+use informer_core::__private::{Cause, MessageOrigin, redact};
 use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
 use serde_json::Value;
@@ -32,12 +32,13 @@ impl ApiError {
             redact(&status.message, MessageOrigin::Server)
         };
         let advice = not_found_advice(request, &status);
-        ApiError { request: request.describe(), status, name: request.name.clone(), advice }
+        ApiError { request: request.describe(), status, name: request.name.clone(), advice, causes: Vec::new() }
     }
 
     /// The error for a response to `request`. The body need not be a Status.
     pub fn from_response(request: &ApiRequest, code: u16, body: &[u8]) -> Self {
-        ApiError::new(request, Status::from_response(code, body))
+        let causes = if code == 422 { Cause::all(body) } else { Vec::new() };
+        ApiError { causes, ..ApiError::new(request, Status::from_response(code, body)) }
     }
 }
 

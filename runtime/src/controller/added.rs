@@ -85,7 +85,8 @@ impl ControllerCore {
         if status.leaving.load(Ordering::Acquire) || informer.is_stopped() {
             return Err(refused("the informer has stopped"));
         }
-        let (registration, handler) = attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id) });
+        let (registration, handler) =
+            attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id), waiting: None });
         registration.tell_also(Arc::clone(&self.signal));
         let source = Source::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };

@@ -145,8 +145,14 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Declares a kind of children.
     pub fn manages<U: Object + Serialize>(mut self, informer: &InformerHandle<U>) -> Self {
-        self.kinds.push(child_kind(informer));
-        self.owns(informer)
+        let kind = child_kind(informer);
+        let waiting = Some(Arc::clone(kind.waiting()));
+        let owners = Arc::clone(&self.primary.0);
+        self.kinds.push(kind);
+        self.sources.push(plan(informer, |informer, sink| {
+            source::owned(informer, Sink { waiting, ..sink }, Vec::new(), owners)
+        }));
+        self
     }
 
     /// Declares an informer for tracked reads.
@@ -266,7 +272,7 @@ impl<T: Object> ControllerBuilder<T> {
             deadline: self.deadline,
             watch: Signal::new(),
         });
-        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger, added: None });
+        let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger, added: None, waiting: None });
         let (sources, loops): (Vec<_>, Vec<_>) =
             attach.into_iter().zip(sinks).map(|(attach, sink)| attach(sink)).unzip();
         for source in &sources {

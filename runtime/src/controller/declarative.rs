@@ -4,10 +4,13 @@
 
 mod applied;
 mod apply;
+mod details;
 mod kinds;
+mod once;
 mod prune;
 mod reads;
 mod records;
+mod rejection;
 mod session;
 mod set_status;
 
@@ -23,6 +26,7 @@ pub use set_status::set_status;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, Weak};
+use informer_core::__private::Dependencies;
 use informer_core::Key;
 use informer_core::controller::{Finished, Verdict};
 use records::KeyRecord;
@@ -51,7 +55,19 @@ impl Declarative {
     /// Call it before the key can run again.
     pub(super) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
         let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
-        self.reads.iter().for_each(|source| source.dependencies.lock().finish(key, succeeded));
+        for dependencies in self.dependencies() {
+            dependencies.lock().finish(key, succeeded);
+        }
+    }
+
+    fn dependencies(&self) -> impl Iterator<Item = &Mutex<Dependencies>> {
+        let reads = self.reads.iter().map(|source| &source.dependencies);
+        reads.chain(self.kinds.iter().map(|kind| &**kind.waiting()))
+    }
+
+    /// Lets every delayed repair go ahead. For the test kit.
+    pub(super) fn skip_repair_delays(&self) {
+        self.records.lock().values_mut().for_each(KeyRecord::skip_repair_delays);
     }
 
     pub(super) fn finished(&self, finished: &Finished, trigger: u16) {
@@ -71,9 +87,9 @@ impl Declarative {
             return;
         }
         self.records.lock().remove(key);
-        for source in &self.reads {
+        for dependencies in self.dependencies() {
             // Checked again under the lock, because a new object of this name may be registering its reads.
-            let mut dependencies = source.dependencies.lock();
+            let mut dependencies = dependencies.lock();
             if is_deleted() {
                 dependencies.forget(key);
             }

@@ -20,7 +20,7 @@ use crate::observe::{Observed, Observer, tell};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::{Admission, Conditions, EarlyRuns, HoldReason, KeyEvent};
+use informer_core::__private::{Admission, Conditions, EarlyRuns, HoldReason, KeyEvent, enqueue_after};
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
 use informer_core::queue::{Limiter, Priority};
@@ -200,6 +200,15 @@ impl ControllerCore {
     /// Enqueues a key from outside.
     pub fn enqueue(&self, key: Key) {
         self.enqueue_from([key], Priority::Normal, EXTERNAL);
+    }
+
+    /// Runs `key` after `delay` at the latest, whatever its current reconcile returns.
+    pub(super) fn enqueue_after(&self, key: Key, delay: Duration) {
+        let now = self.clock.now();
+        self.update(|state| {
+            enqueue_after(&mut state.machine, now, key, delay);
+            true
+        });
     }
 
     /// Enqueues every key of the primary cache.

@@ -7,7 +7,8 @@ use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::observe::panics::PanicSite;
-use crate::sync::{Arc, Signal};
+use crate::sync::{Arc, Mutex, Signal};
+use informer_core::__private::Dependencies;
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::queue::Priority;
@@ -31,11 +32,22 @@ pub(super) struct Sink {
     pub(super) trigger: u16,
     /// Its number, if it was added to the running controller.
     pub(super) added: Option<u64>,
+    /// For a kind of children: the keys that wait for an object which they do not own.
+    pub(super) waiting: Option<Arc<Mutex<Dependencies>>>,
 }
 
 impl Sink {
     pub(super) fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
         self.core.enqueue_from(keys, priority, self.trigger);
+    }
+
+    fn enqueue_waiting<T: Object>(&self, event: &Notification<T>) {
+        let Some(waiting) = &self.waiting else { return };
+        let mut keys = Vec::new();
+        waiting.lock().affected(event.key(), [event.object().metadata()].into_iter(), |_, _| {}, &mut keys);
+        if !keys.is_empty() {
+            self.enqueue(keys, Priority::Normal);
+        }
     }
 }
 
@@ -144,7 +156,7 @@ pub(super) fn options<T: Object>(informer: &InformerHandle<T>, sink: &Sink) -> H
     let limit = if informer.0.status.fed { FED_LIMIT } else { DEFAULT_LIMIT };
     let mut options = HandlerOptions::named(&format!("controller source {}", informer.resource()))
         .with_overflow(Overflow::Pause { limit });
-    let Sink { core, trigger, added } = sink.clone();
+    let Sink { core, trigger, added, .. } = sink.clone();
     if let Some(id) = added {
         let core = Arc::clone(&core);
         options.on_synced = Some(Arc::new(move || core.added_source_synced(id)));
@@ -179,6 +191,7 @@ fn attach<T: Object>(
         {
             state.forget_if_deleted(&event.key().to_key());
         }
+        sink.enqueue_waiting(event);
         if predicates.iter().all(|predicate| predicate.passes(event)) {
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);

@@ -21,6 +21,9 @@ impl ControllerCore {
     /// Ends the delays of the keys that wait for a retry or requeue. Keys that wait for their writes are released too if
     /// `caches_current_after` is still the number of reconciles.
     pub fn run_postponed_keys(&self, caches_current_after: Option<u64>) {
+        if let Some(declarative) = self.scope.declarative.upgrade() {
+            declarative.skip_repair_delays();
+        }
         let (mut state, now) = (self.state.lock(), self.clock.now());
         let State { machine, admission, .. } = &mut *state;
         if caches_current_after == Some(machine.counts().reconciles) {

@@ -16,6 +16,8 @@ pub struct ApiError {
     /// The object that was asked for; empty if it was to be made.
     pub(crate) name: String,
     pub(crate) advice: Option<String>,
+    /// The validation errors of a 422.
+    pub(crate) causes: Vec<informer_core::__private::Cause>,
 }
 
 impl ApiError {

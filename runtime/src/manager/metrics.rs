@@ -21,6 +21,11 @@ impl ManagerHandle {
     pub fn register_metrics(&self, registry: &mut Registry) {
         registry.register_collector(Box::new(Scrape(self.clone())));
         let recorder = &self.0.hooks.recorder;
+        registry.register(
+            "informer_child_changes",
+            "Children that were deleted, recreated, adopted or repaired",
+            recorder.child_changes.clone(),
+        );
         let server = &self.factory().config().server;
         let host = format!("{}:{}", server.host(), server.port());
         let client = registry.sub_registry_with_label(("host".into(), host.into()));

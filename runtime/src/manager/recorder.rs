@@ -23,6 +23,7 @@ pub(super) struct Recorder {
     pub(super) work_duration: Histograms<Arc<str>, 2>,
     pub(super) request_duration: Histograms<&'static str, 1>,
     pub(super) requests: Family<[(&'static str, Cow<'static, str>); 2], Counter>,
+    pub(super) child_changes: Family<[(&'static str, String); 3], Counter>,
     /// The series of each controller in the first three families.
     controllers: Mutex<BTreeMap<Arc<str>, [Histogram; 3]>>,
 }
@@ -36,6 +37,7 @@ impl Default for Recorder {
             work_duration: Family::new_with_constructor(histogram),
             request_duration: Family::new_with_constructor(histogram),
             requests: Family::default(),
+            child_changes: Family::default(),
             controllers: Mutex::default(),
         }
     }
@@ -59,6 +61,14 @@ impl Recorder {
                 reconcile.observe(finished.duration.as_secs_f64());
                 queue.observe(finished.queued_for.as_secs_f64());
                 work.observe(finished.duration.as_secs_f64());
+            }
+            if let Observed::ChildChanged { controller, change, .. } = observed {
+                let labels = [
+                    ("controller", controller.to_string()),
+                    ("kind", change.kind.clone()),
+                    ("action", change.action.to_string()),
+                ];
+                recorder.child_changes.get_or_create(&labels).inc();
             }
             if let Some(observer) = &observer {
                 observer(observed);

@@ -1,5 +1,6 @@
 //! [`Observed`]: the events that an observer receives.
 
+use super::child_change::ChildChange;
 use super::election::ElectionEvent;
 use crate::error::Lagging;
 use informer_core::Escaped;
@@ -172,6 +173,18 @@ pub enum Observed<'a> {
         kind: &'a str,
         /// The child's key.
         child: &'a Key,
+        /// The other client and the field that it changes. `None` if the desired child itself keeps changing.
+        rival: Option<&'a str>,
+    },
+    /// A reconcile has deleted, recreated, adopted or repaired a child.
+    #[non_exhaustive]
+    ChildChanged {
+        /// The controller's name.
+        controller: &'a str,
+        /// The parent.
+        key: &'a Key,
+        /// What was done, and why.
+        change: &'a ChildChange,
     },
 }
 
@@ -236,7 +249,10 @@ impl Observed<'_> {
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
             Observed::Election { event, .. } => event.is_failure(),
-            Observed::Request(_) | Observed::HeldUp { .. } | Observed::Resumed { .. } => false,
+            Observed::Request(_)
+            | Observed::HeldUp { .. }
+            | Observed::Resumed { .. }
+            | Observed::ChildChanged { .. } => false,
         }
     }
 }
@@ -318,11 +334,13 @@ impl Observed<'_> {
             Observed::SlowReconcile { controller, key, age } => {
                 write!(f, "controller of {controller}: the reconcile of {key} has been running for {} s", age.as_secs())
             }
-            Observed::ChildRewritten { controller, key, kind, child } => write!(
-                f,
-                "controller of {controller}: {key} keeps rewriting {kind} {child}; either its desired state differs \
-                 in each reconcile, or another client sets the same fields"
-            ),
+            Observed::ChildRewritten { controller, key, kind, child, rival } => {
+                let cause = rival.unwrap_or("its desired state differs in each reconcile");
+                write!(f, "controller of {controller}: {key} keeps rewriting {kind} {child}; {cause}")
+            }
+            Observed::ChildChanged { controller, key, change } => {
+                write!(f, "controller of {controller}: {key}: {change}")
+            }
             Observed::Ignored(line) => f.write_str(line),
         }
     }

@@ -24,7 +24,9 @@ fn quietly(trace: impl FnOnce()) {
 pub(crate) fn observed(observed: &Observed<'_>) {
     match observed {
         Observed::Request(_) | Observed::Notice { .. } => {} // in the informer's span
-        Observed::HeldUp { .. } | Observed::Resumed { .. } => quietly(|| tracing::info!(target: TARGET, "{observed}")),
+        Observed::HeldUp { .. } | Observed::Resumed { .. } | Observed::ChildChanged { .. } => {
+            quietly(|| tracing::info!(target: TARGET, "{observed}"));
+        }
         Observed::Election { .. } if !observed.is_failure() => quietly(|| tracing::info!(target: TARGET, "{observed}")),
         Observed::Reconcile(finished) => quietly(|| {
             let controller = Some(&*finished.controller).filter(|name| !name.is_empty());

@@ -47,7 +47,10 @@ macro_rules! __context_ext {
                 ///
                 /// `parent` is the object that is being reconciled. Declare the child's kind with
                 /// [`Controller::manages`](crate::Controller::manages). Fields that an earlier reconcile set and this one omits are
-                /// removed. [`Child`] has the options.
+                /// removed, except `spec.replicas`. [`Child`] has the options.
+                ///
+                /// If another client's edit makes the apply invalid, the conflicting fields are removed. If that client keeps
+                /// changing the child back, repairs are delayed by up to 30 s, and the result is meanwhile the child as it is.
                 ///
                 /// # Errors
                 ///
@@ -83,7 +86,8 @@ macro_rules! __context_ext {
                 /// Returns true if the status changed; an unchanged one is not written.
                 ///
                 /// `fields` is a struct or a JSON object. Fields that an earlier call wrote and this one omits are removed, as
-                /// are null ones. Pass `()` to write only conditions. Conditions of other types stay as they are.
+                /// are null ones. Pass `()` to write only conditions. Conditions of other types stay as they are;
+                /// [`Condition::absent`] removes one.
                 ///
                 /// # Errors
                 ///

@@ -3,6 +3,7 @@
 use crate::controller::json::to_json;
 use crate::object::Object;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
 use serde::Serialize;
 use serde_json::Value;
@@ -19,12 +20,25 @@ pub struct Child {
     pub(super) options: Options,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Options {
     pub(super) create_only: bool,
     pub(super) keep: bool,
     pub(super) adopt: bool,
-    pub(super) recreate: bool,
+    pub(super) recreate: Option<Dependents>,
+    pub(super) outlive_parent: bool,
+    pub(super) run_once: bool,
+    pub(super) keep_nulls: bool,
+    pub(super) released: Vec<String>,
+}
+
+/// What happens to the objects that a deleted child owns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dependents {
+    /// The garbage collector deletes them.
+    Delete,
+    /// They lose their owner reference, and stay.
+    Orphan,
 }
 
 impl Child {
@@ -47,17 +61,64 @@ impl Child {
         self
     }
 
-    /// Takes over an existing object of this name that has no controlling owner, or that was applied for the same parent
-    /// under another field manager. The fields that its previous author set are removed unless this child has them.
+    /// Gives the child no owner reference, so it is neither pruned nor deleted with its parent. A later parent that applies a
+    /// child of the same name gets it back. Use it for a volume, or for the password of the data on one.
+    #[doc(alias = "retain", alias = "orphan")]
+    pub fn outlive_parent(mut self) -> Self {
+        self.options.outlive_parent = true;
+        self
+    }
+
+    /// Takes over an existing object of this name that has no controlling owner, or that was applied under another field
+    /// manager. The fields that its previous author set are removed, unless this child has them or they are immutable.
+    ///
+    /// A child of this controller that was replaced or restored from a backup needs no option, and keeps all other fields.
     pub fn adopt(mut self) -> Self {
         self.options.adopt = true;
         self
     }
 
-    /// Deletes and creates the child if the server rejects a change as invalid but would accept it in a new object, as with
-    /// a Job's template. The old object's contents are lost, so it cannot be combined with [`keep`](Self::keep).
+    /// Deletes and creates the child when your desired object changes an immutable field, such as a Job's template. Another
+    /// client's edit, an admission policy or an adoption never causes that.
+    ///
+    /// The old object's contents and dependents are lost, so it cannot be combined with [`keep`](Self::keep) or
+    /// [`outlive_parent`](Self::outlive_parent).
     pub fn recreate(mut self) -> Self {
-        self.options.recreate = true;
+        self.options.recreate = Some(Dependents::Delete);
+        self
+    }
+
+    /// Like [`recreate`](Self::recreate), but deletes with the orphan policy, as `kubectl delete --cascade=orphan` does. A new
+    /// StatefulSet adopts the running Pods and their claims, so this is how to change its `volumeClaimTemplates`.
+    pub fn recreate_orphaning(mut self) -> Self {
+        self.options.recreate = Some(Dependents::Orphan);
+        self
+    }
+
+    /// Leaves a field to other clients. It keeps its stored value, also if you set it before. If this child has a value for it,
+    /// that is used only at creation.
+    ///
+    /// `pointer` is a JSON pointer in which a list item is selected by its `name`, or `*` for all:
+    /// `/spec/template/spec/containers/db/resources`. `/spec/replicas` is released whenever the child omits it.
+    #[doc(alias = "ignoreDifferences", alias = "ignore_changes")]
+    pub fn release(mut self, pointer: &str) -> Self {
+        self.options.released.push(pointer.into());
+        self
+    }
+
+    /// For a Job: does not create it again once it has succeeded, even if its TTL or an administrator deletes it.
+    ///
+    /// The success is recorded in an annotation of the parent, and only then is `ttlSecondsAfterFinished` set. So a failed Job
+    /// stays, and deleting it runs it again. The Job is [create-only](Self::create_only), unless it has
+    /// [`recreate`](Self::recreate); then it runs once for each Pod template.
+    pub fn run_once(mut self) -> Self {
+        self.options.run_once = true;
+        self
+    }
+
+    /// Sends null members outside `metadata` instead of leaving them out. In Helm-style values, null removes a default.
+    pub fn keep_nulls(mut self) -> Self {
+        self.options.keep_nulls = true;
         self
     }
 }

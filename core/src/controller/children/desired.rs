@@ -1,9 +1,12 @@
 //! [`Desired`]: a child with its owner reference and marker, ready to be applied.
 
-use super::child::{Child, Options};
+use super::child::{Child, Dependents, Options};
+use super::coverage::is_built_in;
 use super::marker::{ANNOTATION, Marker};
+use super::note::NOTE_PREFIX;
 use super::parent::Parent;
-use crate::controller::json::{hash, items, members, normalize, remove, text};
+use super::release::Released;
+use crate::controller::json::{hash, items, members, normalize, normalize_numbers, remove, text};
 use crate::object::{Key, Resource};
 use crate::selector::LabelSelector;
 use alloc::format;
@@ -28,12 +31,18 @@ const SERVER_METADATA: [&str; 8] = [
 pub struct Desired {
     /// Its key.
     pub key: Key,
-    /// The object to send.
-    pub body: Value,
     /// Covers the whole body, including a Secret's values. It is only kept in memory.
     pub fingerprint: u64,
     /// The label selector of its informer.
     pub selector: Option<LabelSelector>,
+    /// The fields that are kept up to date.
+    pub(super) body: Value,
+    /// The body with the values of released fields, if it has any.
+    initial: Option<Value>,
+    /// Those of the options, and those that are always left to others.
+    pub(super) released: Vec<Released>,
+    /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
+    pub(super) ttl: Option<Value>,
     pub(super) options: Options,
 }
 
@@ -42,43 +51,94 @@ impl Desired {
     pub fn new<'a>(
         child: Child,
         parent: &Parent,
-        mut kinds: impl Iterator<Item = &'a Resource>,
+        kinds: impl Iterator<Item = &'a Resource>,
     ) -> Result<(Self, &'a Resource), String> {
-        let (mut body, options) = (child.body?, child.options);
-        if options.keep && options.recreate {
-            return Err("keep and recreate exclude each other, because recreating deletes the contents".into());
-        }
-        normalize(&mut body);
-        let (api_version, kind) = (text(&body["apiVersion"]), text(&body["kind"]));
-        let resource =
-            kinds.find(|resource| !kind.is_empty() && resource.kind == kind && resource.is_api_version(api_version));
-        let resource = resource.ok_or_else(|| {
-            format!(
-                "no informer passed to Controller::manages has the apiVersion {api_version:?} and the kind {kind:?}"
-            )
-        })?;
+        let mut body = child.body?;
+        let options = check_options(child.options, &body)?;
+        normalize_child(&mut body, &options);
+        let resource = resource(&body, kinds)?;
         let key = key(&body["metadata"], resource, parent)?;
         remove(&mut body, "status");
-        complete_metadata(&mut body["metadata"], &key, parent)?;
-
-        let mut desired = Desired { key, body, fingerprint: 0, selector: None, options };
-        // The marker is metadata, so its hash must not allow guesses at a Secret's values.
-        let values = if desired.is_secret() { take_secret_values(&mut desired.body)? } else { Value::Null };
-        let body_hash = if options.create_only { 0 } else { hash(&desired.body) };
-        let marker =
-            Marker { parent_uid: &parent.reference.uid, hash: body_hash, keep: options.keep, manager: &parent.manager };
-        let marker = Value::from(marker.to_string());
-        desired.fingerprint = hash(&marker) ^ if options.create_only { 0 } else { hash(&values) };
-        desired.body["metadata"]["annotations"][ANNOTATION] = marker;
-        if !values.is_null() {
-            desired.body["data"] = values;
+        remove_copied_notes(&mut body);
+        complete_metadata(&mut body["metadata"], &key, parent, &options)?;
+        if is_secret(&body) {
+            move_string_data(&mut body)?;
         }
+        let spec = body.get_mut("spec").filter(|_| options.run_once);
+        let ttl = spec.and_then(|spec| remove(spec, "ttlSecondsAfterFinished"));
+
+        let released = released(&body, &options)?;
+        let has_initial_values = !options.released.is_empty() || is_aggregated(&body);
+        let initial = has_initial_values.then(|| body.clone());
+        for field in &released {
+            field.remove_from(&mut body)?;
+        }
+        let mut desired = Desired { key, fingerprint: 0, selector: None, body, initial, released, ttl, options };
+        desired.add_marker(parent);
         Ok((desired, resource))
     }
 
-    /// True if the child may be deleted after the server has rejected a change to it.
-    pub fn may_recreate(&self) -> bool {
-        self.options.recreate && !self.options.create_only
+    fn add_marker(&mut self, parent: &Parent) {
+        // The marker is metadata, so its hash must not allow guesses at a Secret's values.
+        let values = if self.is_secret() { take_secret_values(&mut self.body) } else { Value::Null };
+        let Options { create_only, keep, outlive_parent, .. } = self.options;
+        let marker = Marker {
+            parent_uid: &parent.reference.uid,
+            hash: if create_only { 0 } else { hash(&self.body) },
+            keep: keep || outlive_parent,
+            manager: &parent.manager,
+        };
+        let marker = Value::from(marker.to_string());
+        self.fingerprint = hash(&marker) ^ if create_only { u64::from(outlive_parent) } else { hash(&values) };
+        if !values.is_null() {
+            self.body["data"] = values;
+        }
+        for body in self.initial.iter_mut().chain([&mut self.body]) {
+            body["metadata"]["annotations"][ANNOTATION] = marker.clone();
+        }
+    }
+
+    /// The object as it is created.
+    pub fn initial(&self) -> &Value {
+        self.initial.as_ref().unwrap_or(&self.body)
+    }
+
+    /// Sets the replica count with which the object is created, unless the child states one that is not released.
+    pub fn start_with_replicas(&mut self, replicas: i64) {
+        if !self.body["spec"]["replicas"].is_null() {
+            return;
+        }
+        let initial = self.initial.get_or_insert_with(|| self.body.clone());
+        if let Some(spec) = initial.get_mut("spec").filter(|spec| spec.is_object()) {
+            spec["replicas"] = replicas.into();
+        }
+    }
+
+    /// False if the child outlives its parent.
+    pub fn has_owner(&self) -> bool {
+        !self.options.outlive_parent
+    }
+
+    /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
+    pub fn recreation(&self) -> Option<Dependents> {
+        self.options.recreate.filter(|_| !self.options.create_only)
+    }
+
+    /// The replica count that another client has chosen, if a new object would not get it.
+    pub fn released_replicas(&self, live: &Value) -> Option<i64> {
+        let initial = self.initial()["spec"]["replicas"].as_i64().unwrap_or(1);
+        let is_released = self.body["spec"]["replicas"].is_null();
+        live["spec"]["replicas"].as_i64().filter(|replicas| is_released && *replicas != initial)
+    }
+
+    /// False if a new object would not select the Pods of `live`, and so would leave them running without an owner.
+    pub fn selects_pods_of(&self, live: &Value) -> bool {
+        let labels = &live["spec"]["template"]["metadata"]["labels"];
+        members(&self.body["spec"]["selector"]["matchLabels"]).all(|(name, value)| labels[name] == *value)
+    }
+
+    pub(super) fn marker(&self) -> &Value {
+        &self.body["metadata"]["annotations"][ANNOTATION]
     }
 
     /// The merge patch of labels that brings a stored object back into its informer; null if it is there.
@@ -91,7 +151,75 @@ impl Desired {
     }
 
     pub(super) fn is_secret(&self) -> bool {
-        self.body["kind"] == "Secret" && self.body["apiVersion"] == "v1"
+        is_secret(&self.body)
+    }
+}
+
+fn is_secret(body: &Value) -> bool {
+    body["kind"] == "Secret" && body["apiVersion"] == "v1"
+}
+
+/// The control plane writes the rules of such a ClusterRole.
+fn is_aggregated(body: &Value) -> bool {
+    body["kind"] == "ClusterRole" && is_built_in(body) && body["aggregationRule"].is_object()
+}
+
+fn check_options(mut options: Options, body: &Value) -> Result<Options, String> {
+    if options.recreate.is_some() && (options.keep || options.outlive_parent) {
+        let other = if options.keep { "keep" } else { "outlive_parent" };
+        return Err(format!("{other} and recreate exclude each other, because recreating deletes the contents"));
+    }
+    if options.run_once && (body["kind"] != "Job" || body["apiVersion"] != "batch/v1") {
+        return Err("run_once is only for a Job of batch/v1".into());
+    }
+    options.create_only |= options.run_once && options.recreate.is_none();
+    Ok(options)
+}
+
+fn normalize_child(body: &mut Value, options: &Options) {
+    if !options.keep_nulls {
+        return normalize(body);
+    }
+    normalize_numbers(body);
+    if let Some(metadata) = body.get_mut("metadata") {
+        normalize(metadata);
+    }
+}
+
+fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
+    let always = [
+        ("/spec/replicas", body["spec"].get("replicas").is_none()),
+        ("/rules", is_aggregated(body)),
+        ("/spec/ttlSecondsAfterFinished", options.run_once),
+    ];
+    let always = always.into_iter().filter(|(_, applies)| *applies).map(|(pointer, _)| pointer);
+    // Only a spec that is an object can have a replica count.
+    let always = always.filter(|_| !body["spec"].is_array());
+    options.released.iter().map(String::as_str).chain(always).map(Released::parse).collect()
+}
+
+fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> Result<&'a Resource, String> {
+    let api_version = text(&body["apiVersion"]);
+    let kind = text(&body["kind"]);
+    kinds.find(|resource| !kind.is_empty() && resource.kind == kind && resource.is_api_version(api_version)).ok_or_else(
+        || {
+            format!(
+                "no informer passed to Controller::manages has the apiVersion {api_version:?} and the kind {kind:?}"
+            )
+        },
+    )
+}
+
+/// Reconcilers often copy the parent's annotations. A note among them would restart Pods, or run a Job again.
+fn remove_copied_notes(body: &mut Value) {
+    for pointer in ["/metadata", "/spec/template/metadata"] {
+        let Some(metadata) = body.pointer_mut(pointer) else { continue };
+        let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) else { continue };
+        let count = annotations.len();
+        annotations.retain(|name, _| !name.starts_with(NOTE_PREFIX));
+        if count > 0 && annotations.is_empty() {
+            remove(metadata, "annotations");
+        }
     }
 }
 
@@ -113,8 +241,10 @@ fn key(metadata: &Value, resource: &Resource, parent: &Parent) -> Result<Key, St
     }
 }
 
-fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent) -> Result<(), String> {
-    SERVER_METADATA.iter().chain(&["namespace"]).for_each(|name| _ = remove(metadata, name));
+fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: &Options) -> Result<(), String> {
+    for name in SERVER_METADATA.iter().chain(&["namespace"]) {
+        remove(metadata, name);
+    }
     if !key.namespace().is_empty() {
         metadata["namespace"] = key.namespace().into();
     }
@@ -126,7 +256,11 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent) -> Result
     if controller(metadata).is_some_and(|owner| owner["uid"] != parent.reference.uid) {
         return Err(format!("{key} names another controlling owner; remove it from metadata.ownerReferences"));
     }
-    metadata["ownerReferences"] = owners_with(parent, metadata);
+    let owners = if options.outlive_parent { owners_without(parent, metadata) } else { owners_with(parent, metadata) };
+    remove(metadata, "ownerReferences");
+    if !items(&owners).is_empty() {
+        metadata["ownerReferences"] = owners;
+    }
     Ok(())
 }
 
@@ -134,21 +268,40 @@ pub(super) fn controller(metadata: &Value) -> Option<&Value> {
     items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true)
 }
 
-pub(super) fn owners_with(parent: &Parent, metadata: &Value) -> Value {
-    let others = items(&metadata["ownerReferences"]).iter().filter(|owner| owner["uid"] != parent.reference.uid);
-    others.cloned().chain([json!(parent.reference)]).collect::<Vec<_>>().into()
+fn other_owners<'a>(parent: &'a Parent, metadata: &'a Value) -> impl Iterator<Item = Value> + 'a {
+    items(&metadata["ownerReferences"]).iter().filter(|owner| owner["uid"] != parent.reference.uid).cloned()
 }
 
-/// Returns `data` with `stringData` moved into it, and leaves only the keys. The server does not remove a key that was applied
-/// as `stringData`.
-fn take_secret_values(secret: &mut Value) -> Result<Value, String> {
-    let [mut values, plain] = ["data", "stringData"].map(|name| remove(secret, name).unwrap_or_default());
+pub(super) fn owners_with(parent: &Parent, metadata: &Value) -> Value {
+    other_owners(parent, metadata).chain([json!(parent.reference)]).collect()
+}
+
+pub(super) fn owners_without(parent: &Parent, metadata: &Value) -> Value {
+    other_owners(parent, metadata).collect()
+}
+
+/// Moves `stringData` into `data`. The server does not remove a key that was applied as `stringData`.
+fn move_string_data(secret: &mut Value) -> Result<(), String> {
+    let mut values = remove(secret, "data").unwrap_or_default();
+    let plain = remove(secret, "stringData").unwrap_or_default();
     let is_valid = |map: &Value| (map.is_null() || map.is_object()) && members(map).all(|(_, value)| value.is_string());
     if !is_valid(&values) || !is_valid(&plain) {
         return Err("data and stringData of a Secret must be maps of strings".into());
     }
-    members(&plain)
-        .for_each(|(name, value)| values[name] = base64::prelude::BASE64_STANDARD.encode(text(value)).into());
-    members(&values).for_each(|(name, _)| secret["data"][name] = "".into());
-    Ok(values)
+    for (name, value) in members(&plain) {
+        values[name] = base64::prelude::BASE64_STANDARD.encode(text(value)).into();
+    }
+    if members(&values).next().is_some() {
+        secret["data"] = values;
+    }
+    Ok(())
+}
+
+/// Returns `data`, and leaves only its keys.
+fn take_secret_values(secret: &mut Value) -> Value {
+    let values = remove(secret, "data").unwrap_or_default();
+    for (name, _) in members(&values) {
+        secret["data"][name] = "".into();
+    }
+    values
 }

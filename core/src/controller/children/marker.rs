@@ -1,9 +1,11 @@
 //! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
 
 use core::fmt;
+use serde_json::Value;
 
 pub(super) const ANNOTATION: &str = "informer-child";
 
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Marker<'a> {
     pub(super) parent_uid: &'a str,
     /// Of the applied body; 0 for a create-only child.
@@ -13,6 +15,10 @@ pub(super) struct Marker<'a> {
 }
 
 impl<'a> Marker<'a> {
+    pub(super) fn of(object: &'a Value) -> Option<Self> {
+        Marker::parse(object["metadata"]["annotations"][ANNOTATION].as_str()?)
+    }
+
     pub(super) fn parse(text: &'a str) -> Option<Self> {
         let mut parts = text.strip_prefix("1 ")?.splitn(4, ' ');
         Some(Marker {

@@ -1,9 +1,12 @@
-//! [`Parent`]: the state that a set of children was computed from, and which children may be deleted for it.
+//! [`Parent`]: the state that a set of children was computed from.
 
-use super::marker::{ANNOTATION, Marker};
+use super::marker::Marker;
+use super::note::{NOTE_PREFIX, Notes};
 use crate::object::{
     Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Version, controller_reference,
 };
+use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
@@ -20,8 +23,11 @@ pub struct Parent {
     pub generation: Option<i64>,
     /// It has a deletion timestamp.
     pub is_terminating: bool,
-    is_orphaning: bool,
-    version: Version,
+    /// Its `metadata.resourceVersion`.
+    pub version: Version,
+    /// What this controller has recorded on it.
+    pub notes: Notes,
+    pub(super) is_orphaning: bool,
     labels_and_annotations: u64,
 }
 
@@ -32,6 +38,7 @@ impl Parent {
         Ok(Parent {
             key: object.key().to_key(),
             reference: controller_reference(object)?,
+            notes: Notes::of(metadata, &manager),
             manager,
             generation: metadata.generation(),
             is_terminating: metadata.is_terminating(),
@@ -41,7 +48,7 @@ impl Parent {
         })
     }
 
-    /// True if `live` is not being deleted, and differs at most in its status and finalizers.
+    /// True if `live` is not being deleted, and differs at most in its status, finalizers and notes.
     pub fn is_current(&self, live: &LossyObjectMeta) -> bool {
         let has_same_inputs = self.generation.is_some()
             && self.generation == live.generation
@@ -51,16 +58,9 @@ impl Parent {
             && (self.version == *live.resource_version || has_same_inputs)
     }
 
-    /// True if this controller may delete `child` when it is not wanted. A terminating parent deletes a terminating
-    /// child again, to learn whether it is gone.
-    pub fn may_delete(&self, child: &impl Meta) -> bool {
-        let is_owned = child.owners().any(|owner| owner.controller && owner.uid == self.reference.uid);
-        let is_ours = match child.annotation(ANNOTATION) {
-            Some(text) => Marker::parse(text).is_some_and(|marker| self.wrote(&marker) && !marker.keep),
-            // The garbage collector is about to delete it anyway.
-            None => self.is_terminating,
-        };
-        is_owned && is_ours && (self.is_terminating || !child.is_terminating()) && !self.is_orphaning
+    /// The field manager of the update that precedes an apply in a repair.
+    pub fn repair_manager(&self) -> String {
+        format!("{}-repair", self.manager)
     }
 
     pub(super) fn wrote(&self, marker: &Marker<'_>) -> bool {
@@ -69,6 +69,7 @@ impl Parent {
 }
 
 fn labels_and_annotations(metadata: &impl Meta) -> u64 {
-    let pairs = metadata.labels().chain([("", "")]).chain(metadata.annotations());
+    let annotations = metadata.annotations().filter(|(name, _)| !name.starts_with(NOTE_PREFIX));
+    let pairs = metadata.labels().chain([("", "")]).chain(annotations);
     pairs.fold(0, |hash, pair| FixedState::default().hash_one((hash, pair)))
 }

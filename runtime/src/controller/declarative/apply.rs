@@ -1,22 +1,27 @@
 //! Implements `cx.apply_child`.
 
 use super::applied::{AppliedChild, State};
-use super::kinds::{ChildKind, Target};
-use super::records::{ChildRecord, Seen};
+use super::kinds::{Cached, ChildKind, Target};
+use super::records::{ChildRecord, Seen, UpToDate};
 use super::session::{Header, MAX_CONFLICTS, Pending, Revision, SendRequest, Session, decode};
 use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;
-use crate::observe::Observed;
-use informer_core::__private::{ChildStep, Desired, Stored, Verified};
+use crate::observe::{ChildAction, Observed};
+use crate::sync::atomic::Ordering;
+use informer_core::__private::{ChildStep, Desired, Known, Note, Query, Rewrites, Rival, Stored, Verified};
 use informer_core::controller::Child;
 use informer_core::object::Meta;
 use informer_core::selector::{FieldSelector, LabelSelector};
-use informer_core::{DynamicObject, Obj, Object};
+use informer_core::time::Duration;
+use informer_core::{Obj, Object, Uid};
 use serde_json::Value;
 
-/// Enough for an adoption, a recreation and the conflicts.
-const MAX_STEPS: u32 = 8 + MAX_CONFLICTS;
+/// Enough for an adoption, a repair or recreation, and the conflicts.
+const MAX_STEPS: u32 = 12 + MAX_CONFLICTS;
+
+/// How often to check whether a name has become free, if the object that has it is outside the informer's selector.
+const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Implements `ContextExt::apply_child`. Nothing can be pruned until it succeeds, or finds its kind not installed.
 pub fn apply_child<T: Object>(
@@ -25,7 +30,9 @@ pub fn apply_child<T: Object>(
     child: Child,
     client: Box<dyn SendRequest>,
 ) -> Pending<'static, AppliedChild> {
-    cx.scope.iter().for_each(|scope| scope.progress.lock().unapplied += 1);
+    if let Some(scope) = &cx.scope {
+        scope.progress.lock().unapplied += 1;
+    }
     let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
     start(Session::new(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
 }
@@ -44,17 +51,39 @@ fn start(session: Result<Session, Error>, child: Child, parent_is_alive: bool) -
     })
 }
 
-struct Apply<'a> {
-    session: &'a Session,
-    desired: Desired,
-    kind: &'a dyn ChildKind,
+/// One call of `apply_child`.
+pub(super) struct Apply<'a> {
+    pub(super) session: &'a Session,
+    pub(super) desired: Desired,
+    pub(super) kind: &'a dyn ChildKind,
     index: usize,
-    may_write: bool,
+    pub(super) may_write: bool,
+    /// The child's record when the call began.
+    last: Option<UpToDate>,
+    /// That record is not outdated by a write.
+    is_settled: bool,
+    is_parent_confirmed: bool,
+    has_written: bool,
+    pub(super) was_changed: bool,
+    pub(super) has_repaired: bool,
+    /// The parent has a note with the child's replica count.
+    pub(super) has_replicas_note: bool,
+    /// The change of another client that this call repairs.
+    rival: Option<Rival>,
+    /// Why this call adopts the object.
+    adoption: Option<String>,
+}
+
+/// How a call continues after a step.
+pub(super) enum Next {
+    Decide(Stored),
+    Return(State),
 }
 
 impl<'a> Apply<'a> {
     fn new(session: &'a Session, child: Child, may_write: bool) -> Result<Self, Error> {
-        let (kinds, invalid) = (&session.state.kinds, |why: String| Error::Context(format!("invalid child: {why}")));
+        let kinds = &session.state.kinds;
+        let invalid = |why: String| Error::Context(format!("invalid child: {why}"));
         let (mut desired, resource) =
             Desired::new(child, &session.parent, kinds.iter().map(|kind| kind.resource())).map_err(invalid)?;
         let Some(index) = kinds.iter().position(|kind| kind.resource() == resource && would_cache(&**kind, &desired))
@@ -64,160 +93,305 @@ impl<'a> Apply<'a> {
                 resource.kind, desired.key
             )));
         };
-        desired.selector = label_selector(&*kinds[index]);
-        let apply = Apply { session, kind: &*kinds[index], desired, index, may_write };
-        let (mut progress, Desired { key, fingerprint, .. }) = (session.scope.progress.lock(), &apply.desired);
-        if progress.has_pruned {
-            return Err(apply.error(Error::Context, "call prune_children after the last child"));
+        let kind = &*kinds[index];
+        if desired.success_note().is_some() && kind.is_metadata_only() {
+            return Err(invalid("run_once needs the Job's status, but its informer caches only metadata".into()));
         }
-        if progress.stated.entry((index, key.clone())).or_insert(*fingerprint) != fingerprint {
-            return Err(apply.error(Error::Context, "this reconcile has already applied it with other contents"));
-        }
+        desired.selector = label_selector(kind);
+        let apply = Apply {
+            session,
+            desired,
+            kind,
+            index,
+            may_write,
+            last: None,
+            is_settled: false,
+            is_parent_confirmed: false,
+            has_written: false,
+            was_changed: false,
+            has_repaired: false,
+            has_replicas_note: false,
+            rival: None,
+            adoption: None,
+        };
+        apply.mark_as_stated()?;
         Ok(apply)
     }
 
-    async fn run(self) -> Result<AppliedChild, Error> {
-        let (key, cache) = (&self.desired.key, self.kind.cache());
-        let last = self.record(|record| record.last.clone());
-        let mut stored = match (self.kind.get(key), &last) {
-            _ if cache.undecodable(key).is_some() => self.read().await?,
-            (Some(cached), Some((seen, verified)))
-                if seen.is(&*cached, cache) && verified.fingerprint == self.desired.fingerprint =>
-            {
-                return Ok(self.applied(State::Cached(cached), false));
-            }
-            (Some(cached), Some((seen, _))) if seen.is_after(&*cached) => self.read().await?,
-            (Some(cached), _) => Stored::Cached(cached.to_json()?),
-            (None, _) => Stored::Missing,
-        };
+    fn mark_as_stated(&self) -> Result<(), Error> {
+        let mut progress = self.session.scope.progress.lock();
+        if progress.has_pruned {
+            return Err(self.error(Error::Context, "call prune_children after the last child"));
+        }
+        let fingerprint = self.desired.fingerprint;
+        if *progress.stated.entry((self.index, self.desired.key.clone())).or_insert(fingerprint) != fingerprint {
+            return Err(self.error(Error::Context, "this reconcile has already applied it with other contents"));
+        }
+        Ok(())
+    }
 
-        let (mut parent_confirmed, mut was_changed) = (false, false);
+    async fn run(mut self) -> Result<AppliedChild, Error> {
+        let parent = &self.session.parent;
+        if let Some(Note::Replicas(count)) = parent.notes.get(parent, self.kind.resource(), &self.desired.key) {
+            self.desired.start_with_replicas(count);
+            self.has_replicas_note = true;
+        }
+        let state = self.converge().await?;
+        if self.has_replicas_note && self.may_write {
+            let name = Note::name(parent, self.kind.resource(), &self.desired.key);
+            self.session.patch_parent(&Note::removal(parent, [name.as_str()])).await?;
+        }
+        // A response has the whole object, but using it would hide that later reconciles get only the metadata.
+        let state = if self.kind.is_metadata_only() { State::MetadataOnly } else { state };
+        Ok(AppliedChild { state, was_changed: self.was_changed })
+    }
+
+    async fn converge(&mut self) -> Result<State, Error> {
+        let mut next = self.look_up().await?;
         for _ in 0..MAX_STEPS {
-            let target = self.target(&stored);
-            let verified = last.as_ref().filter(|(seen, _)| seen.has_uid(&target.uid)).map(|(_, verified)| *verified);
-            let step = self.desired.next_step(&self.session.parent, &stored, verified, parent_confirmed);
-            let (patch_type, body) = match step.map_err(|why| self.error(Error::NameTaken, &why))? {
-                ChildStep::Done => {
-                    let (Stored::Cached(live) | Stored::Read(live)) = stored else {
-                        unreachable!("a missing child is applied")
-                    };
-                    self.verified(&target.uid, &target.version, live["metadata"]["generation"].as_i64(), was_changed);
-                    return Ok(self.applied(State::Parsed(live), was_changed));
-                }
-                _ if !self.may_write => return Err(self.error(Error::TryAgain, "its parent is being deleted")),
-                ChildStep::AwaitDeletion => {
-                    return Err(self.error(Error::TryAgain, "it is being deleted, and is created again afterwards"));
-                }
-                ChildStep::Read => {
-                    stored = self.read().await?;
-                    continue;
-                }
-                ChildStep::ConfirmParent => {
-                    self.session.confirm_parent().await?;
-                    parent_confirmed = true;
-                    continue;
-                }
-                ChildStep::Patch(body) => (PatchType::Merge, body),
-                ChildStep::Apply(body) => (PatchType::Apply, body),
-            };
-            // The outcome may stay unknown.
-            self.record(|record| record.last = None);
-            stored = match self.session.patch(self.kind.resource(), key, patch_type, &body).await {
-                Ok(response) if patch_type == PatchType::Apply => {
-                    let Header::<Revision> { metadata } = decode(&response)?;
-                    was_changed |= metadata.resource_version != target.version;
-                    self.verified(&metadata.uid, &metadata.resource_version, metadata.generation, was_changed);
-                    return Ok(self.applied(State::Response(response), was_changed));
-                }
-                Ok(response) => {
-                    was_changed = true;
-                    Stored::Read(decode(&response)?)
-                }
-                Err(error) if error.is_conflict() => self.read().await?,
-                Err(error) if patch_type == PatchType::Apply && !target.uid.is_empty() => {
-                    self.recreate(&target, error).await?
-                }
-                Err(error) => return Err(error),
+            next = match next {
+                Next::Return(state) => return Ok(state),
+                Next::Decide(stored) => self.step(stored).await?,
             };
         }
         Err(self.error(Error::TryAgain, "another client keeps changing it"))
     }
 
-    /// A response has the whole object, but using it would hide that later reconciles get only the metadata.
-    fn applied(&self, state: State, was_changed: bool) -> AppliedChild {
-        AppliedChild { state: if self.kind.is_metadata_only() { State::MetadataOnly } else { state }, was_changed }
-    }
-
-    /// Deletes the child if `error` is due to an immutable field. A 422 alone does not show that: the body may be invalid. But
-    /// the server validates a create before it looks for an existing object.
-    async fn recreate(&self, target: &Target, error: Error) -> Result<Stored, Error> {
-        if !self.desired.may_recreate() || !matches!(&error, Error::Api(refused) if refused.status.code == 422) {
-            return Err(error);
+    /// Finds the child in the cache, unless that is known to be behind.
+    async fn look_up(&mut self) -> Result<Next, Error> {
+        if !self.desired.has_owner() {
+            self.wait_for_changes();
         }
-        let mut verbs = self.session.verbs(self.kind.resource());
-        verbs.dry_run = true;
-        match self.session.send(verbs.create::<DynamicObject>(target.key.namespace(), &self.desired.body)?).await {
-            Err(invalid) if !invalid.is_already_exists() => {
-                let why = format!("{error}; it was not recreated, because a dry run failed: {invalid}");
-                return Err(self.error(Error::Context, &why));
+        let (last, is_unsettled, was_rejected) =
+            self.record(|record| (record.last.clone(), record.is_unsettled, record.rejection.is_some()));
+        self.last = last;
+        self.is_settled = !is_unsettled;
+        let cache = self.kind.cache();
+        if was_rejected || cache.undecodable(&self.desired.key).is_some() {
+            return self.read().await.map(Next::Decide);
+        }
+        let Some(cached) = self.kind.get(&self.desired.key) else { return Ok(Next::Decide(Stored::Missing)) };
+        match self.last.as_ref().filter(|_| self.is_settled) {
+            Some(UpToDate { seen, verified })
+                if seen.is(&*cached, cache)
+                    && verified.fingerprint == self.desired.fingerprint
+                    && self.desired.success_note().is_none() =>
+            {
+                self.check_cached_owner(&*cached)?;
+                Ok(Next::Return(State::Cached(cached)))
             }
-            Ok(_) | Err(_) => self.session.confirm_parent().await?,
-        }
-        match self.session.delete(self.kind.resource(), target).await {
-            Err(error) if !error.is_conflict() => Err(error),
-            Ok(_) | Err(_) => self.read().await,
+            Some(last) if last.seen.is_after(&*cached) => self.read().await.map(Next::Decide),
+            Some(_) | None => Ok(Next::Decide(Stored::Cached(cached.to_json()?))),
         }
     }
 
-    async fn read(&self) -> Result<Stored, Error> {
-        Ok(self.session.get(self.kind.resource(), &self.desired.key).await?.map_or(Stored::Missing, Stored::Read))
+    async fn step(&mut self, stored: Stored) -> Result<Next, Error> {
+        if let Some(job) = self.finished_job(&stored).await? {
+            return Ok(Next::Return(State::Parsed(job)));
+        }
+        let target = Target::new(&self.desired.key, stored.object());
+        match self.decide(&stored, &target)? {
+            ChildStep::Done => {
+                if let Some(cached) = self.kind.get(&target.key)
+                    && cached.identity().1.as_str() == target.version
+                {
+                    self.check_cached_owner(&*cached)?;
+                }
+                let generation = stored.object()["metadata"]["generation"].as_i64();
+                self.finish(&target.uid, &target.version, generation)?;
+                Ok(Next::Return(State::Parsed(stored.into_object())))
+            }
+            ChildStep::Read => self.read().await.map(Next::Decide),
+            _ if !self.may_write => Err(self.error(Error::TryAgain, "its parent is being deleted")),
+            ChildStep::AwaitDeletion => {
+                self.poll_unless_cached()?;
+                Err(self.error(Error::TryAgain, "it is being deleted, and is created again afterwards"))
+            }
+            ChildStep::ConfirmParent => {
+                self.session.confirm_parent().await?;
+                self.is_parent_confirmed = true;
+                Ok(Next::Decide(stored))
+            }
+            ChildStep::Patch(body) => self.write(stored, &target, PatchType::Merge, body).await,
+            ChildStep::JsonPatch(body) => self.write(stored, &target, PatchType::Json, body).await,
+            ChildStep::Apply(body) => self.write(stored, &target, PatchType::Apply, body).await,
+        }
     }
 
-    /// Has an empty uid and version if the child is missing.
-    fn target(&self, stored: &Stored) -> Target {
-        let metadata = match stored {
-            Stored::Cached(live) | Stored::Read(live) => &live["metadata"],
-            Stored::Missing => &Value::Null,
+    fn decide(&self, stored: &Stored, target: &Target) -> Result<ChildStep, Error> {
+        let primary = &self.session.primary;
+        let is_parent = |uid: &str| {
+            let uid = Uid::new(uid);
+            primary.keys().iter().any(|key| primary.has_object(key, Some(&uid)) && primary.undecodable(key).is_none())
         };
-        let [uid, version] = ["uid", "resourceVersion"].map(|name| metadata[name].as_str().unwrap_or_default().into());
-        Target { key: self.desired.key.clone(), uid, version }
+        let last = self.last.as_ref().filter(|last| last.seen.has_uid(&target.uid));
+        let known = Known {
+            verified: last.filter(|_| self.is_settled).map(|last| last.verified),
+            was_applied: last.is_some(),
+            is_parent_confirmed: self.is_parent_confirmed,
+            is_parent: &is_parent,
+        };
+        self.desired.next_step(&self.session.parent, stored, known).or_else(|why| {
+            // No event of this kind shows that the parent which holds an ownerless child is gone.
+            if stored.object()["metadata"]["ownerReferences"].is_null() && !self.desired.has_owner() {
+                self.poll()?;
+            }
+            self.poll_unless_cached()?;
+            Err(self.error(Error::NameTaken, &why))
+        })
     }
 
-    fn verified(&self, uid: &str, version: &str, generation: Option<i64>, was_changed: bool) {
-        let Some(controller) = self.session.scope.shared.controller.upgrade() else { return };
-        let (parent, seen) = (&self.session.parent, Seen::new(uid, version, self.kind.cache()));
-        let began_flapping = self.record(|record| {
-            record.last = Some((seen, Verified { fingerprint: self.desired.fingerprint, generation }));
-            was_changed && record.count_write(controller.clock.now(), parent.generation)
+    async fn write(&mut self, stored: Stored, target: &Target, kind: PatchType, body: Value) -> Result<Next, Error> {
+        if !self.has_written && self.must_delay_repair(&stored, target)? {
+            return match (stored.into_object(), &self.rival) {
+                (Value::Null, Some(rival)) => {
+                    Err(self
+                        .error(Error::TryAgain, &format!("{rival} again and again, so it is created after a delay")))
+                }
+                (live, _) => Ok(Next::Return(State::Parsed(live))),
+            };
+        }
+        if self.adoption.is_none() && !target.uid.is_empty() {
+            let was_applied = self.last.as_ref().is_some_and(|last| last.seen.has_uid(&target.uid));
+            self.adoption = self.desired.adoption(&self.session.parent, stored.object(), was_applied);
+        }
+        self.has_written = true;
+        // The outcome may stay unknown.
+        self.record(|record| record.is_unsettled = true);
+        match self.session.patch(self.kind.resource(), &self.desired.key, kind, &body).await {
+            Ok(response) if kind == PatchType::Apply => {
+                let Header::<Revision> { metadata } = decode(&response)?;
+                self.was_changed |= metadata.resource_version != target.version;
+                self.finish(&metadata.uid, &metadata.resource_version, metadata.generation)?;
+                Ok(Next::Return(State::Response(response)))
+            }
+            Ok(response) => {
+                self.was_changed = true;
+                Ok(Next::Decide(Stored::Read(decode(&response)?)))
+            }
+            Err(error) if error.is_conflict() => {
+                self.adoption.take_if(|_| !self.was_changed);
+                self.read().await.map(Next::Decide)
+            }
+            Err(Error::Api(rejected)) if kind == PatchType::Apply && !rejected.causes.is_empty() => match stored {
+                Stored::Missing => Err(Error::Api(rejected)),
+                Stored::Cached(_) => self.read().await.map(Next::Decide),
+                Stored::Read(live) => Box::pin(self.resolve(&live, &body, rejected)).await,
+            },
+            Err(error) => Err(error),
+        }
+    }
+
+    /// True if another client keeps undoing this repair. The key then runs again when the next one is due.
+    fn must_delay_repair(&mut self, stored: &Stored, target: &Target) -> Result<bool, Error> {
+        let is_unchanged = |last: &UpToDate| {
+            last.verified.fingerprint == self.desired.fingerprint
+                && (target.uid.is_empty() || last.seen.has_uid(&target.uid))
+        };
+        if !self.last.as_ref().is_some_and(is_unchanged) {
+            return Ok(false);
+        }
+        let rival = self.desired.rival(&self.session.parent, stored.object());
+        let controller = self.session.controller()?;
+        let delay = self.record(|record| record.writes.as_ref()?.delay(controller.clock.now(), &rival));
+        self.rival = Some(rival);
+        if let Some(delay) = delay {
+            controller.enqueue_after(self.session.parent.key.clone(), delay);
+        }
+        Ok(delay.is_some())
+    }
+
+    /// Records that the child is up to date, and reports what this call did to it.
+    fn finish(&mut self, uid: &str, version: &str, generation: Option<i64>) -> Result<(), Error> {
+        let seen = Seen::new(uid, version, self.kind.cache());
+        let verified = Verified { fingerprint: self.desired.fingerprint, generation };
+        self.record(|record| {
+            record.last = Some(UpToDate { seen, verified });
+            record.is_unsettled = false;
+            record.rejection = None;
+            record.spared = None;
         });
-        if began_flapping {
-            let (kind, child) = (&*self.kind.resource().kind, &self.desired.key);
+        if let Some(reason) = self.adoption.take() {
+            self.session.report(ChildAction::Adopted, self.kind.resource(), &self.desired.key, reason);
+        }
+        if self.was_changed { self.count_write() } else { Ok(()) }
+    }
+
+    fn count_write(&mut self) -> Result<(), Error> {
+        let controller = self.session.controller()?;
+        let parent = &self.session.parent;
+        let rival = self.rival.take();
+        let description = rival.as_ref().map(Rival::to_string);
+        let is_newly_flagged = self.record(|record| {
+            let writes = Rewrites::add(record.writes.take(), controller.clock.now(), parent.generation, rival);
+            record.writes.insert(writes).is_newly_flagged()
+        });
+        if is_newly_flagged {
             controller.observe(&Observed::ChildRewritten {
                 controller: controller.name(),
                 key: &parent.key,
-                kind,
-                child,
+                kind: &self.kind.resource().kind,
+                child: &self.desired.key,
+                rival: description.as_deref(),
             });
+        }
+        Ok(())
+    }
+
+    /// `cached` is a state that is known to have its owner reference on the server.
+    fn check_cached_owner(&self, cached: &dyn Cached) -> Result<(), Error> {
+        let is_hidden = self.desired.has_owner() && !cached.has_controller();
+        if is_hidden && !self.kind.lacks_owners().swap(true, Ordering::Relaxed) {
+            self.session.controller()?.observe(&Observed::Ignored(&format!(
+                "{}: the cached type or its transform drops ownerReferences, so these children are not pruned, and \
+                 their changes run no reconcile",
+                self.kind.resource()
+            )));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn read(&self) -> Result<Stored, Error> {
+        // The object may turn out not to be ours.
+        self.wait_for_changes();
+        let live = self.session.get(self.kind.resource(), &self.desired.key).await?;
+        Ok(live.map_or(Stored::Missing, Stored::Read))
+    }
+
+    /// Runs the parent again when the object of this name changes, whatever owner it has.
+    fn wait_for_changes(&self) {
+        if !self.session.scope.progress.lock().has_ended {
+            self.kind.waiting().lock().register(&self.session.parent.key, Query::Key(self.desired.key.clone()));
         }
     }
 
-    fn record<R>(&self, access: impl FnOnce(&mut ChildRecord) -> R) -> R {
+    fn poll_unless_cached(&self) -> Result<(), Error> {
+        if self.kind.get(&self.desired.key).is_some() { Ok(()) } else { self.poll() }
+    }
+
+    fn poll(&self) -> Result<(), Error> {
+        self.session.controller()?.enqueue_after(self.session.parent.key.clone(), NAME_POLL_INTERVAL);
+        Ok(())
+    }
+
+    pub(super) fn record<R>(&self, access: impl FnOnce(&mut ChildRecord) -> R) -> R {
         self.session
             .state
             .record(&self.session.parent.key, |record| access(record.child(self.index, &self.desired.key)))
     }
 
-    fn error(&self, variant: fn(String) -> Error, why: &str) -> Error {
+    pub(super) fn error(&self, variant: fn(String) -> Error, why: &str) -> Error {
         variant(format!("cannot apply {} {}: {why}", self.kind.resource().kind, self.desired.key))
     }
 }
 
 /// A child outside its informer's scope would never be repaired or pruned.
-fn would_cache(kind: &dyn ChildKind, Desired { key, body, .. }: &Desired) -> bool {
+fn would_cache(kind: &dyn ChildKind, desired: &Desired) -> bool {
+    let body = desired.initial();
     let scope = kind.cache().scope();
     let labels = label_selector(kind);
     let fields = scope.field_selector.as_ref().and_then(|selector| selector.parse::<FieldSelector>().ok());
-    kind.cache().covers(key.namespace())
+    kind.cache().covers(desired.key.namespace())
         && labels.is_none_or(|selector| selector.matches_labels(|name| body["metadata"]["labels"][name].as_str()))
         && fields.iter().flat_map(FieldSelector::requirements).all(|requirement| {
             // The server may default a field that the body lacks.

@@ -1,8 +1,11 @@
 //! [`ChildKind`]: the cache of one kind of children, without its object type.
 
+use crate::clock::random_seed;
 use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
-use informer_core::__private::Parent;
+use crate::sync::atomic::AtomicBool;
+use crate::sync::{Arc, Mutex};
+use informer_core::__private::{Dependencies, Parent};
 use informer_core::object::{DecodeError, Meta};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
@@ -15,12 +18,17 @@ const OWNER_INDEX: &str = "informer:controller-uid";
 /// A cached object of any type.
 pub(crate) trait Cached: Send + Sync {
     fn identity(&self) -> (UidRef<'_>, VersionRef<'_>);
+    fn has_controller(&self) -> bool;
     fn to_json(&self) -> Result<Value, Error>;
 }
 
 impl<K: Object + Serialize> Cached for Obj<K> {
     fn identity(&self) -> (UidRef<'_>, VersionRef<'_>) {
         (self.uid(), self.version())
+    }
+
+    fn has_controller(&self) -> bool {
+        self.metadata().owners().any(|owner| owner.controller)
     }
 
     fn to_json(&self) -> Result<Value, Error> {
@@ -48,13 +56,39 @@ pub(crate) struct Target {
     pub(super) version: String,
 }
 
+impl Target {
+    /// Has an empty uid and version if `object` is null.
+    pub(super) fn new(key: &Key, object: &Value) -> Self {
+        let text = |name: &str| object["metadata"][name].as_str().unwrap_or_default().to_string();
+        Target { key: key.clone(), uid: text("uid"), version: text("resourceVersion") }
+    }
+}
+
+/// An object that a parent controls, and that its reconciler has not applied.
+pub(crate) struct Unwanted {
+    pub(super) key: Key,
+    pub(super) uid: String,
+    /// `None` if it does not decode.
+    pub(super) cached: Option<Box<dyn Cached>>,
+}
+
 pub(crate) trait ChildKind: Send + Sync {
     fn resource(&self) -> &Resource;
     fn cache(&self) -> &(dyn AnyCache + 'static);
     fn is_metadata_only(&self) -> bool;
+    /// The keys to reconcile when an object changes that has no owner reference to them.
+    fn waiting(&self) -> &Arc<Mutex<Dependencies>>;
+    /// Set once it was reported that the cache has no owner references.
+    fn lacks_owners(&self) -> &AtomicBool;
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
-    /// The children that may be deleted for `parent` and are not wanted, including those that do not decode.
-    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Target>, Error>;
+    /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
+    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
+}
+
+struct Managed<K> {
+    informer: InformerHandle<K>,
+    waiting: Arc<Mutex<Dependencies>>,
+    lacks_owners: AtomicBool,
 }
 
 pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) -> Box<dyn ChildKind> {
@@ -62,46 +96,52 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         |child: &Obj<K>| child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid.to_string());
     // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
     _ = informer.try_index(OWNER_INDEX, owner);
-    Box::new(informer.clone())
+    Box::new(Managed {
+        informer: informer.clone(),
+        waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
+        lacks_owners: AtomicBool::new(false),
+    })
 }
 
-impl<K: Object + Serialize> ChildKind for InformerHandle<K> {
+impl<K: Object + Serialize> ChildKind for Managed<K> {
     fn resource(&self) -> &Resource {
-        &self.0.resource
+        &self.informer.0.resource
     }
 
     fn cache(&self) -> &(dyn AnyCache + 'static) {
-        &*self.0
+        &*self.informer.0
     }
 
     fn is_metadata_only(&self) -> bool {
         K::is_metadata_only()
     }
 
-    fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
-        Some(Box::new(self.0.store.get(key)?))
+    fn waiting(&self) -> &Arc<Mutex<Dependencies>> {
+        &self.waiting
     }
 
-    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Target>, Error> {
-        let (mut targets, undecodable) = (Vec::new(), self.0.store.undecodable());
-        for child in self.by_index(OWNER_INDEX).try_get(&parent.reference.uid)?.iter() {
+    fn lacks_owners(&self) -> &AtomicBool {
+        &self.lacks_owners
+    }
+
+    fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
+        Some(Box::new(self.informer.0.store.get(key)?))
+    }
+
+    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {
+        let undecodable = self.informer.0.store.undecodable();
+        let mut unwanted = Vec::new();
+        for child in self.informer.by_index(OWNER_INDEX).try_get(&parent.reference.uid)?.iter() {
             let key = child.key().to_key();
-            if !is_wanted(&key)
-                && parent.may_delete(child.metadata())
-                && undecodable.iter().all(|bad| *bad.key() != key)
-            {
-                targets.push(Target { key, uid: child.uid().to_string(), version: child.version().to_string() });
+            if !is_wanted(&key) && !parent.leaves(child.metadata()) && undecodable.iter().all(|bad| *bad.key() != key) {
+                unwanted.push(Unwanted { key, uid: child.uid().to_string(), cached: Some(Box::new(child.clone())) });
             }
         }
-        for child in undecodable.iter().filter(|child| !is_wanted(child.key()) && parent.may_delete(child.metadata())) {
-            targets.push(Target {
-                key: child.key().clone(),
-                uid: child.metadata().uid.clone(),
-                version: child.version().to_string(),
-            });
+        for child in undecodable.iter().filter(|child| !is_wanted(child.key()) && !parent.leaves(child.metadata())) {
+            unwanted.push(Unwanted { key: child.key().clone(), uid: child.metadata().uid.clone(), cached: None });
         }
         // An owner reference does not reach across namespaces.
-        targets.retain(|target| ["", target.key.namespace()].contains(&parent.key.namespace()));
-        Ok(targets)
+        unwanted.retain(|child| ["", child.key.namespace()].contains(&parent.key.namespace()));
+        Ok(unwanted)
     }
 }

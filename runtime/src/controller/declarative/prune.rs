@@ -1,10 +1,15 @@
-//! Implements `cx.prune_children` and `cx.delete_children`.
+//! Implements `cx.prune_children`, `cx.delete_children` and `cx.skip_child`.
 
-use super::kinds::Target;
-use super::session::{Header, MAX_CONFLICTS, Pending, SendRequest, Session};
+use super::kinds::{Target, Unwanted};
+use super::records::{ChildRecord, Spared};
+use super::session::{Deleted, MAX_CONFLICTS, Pending, Progress, SendRequest, Session};
+use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;
+use crate::observe::{ChildAction, ChildChange};
+use informer_core::__private::{Dependents, Leftover, Note, Stored};
 use informer_core::{Key, Obj, Object, Resource};
+use std::collections::BTreeSet;
 
 /// Implements `ContextExt::prune_children`.
 pub fn prune_children<T: Object>(
@@ -24,16 +29,53 @@ pub fn delete_children<T: Object>(
     Box::pin(delete_all(Session::new(cx, parent, client)))
 }
 
+impl<T> Context<T> {
+    /// Leaves a child as it is for this reconcile: `prune_children` does not delete it. It sends no request.
+    ///
+    /// Use it when one child cannot be computed, for example because its input is missing, and the others should go ahead.
+    ///
+    /// # Errors
+    ///
+    /// If no informer of `resource` was passed to `Controller::manages`, the key has no namespace although the resource does,
+    /// or `prune_children` was already called.
+    pub fn skip_child(&self, resource: &Resource, child: &Key) -> Result<(), Error> {
+        let refused = |why: &str| Error::Context(format!("cannot skip {resource} {child}: {why}"));
+        let scope =
+            self.scope.as_ref().ok_or_else(|| refused("the context has no controller; use informer-testkit"))?;
+        let state = scope.shared.declarative.upgrade();
+        let mut kinds = state.iter().flat_map(|state| &state.kinds).map(|kind| kind.resource()).enumerate();
+        let mut progress = scope.progress.lock();
+        let problem = match kinds.find(|(_, managed)| is_same_resource(managed, resource)) {
+            None => "pass an informer of this resource to Controller::manages",
+            Some(_) if progress.has_pruned => "call prune_children after the last child",
+            Some((_, managed)) if managed.namespaced && child.namespace().is_empty() => "its key needs a namespace",
+            Some((index, managed)) => {
+                let namespace = if managed.namespaced { child.namespace() } else { "" };
+                progress.skipped.insert((index, Key::new(namespace, child.name())));
+                return Ok(());
+            }
+        };
+        // As after a failed apply, nothing is pruned even if the caller ignores the error.
+        progress.unapplied += 1;
+        Err(refused(problem))
+    }
+
+    /// The children that this reconcile has deleted, recreated, adopted or repaired so far, also in calls that then failed.
+    ///
+    /// Each is also logged at `info` and counted in the metrics. Use them to record Events.
+    pub fn child_changes(&self) -> Vec<ChildChange> {
+        self.scope.as_ref().map(|scope| scope.progress.lock().changes.clone()).unwrap_or_default()
+    }
+}
+
 async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     let session = session?;
     if session.parent.is_terminating {
         return Ok(());
     }
-    let unwanted = session.unwanted()?;
-    if !unwanted.is_empty() {
-        session.confirm_parent().await?;
-    }
-    session.delete_each(unwanted).await.map(drop)
+    let mut pruning = Pruning { session: &session, is_parent_confirmed: false };
+    pruning.delete_unwanted().await?;
+    pruning.remove_unwanted_notes().await
 }
 
 async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
@@ -42,71 +84,198 @@ async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
         return Err(Error::Context(format!("{} is not being deleted; use prune_children", session.parent.key)));
     }
     session.scope.progress.lock().stated.clear();
-    match session.delete_each(session.unwanted()?).await? {
+    // A deletion cannot be taken back, so the cached parent is proof enough.
+    let mut pruning = Pruning { session: &session, is_parent_confirmed: true };
+    match pruning.delete_unwanted().await? {
         Some(child) => Err(Error::TryAgain(format!("waiting for {child}, which is being deleted"))),
         None => Ok(()),
     }
 }
 
-impl Session {
-    fn unwanted(&self) -> Result<Vec<(&Resource, Target)>, Error> {
-        let (mut progress, kinds, mut unwanted) = (self.scope.progress.lock(), &self.state.kinds, Vec::new());
-        if progress.unapplied > 0 {
-            return Err(Error::Context(format!(
-                "no child of {} was deleted, because another one was not applied",
-                self.parent.key
-            )));
-        }
-        progress.has_pruned = true;
-        for kind in kinds.iter().filter(|kind| !kind.cache().status().is_absent()) {
-            // Several informers, perhaps of different API versions, can hold the same object.
-            let resource = kind.resource();
-            let is_same = |other: &Resource| (&other.group, &other.plural) == (&resource.group, &resource.plural);
-            let is_wanted = |key: &Key| {
-                (0..kinds.len()).any(|index| {
-                    is_same(kinds[index].resource()) && progress.stated.contains_key(&(index, key.clone()))
-                })
-            };
-            unwanted.extend(kind.unwanted(&self.parent, &is_wanted)?.into_iter().map(|target| (resource, target)));
-        }
-        // The reconciler may have left out children of a kind that was not installed when it checked.
-        if !unwanted.is_empty() && self.state.install_changes() != self.scope.install_changes {
-            return Err(Error::TryAgain(format!(
-                "no child of {} was deleted, because a kind of children was installed or removed during the reconcile",
-                self.parent.key
-            )));
-        }
-        Ok(unwanted)
+/// Several informers, perhaps of different API versions, can hold the same object.
+fn is_same_resource(one: &Resource, other: &Resource) -> bool {
+    one.group == other.group && one.plural == other.plural
+}
+
+impl Progress {
+    fn wanted(&self) -> impl Iterator<Item = &(usize, Key)> {
+        self.stated.keys().chain(&self.skipped)
     }
 
+    fn is_wanted(&self, child: &(usize, Key)) -> bool {
+        self.stated.contains_key(child) || self.skipped.contains(child)
+    }
+}
+
+/// One call of `prune_children` or `delete_children`.
+struct Pruning<'a> {
+    session: &'a Session,
+    is_parent_confirmed: bool,
+}
+
+/// An unwanted object and the first decision about it.
+struct Candidate {
+    /// The index of its kind.
+    kind: usize,
+    key: Key,
+    uid: String,
+    stored: Stored,
+    decision: Leftover,
+}
+
+impl Pruning<'_> {
     /// Names a child that is not gone yet, if there is one. One that cannot be deleted does not keep the others.
-    async fn delete_each(&self, targets: Vec<(&Resource, Target)>) -> Result<Option<String>, Error> {
-        let (mut result, mut remaining) = (Ok(()), None);
-        for (resource, target) in targets {
-            let name = format!("{} {}", resource.kind, target.key);
-            match self.delete_if_ours(resource, target).await {
-                Ok(true) => {}
-                Ok(false) => remaining = Some(name),
+    async fn delete_unwanted(&mut self) -> Result<Option<String>, Error> {
+        let mut candidates = Vec::new();
+        for (kind, unwanted) in self.unwanted()? {
+            candidates.extend(self.examine(kind, unwanted).await?);
+        }
+        if candidates.iter().any(|candidate| candidate.decision == Leftover::Delete) {
+            self.confirm().await?;
+        }
+        let mut result = Ok(());
+        let mut remaining = None;
+        for candidate in candidates {
+            let name = format!("{} {}", self.resource(candidate.kind).kind, candidate.key);
+            match self.settle(candidate).await {
+                Ok(Deleted::Gone | Deleted::AlreadyGone) => {}
+                Ok(Deleted::Terminating) => remaining = Some(name),
                 Err(error) => result = result.and(Err(error)),
             }
         }
         result.map(|()| remaining)
     }
 
-    /// Returns true if the object is gone or is no longer ours.
-    async fn delete_if_ours(&self, resource: &Resource, mut target: Target) -> Result<bool, Error> {
-        for _ in 0..MAX_CONFLICTS {
-            match self.delete(resource, &target).await {
-                Err(error) if error.is_conflict() => {}
+    fn unwanted(&self) -> Result<Vec<(usize, Unwanted)>, Error> {
+        let Session { scope, state, parent, .. } = self.session;
+        let mut progress = scope.progress.lock();
+        if progress.unapplied > 0 {
+            let why = "because another one was not applied";
+            return Err(Error::Context(format!("no child of {} was deleted, {why}", parent.key)));
+        }
+        progress.has_pruned = true;
+        let mut unwanted = Vec::new();
+        for (index, kind) in state.kinds.iter().enumerate().filter(|(_, kind)| !kind.cache().status().is_absent()) {
+            let is_wanted = |key: &Key| {
+                (0..state.kinds.len()).any(|other| {
+                    is_same_resource(self.resource(other), kind.resource()) && progress.is_wanted(&(other, key.clone()))
+                })
+            };
+            unwanted.extend(kind.unwanted(parent, &is_wanted)?.into_iter().map(|child| (index, child)));
+        }
+        Ok(unwanted)
+    }
+
+    /// Returns `None` for an object that needs nothing.
+    async fn examine(&self, kind: usize, unwanted: Unwanted) -> Result<Option<Candidate>, Error> {
+        let Unwanted { key, uid, cached } = unwanted;
+        let is_spared =
+            self.record(kind, &key, |record| record.spared.as_ref().is_some_and(|spared| spared.uid == uid));
+        if is_spared && !self.session.parent.is_terminating {
+            return Ok(None);
+        }
+        let mut candidate = Candidate { kind, key, uid, stored: Stored::Missing, decision: Leftover::Read };
+        if let Some(cached) = cached {
+            self.decide(&mut candidate, Stored::Cached(cached.to_json()?));
+        }
+        if candidate.decision == Leftover::Read {
+            self.read(&mut candidate).await?;
+        }
+        if matches!(candidate.decision, Leftover::Leave | Leftover::Copy) {
+            let spared = Spared { uid: candidate.uid, is_copy: candidate.decision == Leftover::Copy };
+            self.record(kind, &candidate.key, |record| record.spared = Some(Box::new(spared)));
+            return Ok(None);
+        }
+        Ok(Some(candidate))
+    }
+
+    fn decide(&self, candidate: &mut Candidate, stored: Stored) {
+        let was_applied = self.record(candidate.kind, &candidate.key, |record| record.was_applied(&candidate.uid));
+        candidate.decision = self.session.parent.leftover(&stored, was_applied);
+        candidate.stored = stored;
+    }
+
+    async fn read(&self, candidate: &mut Candidate) -> Result<(), Error> {
+        let live = self.session.get::<serde_json::Value>(self.resource(candidate.kind), &candidate.key).await?;
+        let live = live.filter(|live| live["metadata"]["uid"] == candidate.uid);
+        self.decide(candidate, live.map_or(Stored::Missing, Stored::Read));
+        Ok(())
+    }
+
+    /// Checks that the reconciler has worked on current inputs.
+    async fn confirm(&mut self) -> Result<(), Error> {
+        let Session { scope, state, parent, .. } = self.session;
+        // The reconciler may have left out children of a kind that was not installed when it checked.
+        if state.install_changes() != scope.install_changes {
+            let why = "because a kind of children was installed or removed during the reconcile";
+            return Err(Error::TryAgain(format!("no child of {} was deleted, {why}", parent.key)));
+        }
+        if !self.is_parent_confirmed {
+            self.session.confirm_parent().await?;
+            self.is_parent_confirmed = true;
+        }
+        Ok(())
+    }
+
+    /// An object that is no longer ours counts as gone.
+    async fn settle(&mut self, mut candidate: Candidate) -> Result<Deleted, Error> {
+        let mut conflicts = 0;
+        loop {
+            let result = match &candidate.decision {
+                Leftover::Leave | Leftover::Copy | Leftover::Read => return Ok(Deleted::AlreadyGone),
+                Leftover::AwaitDeletion => return Ok(Deleted::Terminating),
+                Leftover::Patch(patch) => {
+                    let resource = self.resource(candidate.kind);
+                    let response = self.session.patch(resource, &candidate.key, PatchType::Merge, patch).await;
+                    response.map(|_| Deleted::AlreadyGone)
+                }
+                Leftover::Delete => self.delete(&candidate).await,
+            };
+            match result {
+                Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
                 result => return result,
             }
-            match self.get::<Header>(resource, &target.key).await? {
-                Some(Header { metadata }) if metadata.uid == target.uid && self.parent.may_delete(&metadata) => {
-                    target.version = metadata.resource_version;
-                }
-                Some(_) | None => return Ok(true),
-            }
+            self.read(&mut candidate).await?;
         }
-        self.delete(resource, &target).await
+    }
+
+    async fn delete(&mut self, candidate: &Candidate) -> Result<Deleted, Error> {
+        self.confirm().await?;
+        let resource = self.resource(candidate.kind);
+        let target = Target::new(&candidate.key, candidate.stored.object());
+        let deleted = self.session.delete(resource, &target, Dependents::Delete).await?;
+        self.record(candidate.kind, &candidate.key, |record| record.last = None);
+        if deleted != Deleted::AlreadyGone {
+            let is_cleanup = self.session.parent.is_terminating;
+            let reason = if is_cleanup { "its parent is being deleted" } else { "the reconciler no longer applies it" };
+            self.session.report(ChildAction::Deleted, resource, &candidate.key, reason.into());
+        }
+        Ok(deleted)
+    }
+
+    async fn remove_unwanted_notes(&mut self) -> Result<(), Error> {
+        let Session { scope, parent, .. } = self.session;
+        if parent.notes.prunable().next().is_none() {
+            return Ok(());
+        }
+        let name = |(kind, key): &(usize, Key)| Note::name(parent, self.resource(*kind), key);
+        let wanted: BTreeSet<_> = scope.progress.lock().wanted().map(name).collect();
+        let unwanted: Vec<_> = parent.notes.prunable().filter(|name| !wanted.contains(*name)).collect();
+        if unwanted.is_empty() {
+            return Ok(());
+        }
+        self.confirm().await?;
+        let children: BTreeSet<_> = scope.progress.lock().wanted().cloned().collect();
+        let is_wanted = |kind, key: &Key| children.contains(&(kind, key.clone()));
+        self.session.state.record(&parent.key, |record| record.retain_successes(is_wanted));
+        self.session.patch_parent(&Note::removal(parent, unwanted)).await
+    }
+
+    fn resource(&self, kind: usize) -> &Resource {
+        self.session.state.kinds[kind].resource()
+    }
+
+    fn record<R>(&self, kind: usize, key: &Key, access: impl FnOnce(&mut ChildRecord) -> R) -> R {
+        self.session.state.record(&self.session.parent.key, |record| access(record.child(kind, key)))
     }
 }

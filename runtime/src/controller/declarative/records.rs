@@ -2,10 +2,9 @@
 #![cfg_attr(not(feature = "http-server"), allow(dead_code))]
 
 use super::kinds::{Cached, ChildKind};
-use crate::controller::ControllerCore;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::Verified;
+use informer_core::__private::{Cause, Diagnosis, Note, Rewrites, Verified};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -14,39 +13,72 @@ use std::collections::VecDeque;
 const MAX_RUNS: usize = 8;
 const MAX_ERROR_CHARS: usize = 300;
 
-/// A child is flagged after this many writes for one generation of its parent, each within the interval of the last.
-const REWRITES: u32 = 5;
-const REWRITE_INTERVAL: Duration = Duration::from_secs(60);
-
 #[derive(Default)]
 pub(crate) struct KeyRecord {
     /// Sorted by kind and key.
-    children: Vec<ChildRecord>,
+    pub(super) children: Vec<ChildRecord>,
     pub(super) status: Option<super::set_status::StatusRecord>,
-    runs: VecDeque<RunRecord>,
+    pub(super) runs: VecDeque<RunRecord>,
 }
 
 pub(super) struct ChildRecord {
-    kind: usize,
-    key: Key,
-    pub(super) last: Option<(Seen, Verified)>,
+    pub(super) kind: usize,
+    pub(super) key: Key,
+    /// The latest state that was up to date.
+    pub(super) last: Option<UpToDate>,
+    /// A write was sent since then, so the cache may still show that state wrongly.
+    pub(super) is_unsettled: bool,
     /// The current reconcile has stated it.
     is_stated: bool,
-    writes: Option<Writes>,
+    pub(super) writes: Option<Rewrites>,
+    pub(super) rejection: Option<Box<Rejection>>,
+    pub(super) success: Option<Box<Success>>,
+    pub(super) spared: Option<Box<Spared>>,
 }
 
-#[derive(Clone, Copy)]
-struct Writes {
-    in_a_row: u32,
-    last: Time,
-    parent_generation: Option<i64>,
+#[derive(Clone)]
+pub(super) struct UpToDate {
+    pub(super) seen: Seen,
+    pub(super) verified: Verified,
 }
 
-struct RunRecord {
-    at: Time,
-    duration: Duration,
-    trigger: u16,
-    error: Option<Box<str>>,
+/// A rejected apply that could not be repaired.
+#[derive(Clone)]
+pub(super) struct Rejection {
+    pub(super) circumstances: Circumstances,
+    pub(super) diagnosis: Diagnosis,
+    pub(super) at: Time,
+}
+
+/// What a diagnosis depends on.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Circumstances {
+    pub(super) fingerprint: u64,
+    pub(super) uid: String,
+    /// The object's generation, or its version if it has none.
+    pub(super) state: String,
+    pub(super) causes: Vec<Cause>,
+}
+
+/// The note of a Job that runs once, and the state of the parent when that was last known to have it.
+#[derive(Clone)]
+pub(super) struct Success {
+    pub(super) note: Note,
+    pub(super) parent_uid: String,
+    pub(super) parent_version: Version,
+}
+
+/// An object that the parent controls, but that pruning has found not to be a child.
+pub(super) struct Spared {
+    pub(super) uid: String,
+    pub(super) is_copy: bool,
+}
+
+pub(super) struct RunRecord {
+    pub(super) at: Time,
+    pub(super) duration: Duration,
+    pub(super) trigger: u16,
+    pub(super) error: Option<Box<str>>,
 }
 
 /// One version of an object.
@@ -79,22 +111,33 @@ impl Seen {
 
 impl KeyRecord {
     pub(super) fn child(&mut self, kind: usize, key: &Key) -> &mut ChildRecord {
-        let index = self.children.binary_search_by(|child| (child.kind, &child.key).cmp(&(kind, key))).unwrap_or_else(
-            |index| {
-                self.children.reserve_exact(1);
-                self.children
-                    .insert(index, ChildRecord { kind, key: key.clone(), last: None, is_stated: true, writes: None });
-                index
-            },
-        );
+        let position = self.children.binary_search_by(|child| (child.kind, &child.key).cmp(&(kind, key)));
+        let index = position.unwrap_or_else(|index| {
+            self.children.reserve_exact(1);
+            self.children.insert(index, ChildRecord::new(kind, key));
+            index
+        });
         self.children[index].is_stated = true;
         &mut self.children[index]
+    }
+
+    /// Forgets the success of the Jobs that are no longer wanted.
+    pub(super) fn retain_successes(&mut self, is_wanted: impl Fn(usize, &Key) -> bool) {
+        for child in &mut self.children {
+            child.success.take_if(|_| !is_wanted(child.kind, &child.key));
+        }
+    }
+
+    pub(super) fn skip_repair_delays(&mut self) {
+        self.children.iter_mut().filter_map(|child| child.writes.as_mut()).for_each(Rewrites::skip_delay);
     }
 
     /// Call it after each reconcile.
     pub(super) fn drop_deleted_children(&mut self, kinds: &[Box<dyn ChildKind>]) {
         self.children.retain_mut(|child| {
-            std::mem::take(&mut child.is_stated) || kinds[child.kind].cache().has_object(&child.key, None)
+            std::mem::take(&mut child.is_stated)
+                || child.success.is_some()
+                || kinds[child.kind].cache().has_object(&child.key, None)
         });
     }
 
@@ -107,75 +150,22 @@ impl KeyRecord {
 }
 
 impl ChildRecord {
-    /// Returns true if this write gets the child flagged.
-    pub(super) fn count_write(&mut self, now: Time, parent_generation: Option<i64>) -> bool {
-        let earlier = self.recent_writes(now).filter(|writes| writes.parent_generation == parent_generation);
-        let in_a_row = earlier.map_or(1, |writes| writes.in_a_row.saturating_add(1));
-        self.writes = Some(Writes { in_a_row, last: now, parent_generation });
-        in_a_row == REWRITES
-    }
-
-    fn recent_writes(&self, now: Time) -> Option<Writes> {
-        self.writes.filter(|writes| now.since(writes.last) < REWRITE_INTERVAL)
-    }
-
-    fn warning(&self, now: Time, kinds: &[Box<dyn ChildKind>]) -> Option<String> {
-        let count = self.recent_writes(now).map(|writes| writes.in_a_row).filter(|count| *count >= REWRITES)?;
-        Some(format!("keeps rewriting {} {}: {count} writes in a row", kinds[self.kind].resource().kind, self.key))
-    }
-}
-
-/// The rows of one key's status page.
-#[derive(Default)]
-pub(crate) struct KeyDetails {
-    /// Age, trigger, duration and result, newest first.
-    pub(crate) runs: Vec<[String; 4]>,
-    /// Informer and query.
-    pub(crate) reads: Vec<[String; 2]>,
-    /// Kind, key, last write and state.
-    pub(crate) children: Vec<[String; 4]>,
-}
-
-impl ControllerCore {
-    pub(crate) fn key_details(&self, key: &Key) -> KeyDetails {
-        let (Some(state), now) = (self.scope.declarative.upgrade(), self.clock.now()) else {
-            return KeyDetails::default();
-        };
-        let (mut details, ago) = (KeyDetails::default(), |at| format!("{:.1} s ago", now.since(at).as_secs_f64()));
-        for source in &state.reads {
-            let subject = &source.cache.status().subject;
-            details
-                .reads
-                .extend(source.dependencies.lock().of(key).map(|query| [subject.to_string(), query.to_string()]));
+    fn new(kind: usize, key: &Key) -> Self {
+        ChildRecord {
+            kind,
+            key: key.clone(),
+            last: None,
+            is_unsettled: false,
+            is_stated: true,
+            writes: None,
+            rejection: None,
+            success: None,
+            spared: None,
         }
-        if let Some(record) = state.records.lock().get(key) {
-            details.runs.extend(record.runs.iter().map(|run| {
-                let result = run.error.as_deref().unwrap_or("succeeded");
-                [ago(run.at), self.trigger(run.trigger).into(), format!("{:.1?}", run.duration), result.into()]
-            }));
-            details.children.extend(record.children.iter().map(|child| {
-                let applied = || if child.last.is_some() { "applied" } else { "not applied" }.into();
-                [
-                    state.kinds[child.kind].resource().kind.to_string(),
-                    child.key.to_string(),
-                    child.writes.map_or("not by this replica".into(), |writes| ago(writes.last)),
-                    child.warning(now, &state.kinds).unwrap_or_else(applied),
-                ]
-            }));
-        }
-        details
     }
 
-    /// Up to `limit` keys that keep rewriting a child, with a message.
-    pub(crate) fn rewriting_keys(&self, limit: usize) -> Vec<(Key, String)> {
-        let (Some(state), now) = (self.scope.declarative.upgrade(), self.clock.now()) else { return Vec::new() };
-        let warning = |record: &KeyRecord| record.children.iter().find_map(|child| child.warning(now, &state.kinds));
-        state
-            .records
-            .lock()
-            .iter()
-            .filter_map(|(key, record)| warning(record).map(|text| (key.clone(), text)))
-            .take(limit)
-            .collect()
+    /// True if this process has applied the object with this uid.
+    pub(super) fn was_applied(&self, uid: &str) -> bool {
+        self.last.as_ref().is_some_and(|last| last.seen.has_uid(uid))
     }
 }

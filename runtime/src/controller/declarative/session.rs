@@ -4,18 +4,19 @@ use super::Declarative;
 use super::kinds::Target;
 use crate::api::adapter::Verbs;
 use crate::api::{DeleteOptions, Operation, PatchType, PropagationPolicy};
-use crate::controller::Context;
 use crate::controller::scope::ReconcileScope;
+use crate::controller::{Context, ControllerCore};
 use crate::error::Error;
 use crate::informer::AnyCache;
+use crate::observe::{ChildAction, ChildChange, Observed};
 use crate::sync::Arc;
-use informer_core::__private::Parent;
+use informer_core::__private::{Dependents, Parent};
 use informer_core::object::DecodeError;
 use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::task::{Poll, Waker};
 
@@ -44,6 +45,9 @@ pub fn finish_blocking<R>(mut call: Pending<'_, R>) -> Result<R, Error> {
 pub(crate) struct Progress {
     /// The fingerprints of the stated children, by the index of their kind.
     pub(super) stated: BTreeMap<(usize, Key), u64>,
+    /// The children that were passed to `skip_child`, by the index of their kind.
+    pub(super) skipped: BTreeSet<(usize, Key)>,
+    pub(super) changes: Vec<ChildChange>,
     /// Calls of `apply_child` that have not succeeded.
     pub(super) unapplied: usize,
     pub(super) has_pruned: bool,
@@ -58,6 +62,16 @@ pub(super) struct Session {
     pub(super) primary: Arc<dyn AnyCache>,
     pub(super) parent: Parent,
     client: Box<dyn SendRequest>,
+}
+
+/// The result of a delete request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Deleted {
+    Gone,
+    /// A finalizer or grace period holds the object.
+    Terminating,
+    /// Another client was faster.
+    AlreadyGone,
 }
 
 /// The part of a response that is decoded.
@@ -133,18 +147,46 @@ impl Session {
         self.send(self.verbs(resource).patch::<DynamicObject>(key.borrowed(), None, kind, body)?).await
     }
 
-    /// Returns true if the object is gone.
-    pub(super) async fn delete(&self, resource: &Resource, target: &Target) -> Result<bool, Error> {
+    /// Sends a merge patch of the parent's annotations.
+    pub(super) async fn patch_parent(&self, patch: &Value) -> Result<(), Error> {
+        self.patch(&self.primary.scope().resource, &self.parent.key, PatchType::Merge, patch).await.map(drop)
+    }
+
+    pub(super) async fn delete(
+        &self,
+        resource: &Resource,
+        target: &Target,
+        dependents: Dependents,
+    ) -> Result<Deleted, Error> {
         // Some kinds, such as Jobs, orphan their dependents by default.
-        let options = DeleteOptions::from(PropagationPolicy::Background)
-            .with_uid(&target.uid)
-            .with_resource_version(&target.version);
+        let policy = match dependents {
+            Dependents::Delete => PropagationPolicy::Background,
+            Dependents::Orphan => PropagationPolicy::Orphan,
+        };
+        let options = DeleteOptions::from(policy).with_uid(&target.uid).with_resource_version(&target.version);
         let operation = self.verbs(resource).delete::<DynamicObject>(target.key.borrowed(), &options)?;
         let request = operation.request().clone();
         match self.send(operation).await {
-            Err(error) if error.is_not_found() => Ok(true),
-            response => Ok(request.read_deletion::<DynamicObject>(200, &response?)?.is_gone()),
+            Err(error) if error.is_not_found() => Ok(Deleted::AlreadyGone),
+            response => {
+                let is_gone = request.read_deletion::<DynamicObject>(200, &response?)?.is_gone();
+                Ok(if is_gone { Deleted::Gone } else { Deleted::Terminating })
+            }
         }
+    }
+
+    pub(super) fn controller(&self) -> Result<Arc<ControllerCore>, Error> {
+        self.scope.shared.controller.upgrade().ok_or(Error::Stopped)
+    }
+
+    /// Logs and counts a change, and keeps it for `cx.child_changes`.
+    pub(super) fn report(&self, action: ChildAction, resource: &Resource, child: &Key, reason: String) {
+        let change = ChildChange { action, kind: resource.kind.to_string(), key: child.clone(), reason };
+        if let Ok(controller) = self.controller() {
+            let key = &self.parent.key;
+            controller.observe(&Observed::ChildChanged { controller: controller.name(), key, change: &change });
+        }
+        self.scope.progress.lock().changes.push(change);
     }
 
     pub(super) async fn confirm_parent(&self) -> Result<(), Error> {

@@ -1,8 +1,20 @@
 //! The rules for children. `conformance/tests/real_apiserver/children` checks them against a real server.
 
+mod fights;
+mod ownership;
+mod released;
+mod repair;
+
+use super::coverage::{Coverage, coverage};
+use super::marker::ANNOTATION;
+use super::step::Drift;
 use super::*;
+use crate::controller::json::{members, text};
 use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use serde_json::{Value, json};
 
 const KINDS: [Resource; 3] = [
     Resource::namespaced("", "v1", "secrets", "Secret"),
@@ -55,6 +67,17 @@ fn applied(desired: &Desired, set: Value) -> Value {
     merged(desired.body.clone(), &json!({"metadata": merged(desired.body["metadata"].clone(), &server)}))
 }
 
+const UNKNOWN: Known<'static> =
+    Known { verified: None, was_applied: false, is_parent_confirmed: true, is_parent: &|uid| uid == "alive" };
+
+fn step(desired: &Desired, live: &Value) -> ChildStep {
+    desired.next_step(&parent(), &Stored::Read(live.clone()), UNKNOWN).unwrap()
+}
+
+fn add_entry(live: &mut Value, entry: Value) {
+    live["metadata"]["managedFields"].as_array_mut().unwrap().push(entry);
+}
+
 fn metadata(json: &Value) -> LossyObjectMeta {
     serde_json::from_str(&json.to_string()).unwrap()
 }
@@ -79,11 +102,11 @@ fn secret_values_stay_out_of_the_marker_and_are_still_applied() {
     let verified = Some(Verified { fingerprint: old.fingerprint, generation: None });
     let drift = |live: &Value| {
         [(&old, None), (&old, verified), (&new, None), (&new, verified)]
-            .map(|(one, then)| one.has_drifted(&parent(), live, then))
+            .map(|(one, then)| one.drift(&parent(), live, then))
     };
-    assert_eq!(drift(&live), [false, false, true, true]);
+    assert_eq!(drift(&live), [Drift::None, Drift::None, Drift::Certain, Drift::Certain]);
     live["data"].take(); // a metadata-only cache
-    assert_eq!(drift(&live), [true, false, true, true]);
+    assert_eq!(drift(&live), [Drift::Likely, Drift::Likely, Drift::Likely, Drift::Likely]);
 }
 
 #[test]
@@ -111,7 +134,7 @@ fn child_keeps_its_other_owners_and_names_its_parent_once() {
 fn recreation_needs_the_option_and_never_deletes_a_create_only_child() {
     let plain = || child(json!({}));
     let children = [plain(), plain().create_only(), plain().recreate(), plain().recreate().create_only()];
-    assert_eq!(children.map(|child| desired(child).may_recreate()), [false, false, true, false]);
+    assert_eq!(children.map(|child| desired(child).recreation().is_some()), [false, false, true, false]);
 }
 
 #[test]
@@ -120,7 +143,7 @@ fn status_writer_does_not_make_an_empty_list_doubtful() {
     let mut live = applied(&desired, json!({}));
     let status = merged(entry("kubelet", "Update", json!({"f:spec": {}})), &json!({"subresource": "status"}));
     live["metadata"]["managedFields"].as_array_mut().unwrap().push(status);
-    assert_eq!(coverage(&desired.body, &live, "my operator"), Coverage::Unverified);
+    assert_eq!(coverage(&desired.body, &live, "my operator"), Coverage::Complete);
 }
 
 #[test]
@@ -148,7 +171,8 @@ fn invalid_children_are_refused_with_the_cause() {
 
 #[test]
 fn coverage_finds_drift_without_comparing_values() {
-    use Coverage::*;
+    use Coverage::{Complete, Doubtful, Unverified};
+    let lost = |path: &[&str]| Coverage::Lost(["f:spec"].iter().chain(path).map(ToString::to_string).collect());
     let (ports, udp, tcp) = (
         json!([{"port": 53}, {"port": 53, "p": "UDP"}]),
         json!({"port": 53, "p": "UDP"}),
@@ -159,22 +183,25 @@ fn coverage_finds_drift_without_comparing_values() {
     // The applied value, our set, another manager's set and the cached value.
     for (case, expected) in [
         (json!([{"cpu": "0.5"}, {"f:cpu": {}}, {"f:other": {}}, {"cpu": "500m"}]), Complete),
-        (json!([{"a": 1, "b": 1}, {"f:a": {}}, null, {"a": 1}]), Lost),
-        (json!([{}, null, null, null]), Lost),
+        (json!([{"a": 1, "b": 1}, {"f:a": {}}, null, {"a": 1}]), lost(&["f:b"])),
+        (json!([{}, null, null, null]), lost(&[])),
+        (json!([{}, {"f:released": {}}, null, null]), Complete),
         (json!([{"a": 1}, {}, null, {"a": 1}]), Complete),
-        (json!([{"a": 1}, {}, {"f:a": {}}, {"a": 2}]), Lost),
+        (json!([{"a": 1}, {}, {"f:a": {}}, {"a": 2}]), lost(&["f:a"])),
         (json!([{"a": 1}, {}, null, {}]), Doubtful),
         (json!([{"a": "", "b": 0, "c": false, "d": {}, "e": []}, {}, null, {}]), Unverified),
         (json!([{"a": 1}, {}, null, null]), Unverified),
-        (json!([[], null, null, null]), Unverified),
-        (json!([[], null, {}, ["x"]]), Doubtful),
-        (json!([["x"], null, {}, ["y"]]), Lost),
+        (json!([[], null, null, null]), Complete),
+        (json!([[], null, only_udp, [udp]]), Complete),
+        (json!([[], null, {}, null]), Doubtful),
+        (json!([[], null, {}, ["x"]]), lost(&[])),
+        (json!([["x"], null, {}, ["y"]]), lost(&[])),
         (json!([["x"], {"v:\"x\"": {}}, null, null]), Complete),
-        (json!([["x"], {"v:\"y\"": {}}, null, null]), Lost),
+        (json!([["x"], {"v:\"y\"": {}}, null, null]), lost(&[])),
         (json!([ports, both, null, [tcp, {"port": 80}, udp]]), Complete),
         (json!([ports, both, null, [udp, tcp]]), Doubtful),
         (json!([ports, both, null, null]), Unverified),
-        (json!([ports, only_udp, null, [udp]]), Lost),
+        (json!([ports, only_udp, null, [udp]]), lost(&[])),
     ] {
         let desired = desired(child(json!({"spec": case[0]})));
         let mut live = merged(applied(&desired, json!({"f:spec": case[1]})), &json!({"spec": case[3]}));
@@ -184,47 +211,18 @@ fn coverage_finds_drift_without_comparing_values() {
             .insert(0, entry("my operator", "Update", json!({"f:spec": case[2]})));
         assert_eq!(coverage(&desired.body, &live, "my operator"), expected, "{case}");
         let drift = [Some(0), None, Some(1)].map(|generation| {
-            desired.has_drifted(&parent(), &live, Some(Verified { fingerprint: desired.fingerprint, generation }))
+            desired.drift(&parent(), &live, Some(Verified { fingerprint: desired.fingerprint, generation }))
+                != Drift::None
         });
-        assert_eq!(drift, [expected >= Unverified, expected >= Doubtful, expected == Lost], "{case}");
+        assert_eq!(drift, [expected >= Unverified, expected >= Doubtful, expected > Doubtful], "{case}");
     }
     let desired = desired(child(json!({"metadata": {"name": "c", "labels": {"a": "b"}}})));
     assert_eq!(coverage(&desired.body, &desired.body, ""), Doubtful);
-    assert_eq!(coverage(&desired.body, &applied(&desired, json!({})), "another"), Lost);
+    assert_eq!(coverage(&desired.body, &applied(&desired, json!({})), "another"), Coverage::Lost(vec![]));
     assert_eq!(
         coverage(&desired.body, &json!({"metadata": {"annotations": desired.body["metadata"]["annotations"]}}), ""),
-        Lost
+        Coverage::Lost(vec![])
     );
-}
-
-#[test]
-fn only_our_own_or_an_adopted_object_is_written() {
-    let [plain, adopting] = [child(json!({})), child(json!({})).adopt()].map(desired);
-    for (changes, expected) in [
-        (json!({}), ["Done"; 4]),
-        (json!({"annotations": {ANNOTATION: "1 u 1 prune my operator"}}), ["Apply"; 4]),
-        (json!({"annotations": null}), ["Read", "Apply", "Apply", "Apply"]),
-        (json!({"annotations": {ANNOTATION: "1 u 1 prune other"}}), ["Read", "is managed by", "Apply", "Apply"]),
-        (json!({"ownerReferences": null}), ["Read", "ConfirmParent", "ConfirmParent", "Apply"]),
-        (json!({"ownerReferences": null, "annotations": null}), ["Read", "without an owner", "ConfirmParent", "Apply"]),
-        (
-            json!({"ownerReferences": [{"uid": "x", "controller": true}]}),
-            ["Read", "controlled", "controlled", "controlled"],
-        ),
-        (json!({"deletionTimestamp": "now"}), ["Read", "AwaitDeletion", "AwaitDeletion", "AwaitDeletion"]),
-    ] {
-        let live = json!({"metadata": merged(applied(&plain, json!({}))["metadata"].take(), &changes)});
-        let (cached, read) = (Stored::Cached(live.clone()), Stored::Read(live));
-        let cases =
-            [(&plain, &cached, false), (&plain, &read, false), (&adopting, &read, false), (&adopting, &read, true)];
-        for ((desired, stored, confirmed), expected) in cases.into_iter().zip(expected) {
-            let step = desired.next_step(&parent(), stored, None, confirmed);
-            assert!(format!("{step:?}").contains(expected), "{changes}: {step:?}");
-            if let Ok(ChildStep::Apply(body)) = step {
-                assert_eq!(["uid", "resourceVersion"].map(|name| text(&body["metadata"][name])), ["c", "9"]);
-            }
-        }
-    }
 }
 
 #[test]
@@ -233,7 +231,7 @@ fn create_only_child_is_patched_only_to_restore_its_selector_labels() {
     let mut desired = desired(child(json!({"metadata": metadata, "spec": 1})).create_only());
     desired.selector = Some("ours=yes".parse().unwrap());
     let mut live = merged(applied(&desired, json!({})), &json!({"spec": 2}));
-    let step = |live: &Value| desired.next_step(&parent(), &Stored::Read(live.clone()), None, true).unwrap();
+    let step = |live: &Value| step(&desired, live);
     assert_eq!(step(&live), ChildStep::Done);
 
     live["metadata"]["labels"].take();
@@ -242,62 +240,91 @@ fn create_only_child_is_patched_only_to_restore_its_selector_labels() {
 }
 
 #[test]
-fn adoption_takes_the_fields_of_previous_authors_only() {
-    let desired = desired(child(json!({"spec": [{"name": "app"}], "metadata": {"name": "c", "labels": {"a": "b"}}})));
-    let item = |name: &str| json!({"f:spec": {format!("k:{}", json!({"name": name})): {"f:name": {}}}});
-    let live = json!({"metadata": {"managedFields": [
-        entry("kubectl", "Update", item("app")),
-        entry("sidecar", "Update", item("proxy")),
-        entry("labeller", "Update", json!({"f:metadata": {"f:labels": {"f:a": {}}}})),
-        merged(entry("scaler", "Update", item("app")), &json!({"subresource": "scale"})),
-        entry("old", "Update", json!({"f:old": {}, "f:metadata": {"f:finalizers": {}, "f:ownerReferences": {r#"k:{"uid":"u"}"#: {}}}})),
-        entry("my operator", "Update", json!({"f:created": {}})),
-        entry("before-first-apply", "Update", json!({"f:other": {}})),
-    ]}});
-    let own = json!({"f:old": {}, "f:created": {}});
-    for (is_adoption, left, set) in [(false, 5, own.clone()), (true, 4, merged(own, &item("app")))] {
-        let entries = adoption::take_over(&desired.body, &live, &parent(), is_adoption).unwrap();
-        assert_eq!((&entries[left]["fieldsV1"], entries.get(left + 1)), (&set, None));
-    }
-    assert_eq!(
-        adoption::without_placeholder(&live).unwrap(),
-        json!(live["metadata"]["managedFields"].as_array().unwrap()[..6])
-    );
-    // The server ignores an empty list of entries.
-    for manager in ["before-first-apply", "kubectl"] {
-        let live = json!({"metadata": {"managedFields": [entry(manager, "Update", json!({}))]}});
-        assert_eq!(adoption::without_placeholder(&live), None, "{manager}");
-    }
-}
-
-#[test]
-fn deletion_needs_the_owner_and_the_marker() {
-    let parents =
-        [json!({}), json!({"deletionTimestamp": "now"}), json!({"deletionTimestamp": "now", "finalizers": ["orphan"]})]
-            .map(parent_with);
-    let marked = |text: &str| (json!({"annotations": {ANNOTATION: text}}), [false; 3]);
-    for (changes, expected) in [
-        (json!({}), [true, true, false]),
-        (json!({"annotations": null}), [false, true, false]),
-        (json!({"deletionTimestamp": "now"}), [false, true, false]),
-        (json!({"ownerReferences": [{"uid": "x", "controller": true}, {"uid": "u"}]}), [false; 3]),
-        marked("1 u 1 keep my operator"),
-        marked("1 u 1 prune other"),
-        marked("1 x 1 prune my operator"),
-        marked("2 u 1 prune my operator"),
-    ] {
-        let child = metadata(&merged(desired(child(json!({}))).body["metadata"].take(), &changes));
-        assert_eq!(parents.each_ref().map(|parent| parent.may_delete(&child)), expected, "{changes}");
-    }
-}
-
-#[test]
 fn parent_is_stale_after_any_change_but_status_and_finalizers() {
     let newer = |changes: Value| metadata(&parent_metadata(&merged(changes, &json!({"resourceVersion": "6"}))));
     assert!(parent().is_current(&newer(json!({"finalizers": ["a"]}))));
+    assert!(parent().is_current(&newer(json!({"annotations": {"informer-note-1": "x"}}))));
     let changes = json!({"generation": 3, "uid": "x", "labels": {"a": "b"}, "annotations": {"a": "b"}, "deletionTimestamp": "now"});
     members(&changes).for_each(|(name, value)| assert!(!parent().is_current(&newer(json!({name: value}))), "{name}"));
     let none = json!({"generation": null});
     assert!(parent_with(none.clone()).is_current(&metadata(&parent_metadata(&none))));
     assert!(!parent_with(none.clone()).is_current(&newer(none)));
+}
+
+#[test]
+fn custom_resource_that_lacks_an_empty_value_has_drifted() {
+    let custom = Resource::namespaced("example.com", "v1", "things", "Thing");
+    let built_in = Resource::namespaced("networking.k8s.io", "v1", "things", "Thing");
+    for (spec, set) in [(json!({"enabled": false}), json!({"f:spec": {}})), (json!([]), json!({}))] {
+        let drift = [&custom, &built_in].map(|resource| {
+            let child = child(json!({"apiVersion": resource.api_version(), "spec": spec}));
+            let desired = Desired::new(child, &parent(), [resource].into_iter()).unwrap().0;
+            let live = merged(applied(&desired, set.clone()), &json!({"spec": {}}));
+            desired.drift(&parent(), &live, None)
+        });
+        assert_eq!(drift, [Drift::Likely, Drift::None], "{spec}");
+    }
+}
+
+#[test]
+fn wrong_options_are_refused_with_the_cause() {
+    let plain = || child(json!({"spec": {"list": [{"name": "a"}], "ports": [{"port": 1}]}}));
+    for (child, cause) in [
+        (plain().outlive_parent().recreate_orphaning(), "outlive_parent and recreate exclude each other"),
+        (plain().run_once(), "only for a Job"),
+        (plain().release("spec.replicas"), "JSON pointer"),
+        (plain().release("/spec/"), "JSON pointer"),
+        (plain().release("/metadata/ownerReferences"), "identifies the child"),
+        (plain().release("/spec/list/0/size"), "selected by their `name`"),
+        (plain().release("/spec/ports/*/nodePort"), "each must have a name"),
+        (plain().release("/spec/*"), "only the items of a list"),
+    ] {
+        let error = Desired::new(child, &parent(), KINDS.iter()).err().unwrap();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn nulls_are_kept_on_request_except_in_metadata() {
+    let body =
+        json!({"metadata": {"name": "c", "creationTimestamp": null, "labels": null}, "spec": {"a": null, "b": 1.0}});
+    let [plain, with_nulls] = [child(body.clone()), child(body).keep_nulls()].map(desired);
+    assert_eq!([&plain.body["spec"], &with_nulls.body["spec"]], [&json!({"b": 1}), &json!({"a": null, "b": 1})]);
+    assert_eq!(with_nulls.body["metadata"].get("labels"), None);
+}
+
+#[test]
+fn notes_have_a_stable_format_and_are_not_copied_to_children() {
+    let key = crate::object::Key::new("ns", "c");
+    let name = "informer-note-0a43cf926f61cc30";
+    for (note, text) in [
+        (Note::Succeeded { template: 0xab, keep: true }, "1 succeeded 00000000000000ab keep Thing/c my operator"),
+        (Note::Replicas(5), "1 replicas 5 prune Thing/c my operator"),
+    ] {
+        let annotations = json!({name: text});
+        assert_eq!(
+            note.patch(&parent(), &KINDS[1], &key),
+            json!({"metadata": {"uid": "u", "annotations": annotations}})
+        );
+        let noted = parent_with(json!({"annotations": annotations}));
+        assert_eq!(noted.notes.get(&noted, &KINDS[1], &key), Some(note));
+        assert_eq!(noted.notes.prunable().count(), usize::from(note == Note::Replicas(5)));
+        assert_eq!(Notes::of(&metadata(&json!({"annotations": annotations})), "other").prunable().count(), 0);
+
+        let copying = |annotations: Value| {
+            let template = json!({"metadata": {"annotations": annotations}});
+            desired(child(
+                json!({"metadata": {"name": "c", "annotations": annotations}, "spec": {"template": template}}),
+            ))
+        };
+        assert_eq!(marker(&copying(annotations)), marker(&copying(Value::Null)));
+    }
+}
+
+#[test]
+fn pairing_matches_complete_keys_before_defaulted_ones() {
+    let names = ["port", "protocol"].map(String::from);
+    let stated = [json!({"port": 53}), json!({"port": 53, "protocol": "UDP"}), json!({"port": 80})];
+    let stored = [json!({"port": 53, "protocol": "UDP"}), json!({"protocol": "TCP", "port": 53})];
+    assert_eq!(fieldset::pair(&stated, &stored, &names), [Some(1), Some(0), None]);
 }

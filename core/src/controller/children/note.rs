@@ -1,0 +1,93 @@
+//! [`Note`]: an annotation of the parent that records something about a child while that does not exist.
+//!
+//! It is a stored format; see `docs/stored-formats.md`.
+
+use super::parent::Parent;
+use crate::controller::json::hash;
+use crate::object::{Key, Meta, Resource};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use serde_json::{Value, json};
+
+pub(super) const NOTE_PREFIX: &str = "informer-note-";
+
+/// What is recorded about one child.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// A Job that runs once has succeeded.
+    Succeeded {
+        /// The hash of its Pod template.
+        template: u64,
+        /// The note stays when the Job is no longer applied.
+        keep: bool,
+    },
+    /// The child is being recreated, and had this many replicas.
+    Replicas(i64),
+}
+
+impl Note {
+    /// The name of the annotation for a child.
+    pub fn name(parent: &Parent, resource: &Resource, child: &Key) -> String {
+        let identity = json!([*parent.manager, resource.group, resource.kind, child.as_str()]);
+        format!("{NOTE_PREFIX}{:016x}", hash(&identity))
+    }
+
+    /// The merge patch of the parent that records this note.
+    pub fn patch(self, parent: &Parent, resource: &Resource, child: &Key) -> Value {
+        let fact = match self {
+            Note::Succeeded { template, keep } => {
+                format!("succeeded {template:016x} {}", if keep { "keep" } else { "prune" })
+            }
+            Note::Replicas(count) => format!("replicas {count} prune"),
+        };
+        let text = format!("1 {fact} {}/{} {}", resource.kind, child.name(), parent.manager);
+        annotations_patch(parent, json!({Note::name(parent, resource, child): text}))
+    }
+
+    /// The merge patch of the parent that removes the notes with these names.
+    pub fn removal<'a>(parent: &Parent, names: impl IntoIterator<Item = &'a str>) -> Value {
+        annotations_patch(parent, names.into_iter().map(|name| (name, Value::Null)).collect())
+    }
+
+    fn parse(text: &str, manager: &str) -> Option<Self> {
+        let mut parts = text.strip_prefix("1 ")?.splitn(5, ' ');
+        let fact = parts.next()?;
+        let value = parts.next()?;
+        let keep = parts.next()? != "prune";
+        let _child = parts.next()?;
+        match fact {
+            _ if parts.next()? != manager => None,
+            "succeeded" => Some(Note::Succeeded { template: u64::from_str_radix(value, 16).ok()?, keep }),
+            "replicas" => Some(Note::Replicas(value.parse().ok()?)),
+            _ => None,
+        }
+    }
+}
+
+fn annotations_patch(parent: &Parent, annotations: Value) -> Value {
+    json!({"metadata": {"uid": parent.reference.uid, "annotations": annotations}})
+}
+
+/// The notes of one field manager on a parent, by the names of their annotations.
+#[derive(Debug, Default)]
+pub struct Notes(BTreeMap<String, Note>);
+
+impl Notes {
+    /// Ignores notes of an unknown format.
+    pub fn of(parent: &impl Meta, manager: &str) -> Self {
+        let annotations = parent.annotations().filter(|(name, _)| name.starts_with(NOTE_PREFIX));
+        Notes(annotations.filter_map(|(name, text)| Some((name.into(), Note::parse(text, manager)?))).collect())
+    }
+
+    /// The note about a child of `parent`.
+    pub fn get(&self, parent: &Parent, resource: &Resource, child: &Key) -> Option<Note> {
+        if self.0.is_empty() { None } else { self.0.get(&Note::name(parent, resource, child)).copied() }
+    }
+
+    /// The names of the notes that are removed when their child is no longer applied.
+    pub fn prunable(&self) -> impl Iterator<Item = &str> {
+        let is_kept = |note: &Note| matches!(note, Note::Succeeded { keep: true, .. });
+        self.0.iter().filter(move |(_, note)| !is_kept(note)).map(|(name, _)| name.as_str())
+    }
+}

@@ -1,0 +1,158 @@
+//! Whose an object and its fields are.
+
+use super::*;
+
+fn with_metadata(live: &Value, changes: &Value) -> Value {
+    merged(live.clone(), &json!({"metadata": merged(live["metadata"].clone(), changes)}))
+}
+
+fn marked(text: &str) -> Value {
+    json!({ANNOTATION: text})
+}
+
+/// The set of each entry after the patch that precedes an apply.
+fn sets_before_apply(desired: &Desired, live: &Value) -> Value {
+    let ChildStep::Patch(patch) = step(desired, live) else { panic!("{:?}", step(desired, live)) };
+    let entries = patch["metadata"]["managedFields"].as_array().unwrap();
+    let name = |entry: &Value| format!("{} {}", text(&entry["manager"]), text(&entry["operation"]));
+    let without_metadata = |mut set: Value| {
+        set.as_object_mut().unwrap().remove("f:metadata");
+        set
+    };
+    entries.iter().map(|entry| (name(entry), without_metadata(entry["fieldsV1"].clone()))).collect()
+}
+
+#[test]
+fn only_our_own_or_an_adopted_object_is_written() {
+    let [plain, adopting] = [child(json!({})), child(json!({})).adopt()].map(desired);
+    let theirs = [entry("other", "Update", json!({"f:other": {}}))];
+    let unowned =
+        |annotations: Value| json!({"ownerReferences": null, "annotations": annotations, "managedFields": theirs});
+    for (changes, expected) in [
+        (json!({}), ["Done"; 4]),
+        (json!({"annotations": marked("1 u 1 prune my operator")}), ["Apply"; 4]),
+        (json!({"annotations": null}), ["Read", "Apply", "Apply", "Apply"]),
+        (json!({"annotations": marked("1 u 1 prune other")}), ["Read", "is managed by", "Apply", "Apply"]),
+        (json!({"ownerReferences": null}), ["Read", "ConfirmParent", "ConfirmParent", "Apply"]),
+        (json!({"ownerReferences": null, "annotations": null}), ["Read", "ConfirmParent", "ConfirmParent", "Apply"]),
+        (unowned(Value::Null), ["Read", "without an owner", "ConfirmParent", "Apply"]),
+        (unowned(marked("1 gone 1 keep my operator")), ["Read", "ConfirmParent", "ConfirmParent", "Apply"]),
+        (unowned(marked("1 gone 1 keep other")), ["Read", "is managed by", "ConfirmParent", "Apply"]),
+        (unowned(marked("1 alive 1 keep my operator")), ["Read", "belongs to", "belongs to", "belongs to"]),
+        (
+            json!({"ownerReferences": [{"uid": "x", "controller": true}]}),
+            ["Read", "controlled", "controlled", "controlled"],
+        ),
+        (json!({"deletionTimestamp": "now"}), ["Read", "AwaitDeletion", "AwaitDeletion", "AwaitDeletion"]),
+    ] {
+        let live = with_metadata(&applied(&plain, json!({})), &changes);
+        let cached = Stored::Cached(live.clone());
+        let read = Stored::Read(live);
+        let cases =
+            [(&plain, &cached, false), (&plain, &read, false), (&adopting, &read, false), (&adopting, &read, true)];
+        for ((desired, stored, is_parent_confirmed), expected) in cases.into_iter().zip(expected) {
+            let step = desired.next_step(&parent(), stored, Known { is_parent_confirmed, ..UNKNOWN });
+            assert!(format!("{step:?}").contains(expected), "{changes}: {step:?}");
+            if let Ok(ChildStep::Apply(body)) = step {
+                assert_eq!(["uid", "resourceVersion"].map(|name| text(&body["metadata"][name])), ["c", "9"]);
+            }
+        }
+    }
+}
+
+#[test]
+fn adoption_takes_the_fields_of_previous_authors_and_a_restore_takes_none() {
+    let desired =
+        desired(child(json!({"spec": [{"name": "app"}], "metadata": {"name": "c", "labels": {"a": "b"}}})).adopt());
+    let item = |name: &str| json!({"f:spec": {format!("k:{}", json!({"name": name})): {"f:name": {}}}});
+    let sets_owner =
+        json!({"f:old": {}, "f:metadata": {"f:finalizers": {}, "f:ownerReferences": {r#"k:{"uid":"u"}"#: {}}}});
+    let live = json!({"metadata": {"managedFields": [
+        entry("kubectl", "Update", item("app")),
+        entry("sidecar", "Update", item("proxy")),
+        entry("labeller", "Update", json!({"f:metadata": {"f:labels": {"f:a": {}}}})),
+        merged(entry("scaler", "Update", item("app")), &json!({"subresource": "scale"})),
+        entry("old", "Update", sets_owner),
+        entry("my operator", "Update", json!({"f:created": {}})),
+    ]}});
+    let adopted = sets_before_apply(&desired, &live);
+    assert_eq!(adopted["my operator Apply"], merged(item("app"), &json!({"f:created": {}})));
+    assert_eq!(members(&adopted).count(), 5);
+
+    let legacy = with_metadata(&live, &json!({"ownerReferences": [parent().reference]}));
+    let ChildStep::Patch(patch) = step(&desired, &legacy) else { panic!() };
+    assert_eq!(patch["metadata"]["managedFields"][4]["fieldsV1"], json!({"f:old": {}, "f:created": {}}));
+
+    let restored = with_metadata(&live, &json!({"annotations": marked("1 gone 1 prune my operator")}));
+    assert!(matches!(step(&desired, &restored), ChildStep::Apply(_)));
+}
+
+#[test]
+fn dropped_field_is_taken_from_earlier_writers_but_not_from_other_controllers() {
+    let set = json!({"f:spec": {"f:kept": {}, "f:map": {"f:dropped": {}}}});
+    let mut live = applied(&desired(child(json!({"spec": {"kept": 1, "map": {"dropped": 1}}}))), set.clone());
+    add_entry(
+        &mut live,
+        entry("restore", "Update", json!({"f:spec": {"f:kept": {}, "f:map": {".": {}, "f:dropped": {}}}})),
+    );
+    add_entry(&mut live, entry("editor", "Update", json!({"f:spec": {"f:map": {"f:dropped": {}, "f:theirs": {}}}})));
+    add_entry(&mut live, entry("controller", "Apply", set.clone()));
+    let desired = desired(child(json!({"spec": {"kept": 1}})));
+    let expected = json!({
+        "restore Update": {"f:spec": {"f:kept": {}}},
+        "editor Update": {"f:spec": {"f:map": {"f:theirs": {}}}},
+        "controller Apply": set,
+        "my operator Apply": set,
+    });
+    assert_eq!(sets_before_apply(&desired, &live), expected);
+    assert_eq!(desired.next_step(&parent(), &Stored::Cached(live), UNKNOWN), Ok(ChildStep::Read));
+}
+
+#[test]
+fn released_fields_leave_our_entry_and_are_stated_only_at_creation() {
+    let spec = json!({"replicas": 5, "list": [{"name": "a", "size": 1}, {"name": "b", "size": 1}]});
+    let item = json!({".": {}, "f:name": {}, "f:size": {}});
+    let set = json!({"f:spec": {"f:replicas": {}, "f:list": {r#"k:{"name":"a"}"#: item, r#"k:{"name":"b"}"#: item}}});
+    let live = applied(&desired(child(json!({"spec": spec}))), set);
+    let desired = desired(child(json!({"spec": {"list": spec["list"]}})).release("/spec/list/b/size"));
+    let list = json!({r#"k:{"name":"a"}"#: item, r#"k:{"name":"b"}"#: {".": {}, "f:name": {}}});
+    assert_eq!(sets_before_apply(&desired, &live), json!({"my operator Apply": {"f:spec": {"f:list": list}}}));
+    assert_eq!(
+        [&desired.body["spec"]["list"][1], &desired.initial()["spec"]["list"][1]],
+        [&json!({"name": "b"}), &spec["list"][1]]
+    );
+    assert_eq!(desired.released_replicas(&live), Some(5));
+}
+
+#[test]
+fn deletion_needs_the_owner_and_the_marker() {
+    use Leftover::{AwaitDeletion, Copy, Delete, Leave};
+    let terminating = json!({"deletionTimestamp": "now"});
+    let parents = [json!({}), terminating.clone(), merged(terminating.clone(), &json!({"finalizers": ["orphan"]}))]
+        .map(parent_with);
+    let original = applied(&desired(child(json!({}))), json!({}));
+    let copied = entry("kubectl", "Update", original["metadata"]["managedFields"][0]["fieldsV1"].clone());
+    let anchor = entry("my operator", "Apply", json!({"f:metadata": {"f:generateName": {}}}));
+    let left = |text: &str| (json!({"annotations": marked(text)}), [Leave, Leave, Leave]);
+    for (changes, expected) in [
+        (json!({}), [Delete, Delete, Leave]),
+        (json!({"managedFields": null}), [Delete, Delete, Leave]),
+        (json!({"managedFields": [copied, anchor]}), [Copy, Delete, Leave]),
+        (json!({"annotations": null}), [Leave, Delete, Leave]),
+        (terminating, [AwaitDeletion, AwaitDeletion, Leave]),
+        (json!({"ownerReferences": [{"uid": "x", "controller": true}, {"uid": "u"}]}), [Leave, Leave, Leave]),
+        left("1 u 1 keep my operator"),
+        left("1 u 1 prune other"),
+        left("1 x 1 prune my operator"),
+        left("2 u 1 prune my operator"),
+    ] {
+        let live = with_metadata(&original, &changes);
+        for (parent, expected) in parents.iter().zip(expected) {
+            assert_eq!(parent.leftover(&Stored::Read(live.clone()), false), expected, "{changes}");
+            assert!(expected == Leave || !parent.leaves(&metadata(&live["metadata"])), "{changes}");
+        }
+    }
+    for hidden in [json!({"annotations": null}), json!({"managedFields": null})] {
+        assert_eq!(parent().leftover(&Stored::Cached(with_metadata(&original, &hidden)), false), Leftover::Read);
+    }
+}

@@ -94,9 +94,9 @@ fn content(object: &Value) -> Value {
 }
 
 fn check(scene: &Scene, wanted: &[Value], step: &str) {
-    for kind in KINDS.map(|resource| resource.kind) {
-        let live = scene.get(&kind, "c");
-        let Some(mut body) = wanted.iter().find(|child| child["kind"] == *kind).cloned() else {
+    for kind in ["Deployment", "StatefulSet", "Service", "Secret", "ConfigMap", "Atomic"] {
+        let live = scene.get(kind, "c");
+        let Some(mut body) = wanted.iter().find(|child| child["kind"] == kind).cloned() else {
             assert_eq!(live, Value::Null, "{step}");
             continue;
         };
@@ -105,7 +105,7 @@ fn check(scene: &Scene, wanted: &[Value], step: &str) {
         for name in ["c", "new"] {
             body["metadata"]["name"] = name.into();
             let expected =
-                scene.send("APPLY", &kind, &format!("{name}?fieldManager=test&force=true&dryRun=All"), body.clone());
+                scene.send("APPLY", kind, &format!("{name}?fieldManager=test&force=true&dryRun=All"), body.clone());
             assert!(content(&live) == content(&expected), "{step}, {name}:\n{live}\n{expected}");
         }
     }

@@ -1,20 +1,9 @@
 //! Ownership, pruning, the options of a child, and status.
 
 use super::*;
-use informer_blocking::ErrorKind;
-
-fn map(name: &str, value: &str, option: &str) -> Value {
-    object("ConfigMap", name, json!({"data": {"v": value}, "option": option}))
-}
 
 fn owner(of: &Value) -> Value {
     json!([{"apiVersion": of["apiVersion"], "kind": of["kind"], "name": of["metadata"]["name"], "uid": of["metadata"]["uid"], "controller": true}])
-}
-
-#[track_caller]
-fn assert_refused(result: Result<String, String>, kind: ErrorKind, cause: &str) {
-    let prefix = format!("{kind:?}: ");
-    assert!(result.as_ref().is_err_and(|error| error.starts_with(&prefix) && error.contains(cause)), "{result:?}");
 }
 
 #[test]

@@ -1,0 +1,125 @@
+//! Children that outlive their parent, are skipped, or run once, and the cost of a cleanup.
+
+use super::*;
+
+fn job(image: &str, options: &str) -> Value {
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "migrate", "image": image}]});
+    let spec = json!({"ttlSecondsAfterFinished": 0, "backoffLimit": 0, "template": {"spec": pod}});
+    option(object("Job", "migrate", json!({"spec": spec})), options)
+}
+
+fn await_condition(scene: &Scene, condition: &str) {
+    scene.kubectl(&format!("wait job/migrate --for=condition={condition} --timeout=60s"));
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn child_outlives_its_parent_and_returns_to_the_next_one() {
+    let scene = live("lifetime-outlive");
+    let password = |value: &str| option(secret(value), "create_only outlive_parent");
+    scene.reach(&[option(secret("first"), "create_only"), map("settings", "1", ""), map("plain", "", "")]);
+    scene.reach(&[password("second"), map("settings", "1", "outlive_parent"), map("plain", "", "")]);
+    let uid = scene.uid("Secret", "db");
+
+    // There is no owner reference to wake the parent.
+    scene.set_automatic(true);
+    scene.run().unwrap();
+    scene.kubectl("delete configmap/settings");
+    until("the repair", || scene.get("ConfigMap", "settings")["data"]["v"] == "1");
+    scene.set_automatic(false);
+
+    scene.reach(&[map("plain", "", "")]);
+    scene.kubectl("delete map/parent --cascade=foreground");
+    assert!(scene.get("ConfigMap", "plain").is_null() && !scene.get("ConfigMap", "settings").is_null());
+    scene.create(&object("Map", "parent", json!({})));
+    scene.reach(&[password("third")]);
+    assert_eq!((scene.uid("Secret", "db"), &scene.applied()[0]["data"]["pw"]), (uid, &json!("Zmlyc3Q=")));
+
+    let rival = scene.create(&object("Map", "other", json!({})));
+    let marker = format!("1 {} 0 keep test", rival["metadata"]["uid"].as_str().unwrap());
+    scene.send("PATCH", "Secret", "db", json!({"metadata": {"annotations": {"informer-child": marker}}}));
+    assert_refused(scene.run(), ErrorKind::NameTaken, "it belongs to the parent with uid");
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn skipped_child_is_neither_repaired_nor_pruned() {
+    let scene = live("lifetime-skip");
+    scene.reach(&[map("skipped", "1", ""), map("pruned", "1", "")]);
+    scene.edit(&map("skipped", "", ""), &[("/data/v", json!("2"))]);
+    assert_eq!(scene.want(&[map("skipped", "", "skip"), map("missing", "", "skip")]).unwrap(), "GET DELETE");
+    assert_eq!(
+        ["skipped", "pruned"].map(|name| scene.get("ConfigMap", name)["data"]["v"].take()),
+        [json!("2"), Value::Null]
+    );
+    scene.reach(&[]);
+    assert_eq!(scene.get("ConfigMap", "skipped"), Value::Null);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn job_runs_once_although_its_ttl_removes_it() {
+    let mut scene = live("lifetime-once");
+    let assert_has_run = |scene: &Scene| {
+        scene.converge();
+        assert_eq!((scene.get("Job", "migrate"), &scene.applied()[0]["status"]["succeeded"]), (Value::Null, &json!(1)));
+    };
+    // It finishes while the controller is down.
+    scene.want(&[job("v1", "run_once")]).unwrap();
+    await_condition(&scene, "Complete");
+    scene.restart();
+    scene.converge();
+    until("the TTL", || scene.get("Job", "migrate").is_null());
+    assert_has_run(&scene);
+    scene.assert_rests();
+
+    let parent = object("Map", "parent", json!({"spec": {"children": [job("v2", "run_once")]}}));
+    scene.kubectl_with("replace", &[parent]);
+    assert_has_run(&scene);
+    scene.restore(&[map("other", "", "")].map(|child| scene.create(&child)), "create");
+    assert_has_run(&scene);
+
+    // With `recreate`, each template runs once.
+    assert_eq!(scene.want(&[job("v1", "run_once recreate")]).unwrap(), "");
+    scene.want(&[job("v2", "run_once recreate")]).unwrap();
+    await_condition(&scene, "Complete");
+    scene.converge();
+    until("the TTL", || scene.get("Job", "migrate").is_null());
+    assert_has_run(&scene);
+
+    scene.reach(&[]);
+    assert_eq!(scene.get("Map", "parent")["metadata"]["annotations"], Value::Null);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn failed_job_stays_until_it_is_deleted_and_then_runs_again() {
+    let scene = live("lifetime-failed");
+    scene.want(&[job("fails", "run_once")]).unwrap();
+    await_condition(&scene, "Failed");
+    let failed = scene.uid("Job", "migrate");
+    assert_eq!((scene.run().unwrap(), scene.uid("Job", "migrate")), (String::new(), failed.clone()));
+    scene.kubectl("delete job/migrate");
+    scene.converge();
+    assert!(![String::new(), failed].contains(&scene.uid("Job", "migrate")));
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn cleanup_deletes_each_child_once() {
+    let scene = live("lifetime-cleanup");
+    let held = json!({"metadata": {"finalizers": ["example.com/hold"]}});
+    let names: Vec<_> = (0..20).map(|n| format!("held{n}")).collect();
+    scene.reach(&Vec::from_iter(names.iter().map(|name| object("ConfigMap", name, held.clone()))));
+    scene.send("PATCH", "Map", "parent", held);
+    scene.send("DELETE", "Map", "parent", json!({}));
+    scene.set_spec(json!({"cleanup": true}));
+    let start = scene.proxy.requests().len();
+    scene.set_automatic(true);
+    assert_refused(scene.run(), ErrorKind::TryAgain, "which is being deleted");
+    for name in &names {
+        scene.send("PATCH", "ConfigMap", name, json!({"metadata": {"finalizers": null}}));
+    }
+    until("the cleanup", || scene.result() == Some(Ok(())));
+    assert_eq!(scene.calls_since(start), ["DELETE"; 20]);
+}

@@ -4,9 +4,12 @@ pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason
 pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
 pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
-pub use crate::controller::children::{Note, Notes, Rewrites, Rival};
+pub use crate::controller::children::{Note, Notes, Rewrites, Rival, is_child_of};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::enqueue_after;
+pub use crate::controller::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
+pub use crate::controller::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
+pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, Slots};
 pub use crate::controller::status::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::object::json::decode_json;
 pub use crate::redact::{MessageOrigin, redact};

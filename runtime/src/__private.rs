@@ -5,7 +5,7 @@ pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, with_context_client};
 pub use crate::controller::declarative::{
-    Pending, SendRequest, apply_child, delete_children, finish_blocking, prune_children, set_status,
+    Pending, SendRequest, apply_child, delete_children, finish_blocking, may_roll_out, prune_children, set_status,
 };
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::factory::catch_up::FactoryCatchUp;
@@ -47,3 +47,4 @@ pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> Cont
 pub fn take_panics(factory: &FactoryCore) -> Vec<(PanicSite, String)> {
     factory.panics().take()
 }
+pub use serde_json::Value;

@@ -90,6 +90,8 @@ mod json;
 mod outcome;
 mod overdue;
 mod predicate;
+pub(crate) mod readiness;
+pub(crate) mod rollout;
 mod source;
 pub(crate) mod status;
 
@@ -102,4 +104,6 @@ pub use predicate::{
     annotations_changed, any, finalizers_changed, generation_changed, labels_changed, labels_match,
     resource_version_changed, when,
 };
+pub use readiness::Readiness;
+pub use rollout::Rollout;
 pub use source::{Itself, Keys, Mapped, Mapper, OwnerOf, OwnerScopeError, controller_of, itself, mapped, owners_of};

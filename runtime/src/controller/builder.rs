@@ -1,7 +1,7 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
 use super::caches::SourceCaches;
-use super::declarative::{ChildKind, Declarative, ReadSource, child_kind};
+use super::declarative::{ChildKind, Declarative, ReadSource, Staging, child_kind};
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
@@ -14,12 +14,13 @@ use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::Admission;
-use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate};
+use informer_core::__private::{Admission, ReadinessRule};
+use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, Readiness, Rollout};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
-use informer_core::{Key, Object};
+use informer_core::{Key, Object, Resource};
 use serde::Serialize;
+use serde_json::Value;
 
 /// The default of `read_own_writes` in a controller with children.
 const CHILDREN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
@@ -59,6 +60,8 @@ pub struct ControllerBuilder<T> {
     field_manager: Option<Arc<str>>,
     writes_generation: bool,
     kinds: Vec<Box<dyn ChildKind>>,
+    rules: Vec<(Resource, ReadinessRule)>,
+    staging: Option<Staging>,
     reads: Vec<Arc<ReadSource>>,
 }
 
@@ -81,6 +84,8 @@ impl<T: Object> ControllerBuilder<T> {
             field_manager: None,
             writes_generation: true,
             kinds: Vec::new(),
+            rules: Vec::new(),
+            staging: None,
             reads: Vec::new(),
         }
     }
@@ -152,6 +157,25 @@ impl<T: Object> ControllerBuilder<T> {
         self.sources.push(plan(informer, |informer, sink| {
             source::owned(informer, Sink { waiting, ..sink }, Vec::new(), owners)
         }));
+        self
+    }
+
+    /// Replaces the readiness rule for one kind of children.
+    pub fn ready_when(
+        mut self,
+        resource: Resource,
+        rule: impl Fn(&Value) -> Readiness + Send + Sync + 'static,
+    ) -> Self {
+        self.rules.push((resource, std::sync::Arc::new(rule)));
+        self
+    }
+
+    /// Limits how many parents change at once.
+    pub fn rollout(mut self, rollout: Rollout) -> Self
+    where
+        T: Serialize,
+    {
+        self.staging = Some(Staging::new(&self.primary, rollout));
         self
     }
 
@@ -297,6 +321,8 @@ impl<T: Object> ControllerBuilder<T> {
             field_manager: self.field_manager.take(),
             writes_generation: self.writes_generation,
             kinds: std::mem::take(&mut self.kinds),
+            rules: std::mem::take(&mut self.rules),
+            staging: self.staging.take(),
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,
             records: Mutex::default(),

@@ -5,20 +5,27 @@
 mod applied;
 mod apply;
 mod details;
+mod gate;
 mod kinds;
 mod once;
 mod prune;
+mod readiness;
 mod reads;
 mod records;
 mod rejection;
+mod rollout;
 mod session;
 mod set_status;
 
 pub use applied::AppliedChild;
 pub use apply::apply_child;
+pub use gate::may_roll_out;
 pub(super) use kinds::{ChildKind, child_kind};
 pub use prune::{delete_children, prune_children};
 pub(super) use reads::ReadSource;
+#[cfg(feature = "metrics")]
+pub(crate) use rollout::RolloutStatus;
+pub(super) use rollout::Staging;
 pub(super) use session::Progress;
 pub use session::{Pending, SendRequest, finish_blocking};
 pub use set_status::set_status;
@@ -26,9 +33,9 @@ pub use set_status::set_status;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, Weak};
-use informer_core::__private::Dependencies;
-use informer_core::Key;
+use informer_core::__private::{Dependencies, ReadinessRule};
 use informer_core::controller::{Finished, Verdict};
+use informer_core::{Key, Resource};
 use records::KeyRecord;
 use std::collections::HashMap;
 
@@ -41,6 +48,9 @@ pub(super) struct Declarative {
     /// `set_status` writes `status.observedGeneration`.
     pub(super) writes_generation: bool,
     pub(super) kinds: Vec<Box<dyn ChildKind>>,
+    /// A later rule for a resource replaces an earlier one.
+    pub(super) rules: Vec<(Resource, ReadinessRule)>,
+    pub(super) staging: Option<Staging>,
     pub(super) reads: Vec<Arc<ReadSource>>,
     pub(super) records_runs: bool,
     pub(super) records: Mutex<HashMap<Key, KeyRecord>>,

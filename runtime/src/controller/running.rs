@@ -423,6 +423,9 @@ impl ControllerCore {
         }
         if let Some(declarative) = declarative {
             declarative.finished(&finished, trigger);
+            if let Some(staging) = &declarative.staging {
+                staging.wake(self);
+            }
         }
         finished.controller = Arc::clone(&self.name);
         self.observe(&Observed::Reconcile(&finished));

@@ -184,12 +184,16 @@ fn attach<T: Object>(
 ) -> Attached {
     let mapper = Quiet::new(mapper);
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
-        // A predicate may drop the deletion, so no reconcile need follow.
+        // A predicate may drop the event, so no reconcile need follow.
         if sink.trigger == PRIMARY
-            && matches!(event, Notification::Deleted { .. })
             && let Some(state) = sink.core.scope.declarative.upgrade()
         {
-            state.forget_if_deleted(&event.key().to_key());
+            if matches!(event, Notification::Deleted { .. }) {
+                state.forget_if_deleted(&event.key().to_key());
+            }
+            if let Some(staging) = &state.staging {
+                staging.parent_changed(&sink.core, event);
+            }
         }
         sink.enqueue_waiting(event);
         if predicates.iter().all(|predicate| predicate.passes(event)) {

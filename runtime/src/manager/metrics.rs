@@ -2,8 +2,10 @@
 
 use super::handle::ManagerHandle;
 use crate::controller::ControllerStatus;
+use crate::controller::declarative::RolloutStatus;
 use crate::informer::InformerHealth;
 use crate::sharding::ShardStatus;
+use informer_core::__private::Phase;
 use informer_core::controller::Counts;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -48,6 +50,8 @@ impl Collector for Scrape {
         let statuses: Vec<_> = running.iter().map(|controller| (controller.name(), controller.status())).collect();
         controllers(&mut out, &statuses)?;
         queues(&mut out, &statuses)?;
+        let staged = running.iter().filter_map(|controller| Some((controller.name(), controller.rollout_status()?)));
+        rollouts(&mut out, &staged.collect::<Vec<_>>())?;
 
         recorder.retain(&running);
         // A series that starts at zero lets `rate()` see its first increase.
@@ -102,6 +106,26 @@ fn queues(out: &mut DescriptorEncoder, statuses: &[(&str, ControllerStatus)]) ->
     table.max("workqueue_longest_running_processor_seconds", "Age of the oldest running reconcile.", |c| {
         c.longest_running.as_secs_f64()
     })
+}
+
+fn rollouts(out: &mut DescriptorEncoder, rollouts: &[(&str, RolloutStatus)]) -> fmt::Result {
+    if rollouts.is_empty() {
+        return Ok(());
+    }
+    let counts = rollouts.iter().flat_map(|(name, rollout)| {
+        rollout.counts.map(|(phase, count)| (vec![("controller", *name), ("state", phase.name())], count))
+    });
+    Table::new(out, counts)
+        .sum("informer_rollout_parents", "Parents by their state in the rollout.", |count| *count as f64)?;
+    let rows = rollouts.iter().map(|(name, rollout)| (vec![("controller", *name)], rollout));
+    Table::new(out, rows).max(
+        "informer_rollout_oldest_change_seconds",
+        "Time since the oldest Progressing parent was admitted.",
+        |rollout| {
+            let progressing = rollout.changing.iter().filter(|(_, state, _)| state.phase == Phase::Progressing);
+            progressing.map(|(_, _, age)| age.as_secs_f64()).fold(0.0, f64::max)
+        },
+    )
 }
 
 fn shards(out: &mut DescriptorEncoder, shards: &[ShardStatus]) -> fmt::Result {

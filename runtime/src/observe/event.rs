@@ -186,6 +186,18 @@ pub enum Observed<'a> {
         /// What was done, and why.
         change: &'a ChildChange,
     },
+    /// A parent was admitted to a rollout, has completed it, or is held.
+    #[non_exhaustive]
+    RolloutChanged {
+        /// The controller's name.
+        controller: &'a str,
+        /// The parent.
+        key: &'a Key,
+        /// The new reason of its condition, such as `Progressing`.
+        reason: &'a str,
+        /// The condition's message, such as `v1 -> v2`.
+        revisions: &'a str,
+    },
 }
 
 /// The notification that a handler or its filter was processing, before the filter turned it into an addition or
@@ -252,7 +264,8 @@ impl Observed<'_> {
             Observed::Request(_)
             | Observed::HeldUp { .. }
             | Observed::Resumed { .. }
-            | Observed::ChildChanged { .. } => false,
+            | Observed::ChildChanged { .. }
+            | Observed::RolloutChanged { .. } => false,
         }
     }
 }
@@ -340,6 +353,9 @@ impl Observed<'_> {
             }
             Observed::ChildChanged { controller, key, change } => {
                 write!(f, "controller of {controller}: {key}: {change}")
+            }
+            Observed::RolloutChanged { controller, key, reason, revisions } => {
+                write!(f, "controller of {controller}: the rollout of {key} is {reason}: {revisions}")
             }
             Observed::Ignored(line) => f.write_str(line),
         }

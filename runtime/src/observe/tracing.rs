@@ -24,7 +24,10 @@ fn quietly(trace: impl FnOnce()) {
 pub(crate) fn observed(observed: &Observed<'_>) {
     match observed {
         Observed::Request(_) | Observed::Notice { .. } => {} // in the informer's span
-        Observed::HeldUp { .. } | Observed::Resumed { .. } | Observed::ChildChanged { .. } => {
+        Observed::HeldUp { .. }
+        | Observed::Resumed { .. }
+        | Observed::ChildChanged { .. }
+        | Observed::RolloutChanged { .. } => {
             quietly(|| tracing::info!(target: TARGET, "{observed}"));
         }
         Observed::Election { .. } if !observed.is_failure() => quietly(|| tracing::info!(target: TARGET, "{observed}")),

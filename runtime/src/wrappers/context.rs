@@ -61,8 +61,24 @@ macro_rules! __context_ext {
                 #[doc(alias = "CreateOrUpdate")]
                 fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?);
 
+                /// Returns true if this reconcile may apply the children whose change disrupts `parent`. Otherwise, return early;
+                /// the key runs again when its turn comes.
+                ///
+                /// It is true for a parent that is new, was edited, or has completed the revision of
+                /// [`Controller::rollout`](crate::Controller::rollout). Any other takes one of a limited number of slots, which
+                /// [`prune_children`](Self::prune_children) frees once all children are ready.
+                ///
+                /// # Errors
+                ///
+                /// If a request fails, the controller has no valid rollout, or the parent's type or CRD drops a part of the
+                /// condition `RolledOut`.
+                fn may_roll_out(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns bool $(, $await)?)
+                where
+                    T: Serialize;
+
                 /// Deletes this controller's children of `parent` that this reconcile has not applied. Call it after the last
-                /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted.
+                /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted
+                /// or waits for a rollout. If all children are ready, it also completes the parent's rollout.
                 ///
                 /// # Errors
                 ///
@@ -119,6 +135,14 @@ macro_rules! __context_ext {
 
                 fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?) {
                     let call = __private::apply_child(self, parent, child.into(), Box::new(Sender(self.client())));
+                    $crate::__context_ext!(@run call $(, $await)?)
+                }
+
+                fn may_roll_out(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns bool $(, $await)?)
+                where
+                    T: Serialize,
+                {
+                    let call = __private::may_roll_out(self, parent, Box::new(Sender(self.client())));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 

@@ -54,13 +54,41 @@ macro_rules! controller_methods {
                 /// [`prune_children`](crate::ContextExt::prune_children).
                 ///
                 /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. The
-                /// informer should keep `managedFields`; without them, every child is applied once after a restart.
+                /// informer should keep `managedFields`; without them, every child is read once after a restart.
                 #[must_use]
                 pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
                     mut self,
                     informer: &Informer<U>,
                 ) -> Self {
                     self.builder = self.builder.manages(informer);
+                    self
+                }
+
+                /// Replaces the rule that tells whether a child of this resource is ready.
+                ///
+                /// `rule` receives the child as JSON. It is not called while the child is being deleted, or its
+                /// `status.observedGeneration` is behind. [`Readiness::of`](crate::Readiness::of) is the built-in rule.
+                #[must_use]
+                pub fn ready_when(
+                    mut self,
+                    resource: $crate::exports::Resource,
+                    rule: impl Fn(&$crate::__private::Value) -> $crate::exports::Readiness + Send + Sync + 'static,
+                ) -> Self {
+                    self.builder = self.builder.ready_when(resource, rule);
+                    self
+                }
+
+                /// Limits how many parents change at once when the operator's revision changes.
+                ///
+                /// The reconciler calls [`may_roll_out`](crate::ContextExt::may_roll_out) before its disruptive children. The
+                /// parent's type and CRD must have `status.conditions`, where its progress is kept.
+                #[doc(alias = "canary", alias = "staged")]
+                #[must_use]
+                pub fn rollout(mut self, rollout: $crate::exports::Rollout) -> Self
+                where
+                    T: $crate::api::adapter::imports::Serialize,
+                {
+                    self.builder = self.builder.rollout(rollout);
                     self
                 }
 

@@ -52,6 +52,10 @@ impl Coverage {
 
 pub(super) fn is_built_in(object: &Value) -> bool {
     let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
+    is_built_in_group(group)
+}
+
+pub(crate) fn is_built_in_group(group: &str) -> bool {
     !group.contains('.') || BUILT_IN_GROUPS.contains(&group)
 }
 

@@ -1,5 +1,6 @@
 //! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
 
+use crate::object::Meta;
 use core::fmt;
 use serde_json::Value;
 
@@ -28,6 +29,11 @@ impl<'a> Marker<'a> {
             manager: parts.next()?,
         })
     }
+}
+
+/// False if the marker of an object that a parent controls shows it to be another controller's.
+pub fn is_child_of(object: &impl Meta, manager: &str) -> bool {
+    object.annotation(ANNOTATION).and_then(Marker::parse).is_none_or(|marker| marker.manager == manager)
 }
 
 impl fmt::Display for Marker<'_> {

@@ -30,9 +30,11 @@ mod step;
 mod tests;
 
 pub use child::{Child, Dependents};
+pub(super) use coverage::is_built_in_group;
 pub use desired::Desired;
 pub use fight::{Rewrites, Rival};
 pub use leftover::Leftover;
+pub use marker::is_child_of;
 pub use note::{Note, Notes};
 pub use parent::Parent;
 pub use repair::{Cause, Diagnosis, DryRun, Repair, Verdict as DryRunVerdict};

@@ -70,7 +70,9 @@ impl StatusUpdate {
 
     /// Equal for equal updates.
     pub fn fingerprint(&self) -> u64 {
-        hash(&self.generation.into()).rotate_left(2) ^ hash(&self.fields).rotate_left(1) ^ self.conditions.fingerprint()
+        hash(&json!([self.generation, self.writes_generation])).rotate_left(2)
+            ^ hash(&self.fields).rotate_left(1)
+            ^ self.conditions.fingerprint()
     }
 
     /// True if `status.observedGeneration` has to be written.

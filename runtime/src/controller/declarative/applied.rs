@@ -1,18 +1,34 @@
 //! [`AppliedChild`]: the result of `cx.apply_child`.
 
 use super::kinds::Cached;
+use super::session::decode;
 use crate::error::Error;
-use informer_core::__private::decode_json;
+use crate::sync::Arc;
+use informer_core::__private::{ReadinessRule, child_readiness, decode_json, readiness_needs_status};
+use informer_core::controller::Readiness;
+use informer_core::{Key, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::fmt;
+
+const ONLY_METADATA: &str = "its informer caches only metadata; pass `manages` an informer of whole objects";
 
 /// A child that is up to date: the server's response, or the cached object if no request was needed.
 ///
 /// A cached object has only the fields that its informer's type keeps.
 pub struct AppliedChild {
-    pub(super) state: State,
+    pub(super) child: Arc<ChildState>,
     pub(super) was_changed: bool,
+}
+
+/// One state of a child, and how to judge it.
+pub(super) struct ChildState {
+    pub(super) resource: Resource,
+    pub(super) key: Key,
+    pub(super) state: State,
+    pub(super) rule: Option<ReadinessRule>,
+    /// Another client has changed it, and its repair is delayed.
+    pub(super) is_contested: bool,
 }
 
 pub(super) enum State {
@@ -25,28 +41,58 @@ pub(super) enum State {
 impl AppliedChild {
     /// Decodes the child, for example to read its status or a generated password. `serde_json::Value` works for any kind.
     ///
-    /// Right after a change, the status still describes the old spec. Compare its `observedGeneration`.
+    /// Right after a change, the status still describes the old spec. [`readiness`](Self::readiness) takes that into account.
     ///
     /// # Errors
     ///
     /// If the object does not fit `K`, or the child's informer caches only metadata. The message names the field, but
     /// not its value.
     pub fn parse<K: DeserializeOwned>(&self) -> Result<K, Error> {
-        let parsed = match &self.state {
+        let parsed = match &self.child.state {
             State::Cached(cached) => decode_json(cached.to_json()?.to_string().as_bytes()),
             State::Parsed(object) => decode_json(object.to_string().as_bytes()),
             State::Response(body) => decode_json(body),
-            State::MetadataOnly => {
-                let why = "its informer caches only metadata; pass `manages` an informer of whole objects";
-                return Err(Error::Context(format!("cannot decode the child: {why}")));
-            }
+            State::MetadataOnly => return Err(Error::Context(format!("cannot decode the child: {ONLY_METADATA}"))),
         };
         parsed.map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
+    }
+
+    /// Whether the applied spec is fully in effect, by the rule of `Controller::ready_when` or else the built-in one.
+    ///
+    /// It sends no request. A change of the child's status runs the reconciler again.
+    ///
+    /// # Errors
+    ///
+    /// If the child's informer caches only metadata, and its kind has a status.
+    #[doc(alias = "is_ready")]
+    pub fn readiness(&self) -> Result<Readiness, Error> {
+        self.child.readiness()
     }
 
     /// True if this call created or changed the child.
     pub fn was_changed(&self) -> bool {
         self.was_changed
+    }
+}
+
+impl ChildState {
+    pub(super) fn readiness(&self) -> Result<Readiness, Error> {
+        if self.is_contested {
+            return Ok(Readiness::in_progress("Contested", "another client keeps changing it"));
+        }
+        let object = match &self.state {
+            State::Cached(cached) => cached.to_json()?,
+            State::Parsed(object) => object.clone(),
+            State::Response(body) => decode(body)?,
+            State::MetadataOnly if self.rule.is_none() && !readiness_needs_status(&self.resource) => {
+                return Ok(Readiness::ready());
+            }
+            State::MetadataOnly => {
+                let child = format!("{} {}", self.resource.kind, self.key);
+                return Err(Error::Context(format!("cannot tell whether {child} is ready: {ONLY_METADATA}")));
+            }
+        };
+        Ok(child_readiness(&self.resource, object, self.rule.as_ref()))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Implements `cx.apply_child`.
 
-use super::applied::{AppliedChild, State};
+use super::applied::{AppliedChild, ChildState, State};
 use super::kinds::{Cached, ChildKind, Target};
 use super::records::{ChildRecord, Seen, UpToDate};
 use super::session::{Header, MAX_CONFLICTS, Pending, Revision, SendRequest, Session, decode};
@@ -8,6 +8,7 @@ use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
+use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::{ChildStep, Desired, Known, Note, Query, Rewrites, Rival, Stored, Verified};
 use informer_core::controller::Child;
@@ -141,9 +142,10 @@ impl<'a> Apply<'a> {
             let name = Note::name(parent, self.kind.resource(), &self.desired.key);
             self.session.patch_parent(&Note::removal(parent, [name.as_str()])).await?;
         }
-        // A response has the whole object, but using it would hide that later reconciles get only the metadata.
-        let state = if self.kind.is_metadata_only() { State::MetadataOnly } else { state };
-        Ok(AppliedChild { state, was_changed: self.was_changed })
+        let child = self.session.state.child_state(self.index, &self.desired.key, state);
+        let child = Arc::new(ChildState { is_contested: self.rival.is_some() && !self.has_written, ..child });
+        self.session.scope.progress.lock().applied.push(Arc::clone(&child));
+        Ok(AppliedChild { child, was_changed: self.was_changed })
     }
 
     async fn converge(&mut self) -> Result<State, Error> {

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Dependencies, Parent};
+use informer_core::__private::{Dependencies, Parent, is_child_of};
 use informer_core::object::{DecodeError, Meta};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
@@ -81,6 +81,8 @@ pub(crate) trait ChildKind: Send + Sync {
     /// Set once it was reported that the cache has no owner references.
     fn lacks_owners(&self) -> &AtomicBool;
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
+    /// The objects that this parent controls, except those of other field managers.
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<(Key, Box<dyn Cached>)>, Error>;
     /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
 }
@@ -126,6 +128,12 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
 
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
         Some(Box::new(self.informer.0.store.get(key)?))
+    }
+
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<(Key, Box<dyn Cached>)>, Error> {
+        let controlled = self.informer.by_index(OWNER_INDEX).try_get(parent_uid)?;
+        let children = controlled.iter().filter(|child| is_child_of(child.metadata(), manager));
+        Ok(children.map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
     }
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {

@@ -1,8 +1,9 @@
 //! Implements `cx.prune_children`, `cx.delete_children` and `cx.skip_child`.
 
+use super::gate::finish_rollout;
 use super::kinds::{Target, Unwanted};
 use super::records::{ChildRecord, Spared};
-use super::session::{Deleted, MAX_CONFLICTS, Pending, Progress, SendRequest, Session};
+use super::session::{Deleted, Gate, MAX_CONFLICTS, Pending, Progress, SendRequest, Session};
 use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;
@@ -70,12 +71,15 @@ impl<T> Context<T> {
 
 async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     let session = session?;
-    if session.parent.is_terminating {
+    // A parent that waits has not applied the children after the gate.
+    let is_waiting = matches!(session.scope.progress.lock().gate, Some(Gate::Closed { .. }));
+    if session.parent.is_terminating || is_waiting {
         return Ok(());
     }
     let mut pruning = Pruning { session: &session, is_parent_confirmed: false };
     pruning.delete_unwanted().await?;
-    pruning.remove_unwanted_notes().await
+    pruning.remove_unwanted_notes().await?;
+    finish_rollout(&session).await
 }
 
 async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {

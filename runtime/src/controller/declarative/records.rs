@@ -19,6 +19,8 @@ pub(crate) struct KeyRecord {
     pub(super) children: Vec<ChildRecord>,
     pub(super) status: Option<super::set_status::StatusRecord>,
     pub(super) runs: VecDeque<RunRecord>,
+    /// A reconcile has called `may_roll_out`.
+    pub(super) has_reached_gate: bool,
 }
 
 pub(super) struct ChildRecord {

@@ -1,6 +1,7 @@
 //! [`Session`]: one call of a reconciler about its children or status.
 
 use super::Declarative;
+use super::applied::ChildState;
 use super::kinds::Target;
 use crate::api::adapter::Verbs;
 use crate::api::{DeleteOptions, Operation, PatchType, PropagationPolicy};
@@ -10,7 +11,7 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::observe::{ChildAction, ChildChange, Observed};
 use crate::sync::Arc;
-use informer_core::__private::{Dependents, Parent};
+use informer_core::__private::{Dependents, Parent, RolloutState};
 use informer_core::object::DecodeError;
 use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
 use serde::Deserialize;
@@ -48,12 +49,27 @@ pub(crate) struct Progress {
     /// The children that were passed to `skip_child`, by the index of their kind.
     pub(super) skipped: BTreeSet<(usize, Key)>,
     pub(super) changes: Vec<ChildChange>,
+    /// The results of `apply_child`.
+    pub(super) applied: Vec<Arc<ChildState>>,
+    /// The result of `may_roll_out`.
+    pub(super) gate: Option<Gate>,
     /// Calls of `apply_child` that have not succeeded.
     pub(super) unapplied: usize,
     pub(super) has_pruned: bool,
     /// The version after the last write to the reconciled object itself.
     pub(crate) parent_version: Option<Version>,
     pub(crate) has_ended: bool,
+}
+
+/// Whether a reconcile may change the parent's children.
+#[derive(Clone)]
+pub(super) enum Gate {
+    /// With the parent's state, unless it is being deleted.
+    Open(Option<RolloutState>),
+    Closed {
+        /// Its spec has changed since its children were last applied.
+        has_pending_edit: bool,
+    },
 }
 
 pub(super) struct Session {

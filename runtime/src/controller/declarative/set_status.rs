@@ -2,7 +2,7 @@
 
 use super::kinds::Cached;
 use super::records::Seen;
-use super::session::{MAX_CONFLICTS, Pending, SendRequest, Session, decode};
+use super::session::{Gate, MAX_CONFLICTS, Pending, SendRequest, Session, decode};
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
@@ -36,7 +36,9 @@ pub fn set_status<T: Object + Serialize>(
     let call = Session::new(cx, parent, client).and_then(|session| {
         let update = StatusUpdate::new(&fields, conditions, session.parent.generation, &session.parent.manager);
         let mut update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
-        update.writes_generation = session.state.writes_generation;
+        // `observedGeneration` would say that an edit was acted on.
+        let is_held = matches!(session.scope.progress.lock().gate, Some(Gate::Closed { has_pending_edit: true }));
+        update.writes_generation = session.state.writes_generation && !is_held;
         Ok((update, session))
     });
     let newer = cx

@@ -1,11 +1,13 @@
 //! The status page: why an object is, or is not, being reconciled.
 
+use crate::controller::declarative::RolloutStatus;
 use crate::controller::{ControllerCore, ControllerStatus, KeyProblem};
 use crate::informer::InformerHealth;
 use crate::manager::handle::ManagerHandle;
 use crate::manager::metrics::errors;
 use crate::manager::task::{RunWhen, State, Task};
 use crate::sharding::ShardStatus;
+use crate::sync::Arc;
 use informer_core::Key;
 use std::fmt::Display;
 use std::time::{Duration, Instant};
@@ -54,6 +56,7 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
         page.element("p", format_args!("Only the first {MAX_KEYS} keys of {name} are shown."));
     }
     page.element("p", "For one key, open /status/NAMESPACE/NAME, or /status/NAME if it is cluster-scoped.");
+    add_rollouts(&mut page, &controllers);
     page.table(
         "Controllers",
         ["Name", "State", "Queued", "Delayed", "Busy workers", "Longest running", "Reconciles", "Errors"],
@@ -91,6 +94,31 @@ pub(super) fn render(manager: &ManagerHandle) -> String {
         page.table("Health checks", ["Name", "Probe", "Last result"], checks);
     }
     page.0
+}
+
+fn add_rollouts(page: &mut Page, controllers: &[Arc<ControllerCore>]) {
+    let rollouts: Vec<_> = controllers.iter().filter_map(|one| Some((one.name(), one.rollout_status()?))).collect();
+    if rollouts.is_empty() {
+        return;
+    }
+    let counts = |rollout: &RolloutStatus| {
+        let counts = rollout.counts.iter().filter(|(_, count)| *count > 0);
+        counts.map(|(phase, count)| format!("{count} {}", phase.name())).collect::<Vec<_>>().join(", ")
+    };
+    page.table(
+        "Rollouts",
+        ["Controller", "Revision", "Parents"],
+        rollouts.iter().map(|(name, rollout)| [name.to_string(), rollout.summary.clone(), counts(rollout)]),
+    );
+    page.table(
+        "Parents that are changing",
+        ["Controller", "Key", "State", "Revisions", "For"],
+        rollouts.iter().flat_map(|(name, rollout)| {
+            rollout.changing.iter().take(MAX_KEYS).map(|(key, state, age)| {
+                [name.to_string(), key.to_string(), state.phase.name().into(), state.message(), seconds(*age)]
+            })
+        }),
+    );
 }
 
 /// The page of one key. `path` is the percent-encoded rest of the URL after `/status/`.

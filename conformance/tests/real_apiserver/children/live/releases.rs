@@ -1,8 +1,10 @@
 //! The manifests of other projects' releases apply as children, and then cost nothing.
 
 use super::*;
+use informer_testkit::Cluster;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 fn yaml_files(folder: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -12,10 +14,19 @@ fn yaml_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// The objects by kind, namespace and name. A later file replaces an earlier one's object.
-fn objects(scene: &Scene, folder: &Path) -> Vec<Value> {
+fn objects(cluster: &Cluster, folder: &Path) -> Vec<Value> {
     let mut objects = BTreeMap::new();
     for file in yaml_files(folder) {
-        let text = scene.kubectl(&format!("annotate --local -o json -f {} example.com/absent-", file.display()));
+        // kubectl only converts the file to JSON.
+        let mut kubectl = Command::new("kubectl");
+        kubectl.arg("--kubeconfig").arg(cluster.kubeconfig().unwrap());
+        let output = kubectl
+            .args(["annotate", "example.com/absent-", "--local", "-o", "json", "-f"])
+            .arg(&file)
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let text = String::from_utf8(output.stdout).unwrap();
         for object in serde_json::Deserializer::from_str(&text).into_iter::<Value>().map(Result::unwrap) {
             // Namespaces and CRDs go first. Webhooks go last, because no server answers them.
             let stage = match object["kind"].as_str().unwrap() {
@@ -39,7 +50,7 @@ fn slow_releases_apply_as_children_and_rest() {
     for folder in folders {
         let cluster = scene::new_cluster();
         let mut scene = Scene::on(&cluster, "releases", "Global");
-        let objects = objects(&scene, &folder);
+        let objects = objects(&cluster, &folder);
         let is_definition = |object: &&Value| object["kind"] == "CustomResourceDefinition";
         let definitions: Vec<_> = objects.iter().filter(is_definition).cloned().collect();
         for batch in [definitions, objects] {

@@ -1,0 +1,155 @@
+//! [`Readiness`]: whether the applied spec of a child is fully in effect.
+
+mod rules;
+#[cfg(test)]
+mod tests;
+
+use super::json::text;
+use crate::object::{Condition, Key, Resource};
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use core::fmt;
+use rules::Kind;
+use serde_json::Value;
+
+/// A condition's message may have 32 KiB, but nobody reads that much in `kubectl describe`.
+const MAX_MESSAGE_CHARS: usize = 1_000;
+
+/// Whether a child, or all children of a parent, are ready, in progress or failed, and why.
+///
+/// Ready means that the applied spec is fully in effect: no Pod of an earlier template is left, for example. Failed is not
+/// final, because the next spec may repair the child. `Display` is the message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "kstatus", alias = "Health")]
+pub struct Readiness {
+    level: Level,
+    reason: String,
+    message: String,
+}
+
+/// Worse levels are greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Level {
+    Ready,
+    InProgress,
+    Failed,
+}
+
+/// Replaces the built-in rule of one kind.
+pub type ReadinessRule = Arc<dyn Fn(&Value) -> Readiness + Send + Sync>;
+
+impl Readiness {
+    /// The spec is fully in effect.
+    pub fn ready() -> Self {
+        Readiness::new(Level::Ready, "Ready", "")
+    }
+
+    /// The spec is not in effect yet. `reason` is one word in CamelCase, as in a condition.
+    pub fn in_progress(reason: &str, message: impl AsRef<str>) -> Self {
+        Readiness::new(Level::InProgress, reason, message.as_ref())
+    }
+
+    /// The spec will not take effect without a change. `reason` is one word in CamelCase, as in a condition.
+    pub fn failed(reason: &str, message: impl AsRef<str>) -> Self {
+        Readiness::new(Level::Failed, reason, message.as_ref())
+    }
+
+    /// Judges an object with `apiVersion` and `kind` by the built-in rules.
+    ///
+    /// ```
+    /// use informer_core::controller::Readiness;
+    ///
+    /// let deployment = serde_json::json!({
+    ///     "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"generation": 2}, "spec": {"replicas": 2},
+    ///     "status": {"observedGeneration": 2, "replicas": 3, "updatedReplicas": 1, "readyReplicas": 2, "availableReplicas": 2},
+    /// });
+    /// let readiness = Readiness::of(&deployment);
+    /// assert!(!readiness.is_ready() && !readiness.is_failed());
+    /// assert_eq!(readiness.message(), "1 of 2 Pods are updated");
+    /// ```
+    pub fn of(object: &Value) -> Self {
+        let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
+        let kind = Kind::of(group, text(&object["kind"]));
+        kind.check_currency(object).unwrap_or_else(|| kind.judge(object))
+    }
+
+    /// True if the spec is fully in effect.
+    pub fn is_ready(&self) -> bool {
+        self.level == Level::Ready
+    }
+
+    /// True if the child's own controller has given up, or has reported that it makes no progress.
+    pub fn is_failed(&self) -> bool {
+        self.level == Level::Failed
+    }
+
+    /// One word for programs, such as `Updating` or `ProgressDeadlineExceeded`.
+    pub fn reason(&self) -> &str {
+        &self.reason
+    }
+
+    /// What is missing, in at most 1,000 characters. It is empty if the child is ready.
+    pub fn message(&self) -> &str {
+        &self.message
+    }
+
+    fn new(level: Level, reason: &str, message: &str) -> Self {
+        Readiness { level, reason: reason.into(), message: message.chars().take(MAX_MESSAGE_CHARS).collect() }
+    }
+}
+
+/// The condition `Ready`, with the same reason and message.
+impl From<Readiness> for Condition {
+    fn from(readiness: Readiness) -> Self {
+        Condition::new("Ready", readiness.is_ready(), &readiness.reason, readiness.message)
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.is_ready() { "ready" } else { &self.message })
+    }
+}
+
+/// Judges a child. A cached type may lack `apiVersion` and `kind`, so they are taken from `resource`.
+pub fn child_readiness(resource: &Resource, mut object: Value, rule: Option<&ReadinessRule>) -> Readiness {
+    let kind = Kind::of(&resource.group, &resource.kind);
+    kind.check_currency(&object).unwrap_or_else(|| match rule {
+        Some(rule) => {
+            object["apiVersion"] = resource.api_version().into();
+            object["kind"] = (*resource.kind).into();
+            rule(&object)
+        }
+        None => kind.judge(&object),
+    })
+}
+
+/// False for the kinds that are ready when they exist.
+pub fn readiness_needs_status(resource: &Resource) -> bool {
+    Kind::of(&resource.group, &resource.kind) != Kind::Plain
+}
+
+/// The readiness of several children: that of the first one that has failed, or else of the first one in progress.
+pub struct CombinedReadiness(Readiness);
+
+impl Default for CombinedReadiness {
+    fn default() -> Self {
+        CombinedReadiness(Readiness::ready())
+    }
+}
+
+impl CombinedReadiness {
+    /// Adds a child.
+    pub fn add(&mut self, resource: &Resource, key: &Key, child: &Readiness) {
+        if child.level > self.0.level {
+            let message = format!("{} {}: {}", resource.kind, key.name(), child.message);
+            self.0 = Readiness::new(child.level, &child.reason, &message);
+        }
+    }
+
+    /// The result.
+    pub fn finish(self) -> Readiness {
+        self.0
+    }
+}

@@ -1,0 +1,148 @@
+use super::*;
+use alloc::string::ToString;
+use serde_json::json;
+
+/// The reason, with `!` if it is a failure. The object's generation is 2.
+fn judge(kind: &str, spec: Value, status: Value) -> String {
+    let (api_version, kind) = kind.rsplit_once('/').unwrap();
+    let object =
+        json!({"apiVersion": api_version, "kind": kind, "metadata": {"generation": 2}, "spec": spec, "status": status});
+    let readiness = Readiness::of(&object);
+    assert_eq!(readiness.is_ready(), readiness.message().is_empty(), "{object}");
+    format!("{}{}", readiness.reason(), if readiness.is_failed() { "!" } else { "" })
+}
+
+fn counts(existing: i64, updated: i64, available: i64) -> Value {
+    json!({"observedGeneration": 2, "replicas": existing, "updatedReplicas": updated, "availableReplicas": available})
+}
+
+fn with_condition(mut status: Value, name: &str, value: &str, reason: &str) -> Value {
+    status["conditions"] = json!([{"type": name, "status": value, "reason": reason}]);
+    status
+}
+
+#[test]
+fn deployment_is_ready_only_when_no_old_pod_is_left() {
+    let two = json!({"replicas": 2});
+    let timed_out = with_condition(counts(3, 1, 2), "Progressing", "False", "ProgressDeadlineExceeded");
+    let mut timed_out_earlier = timed_out.clone();
+    timed_out_earlier["observedGeneration"] = json!(1);
+    for (spec, status, expected) in [
+        (&two, counts(2, 2, 2), "Ready"),
+        (&json!({"replicas": 0}), json!({"observedGeneration": 2}), "Ready"),
+        (&json!({"replicas": 0}), Value::Null, "NotObserved"),
+        (&two, with_condition(counts(3, 1, 2), "Available", "True", ""), "Updating"),
+        (&two, with_condition(counts(2, 0, 2), "Progressing", "True", "NewReplicaSetAvailable"), "Updating"),
+        (&two, counts(3, 2, 2), "Updating"),
+        (&two, counts(2, 2, 1), "Unavailable"),
+        (&two, with_condition(counts(0, 0, 0), "ReplicaFailure", "True", "FailedCreate"), "ReplicaFailure"),
+        (&two, timed_out, "ProgressDeadlineExceeded!"),
+        (&two, timed_out_earlier, "NotObserved"),
+        (&json!({"replicas": 2, "paused": true}), counts(2, 0, 2), "Paused"),
+        (&json!({"replicas": 2, "paused": true}), counts(2, 2, 2), "Ready"),
+    ] {
+        assert_eq!(judge("apps/v1/Deployment", spec.clone(), status.clone()), expected, "{spec} {status}");
+    }
+}
+
+#[test]
+fn stateful_set_counts_pods_and_ignores_revisions() {
+    let strategy = |strategy: Value| json!({"replicas": 3, "updateStrategy": strategy});
+    let on_delete = strategy(json!({"type": "OnDelete"}));
+    let partitioned = strategy(json!({"rollingUpdate": {"partition": 2}}));
+    let mut replaced = counts(3, 3, 3);
+    replaced["currentRevision"] = json!("old");
+    replaced["updateRevision"] = json!("new");
+    for (spec, status, expected) in [
+        (&on_delete, counts(3, 2, 3), "Updating"),
+        (&on_delete, replaced, "Ready"),
+        (&partitioned, counts(3, 1, 3), "Ready"),
+        (&partitioned, counts(3, 0, 3), "Updating"),
+        (&partitioned, counts(3, 1, 2), "Unavailable"),
+        (&partitioned, counts(4, 2, 4), "Updating"),
+    ] {
+        assert_eq!(judge("apps/v1/StatefulSet", spec.clone(), status.clone()), expected, "{spec} {status}");
+    }
+}
+
+#[test]
+fn other_built_in_kinds_follow_their_own_rules() {
+    let condition = |name, value| with_condition(json!({}), name, value, "");
+    let scheduled = |updated, available| json!({"observedGeneration": 2, "desiredNumberScheduled": 2, "updatedNumberScheduled": updated, "numberAvailable": available});
+    let definition = "apiextensions.k8s.io/v1/CustomResourceDefinition";
+    for (kind, status, expected) in [
+        ("apps/v1/DaemonSet", scheduled(2, 2), "Ready"),
+        ("apps/v1/DaemonSet", scheduled(1, 2), "Updating"),
+        ("apps/v1/DaemonSet", scheduled(2, 1), "Unavailable"),
+        ("batch/v1/Job", json!({"active": 1}), "Running"),
+        ("batch/v1/Job", condition("Complete", "True"), "Ready"),
+        ("batch/v1/Job", condition("Failed", "True"), "JobFailed!"),
+        ("v1/Pod", condition("Ready", "True"), "Ready"),
+        ("v1/Pod", condition("Ready", "False"), "NotReady"),
+        ("v1/Pod", json!({"phase": "Succeeded"}), "Ready"),
+        ("v1/Pod", json!({"phase": "Failed"}), "PodFailed!"),
+        ("v1/PersistentVolumeClaim", json!({"phase": "Pending"}), "NotBound"),
+        ("v1/PersistentVolumeClaim", json!({"phase": "Bound"}), "Ready"),
+        ("v1/PersistentVolumeClaim", json!({"phase": "Lost"}), "VolumeLost!"),
+        ("v1/Service", json!({}), "NoAddress"),
+        ("v1/Service", json!({"loadBalancer": {"ingress": [{"hostname": "a"}]}}), "Ready"),
+        (definition, json!({}), "NotEstablished"),
+        (definition, condition("Established", "True"), "Ready"),
+        (definition, condition("NamesAccepted", "False"), "NamesNotAccepted!"),
+        ("rbac.authorization.k8s.io/v1/Role", Value::Null, "Ready"),
+        ("policy/v1/PodDisruptionBudget", json!({"observedGeneration": 1}), "NotObserved"),
+    ] {
+        assert_eq!(judge(kind, json!({"type": "LoadBalancer"}), status.clone()), expected, "{kind} {status}");
+    }
+    assert_eq!(judge("v1/Service", json!({"type": "ClusterIP"}), Value::Null), "Ready");
+}
+
+#[test]
+fn custom_resource_needs_a_current_ready_condition() {
+    let condition = |name: &str, value: &str, generation: Value| json!({"type": name, "status": value, "observedGeneration": generation});
+    let ready = condition("Ready", "True", Value::Null);
+    for (status, expected) in [
+        (Value::Null, "NoReadyCondition"),
+        (json!({"conditions": [ready]}), "Ready"),
+        (json!({"conditions": [ready], "observedGeneration": 1}), "NotObserved"),
+        (json!({"conditions": [ready], "observedGeneration": "1"}), "Ready"),
+        (json!({"conditions": [condition("Ready", "True", json!(1))]}), "NotObserved"),
+        (json!({"conditions": [condition("Ready", "Unknown", json!(2))]}), "NotReady"),
+        (json!({"conditions": [ready, condition("Reconciling", "True", json!(2))]}), "Reconciling"),
+        (json!({"conditions": [ready, condition("Stalled", "True", json!(2))]}), "Stalled!"),
+        (json!({"conditions": [ready, condition("Stalled", "True", json!(1))]}), "Ready"),
+    ] {
+        assert_eq!(judge("example.com/v1/Deployment", Value::Null, status.clone()), expected, "{status}");
+    }
+}
+
+#[test]
+fn own_rule_is_not_asked_about_an_outdated_or_terminating_child() {
+    let resource = Resource::namespaced("example.com", "v1", "things", "Thing");
+    let rule: ReadinessRule = Arc::new(|object| Readiness::failed("Own", text(&object["kind"])));
+    let reason = |metadata: Value| {
+        let readiness =
+            child_readiness(&resource, json!({"metadata": metadata, "status": {"observedGeneration": 1}}), Some(&rule));
+        format!("{} {readiness}", readiness.reason())
+    };
+    assert_eq!(reason(json!({"generation": 1})), "Own Thing");
+    assert!(reason(json!({"generation": 2})).starts_with("NotObserved"));
+    assert!(reason(json!({"deletionTimestamp": "now"})).starts_with("Terminating"));
+}
+
+#[test]
+fn first_failure_outranks_progress_in_the_condition() {
+    let resource = Resource::namespaced("batch", "v1", "jobs", "Job");
+    let mut all = CombinedReadiness::default();
+    let children = [
+        Readiness::ready(),
+        Readiness::in_progress("A", "a"),
+        Readiness::failed("B", "b"),
+        Readiness::failed("C", "c"),
+    ];
+    for (index, child) in children.iter().enumerate() {
+        all.add(&resource, &Key::new("ns", &index.to_string()), child);
+    }
+    assert_eq!(Condition::from(all.finish()), Condition::new("Ready", false, "B", "Job 2: b"));
+    assert_eq!(Readiness::failed("Long", "é".repeat(2_000)).message().chars().count(), 1_000);
+}

@@ -70,6 +70,8 @@ mod refused;
 mod restart;
 #[path = "real_apiserver/restore.rs"]
 mod restore;
+#[path = "real_apiserver/rollouts/mod.rs"]
+mod rollouts;
 #[path = "real_apiserver/sharding.rs"]
 mod sharding;
 #[path = "real_apiserver/soak.rs"]

@@ -22,6 +22,7 @@ page!(informers, "informers.md");
 page!(handlers, "handlers.md");
 page!(namespaces, "namespaces.md");
 page!(metrics, "metrics.md");
+page!(upgrades, "upgrades.md");
 page!(operator, "operator.md");
 page!(tasks, "tasks.md");
 page!(testing, "testing.md");

@@ -28,6 +28,7 @@ tests:
       - {series: 'informer_unsynced{job="app-operator", instance="a", resource="pods"}', values: 1x60}
       - {series: 'informer_staleness_seconds{job="app-operator", instance="a", resource="pods"}', values: 0+60x60}
       - {series: 'informer_quarantined_objects{job="app-operator", instance="a", resource="pods"}', values: 1x60}
+      - {series: 'informer_rollout_oldest_change_seconds{job="app-operator", instance="a", controller="app"}', values: 0+60x60}
       # One key at the longest backoff.
       - {series: 'controller_runtime_reconcile_errors_total{job="app-operator", instance="a", controller="app"}', values: 0x5 1x16 2x16 3x16 4x5}
       - {series: 'controller_runtime_reconcile_total{job="app-operator", instance="a", controller="app", result="error"}', values: 0x5 1x16 2x16 3x16 4x5}
@@ -43,4 +44,5 @@ tests:
           - {labels: '{alertname="OperatorUndecodableObjects"}', value: 1}
           - {labels: '{alertname="OperatorReconcileErrors"}', value: 1}
           - {labels: '{alertname="OperatorReconcileStuck"}', value: 1}
+          - {labels: '{alertname="OperatorRolloutStuck"}', value: 1}
           - {labels: '{alertname="OperatorQueueBacklog"}', value: 1}

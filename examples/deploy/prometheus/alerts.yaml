@@ -55,6 +55,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A reconcile of {{ $labels.controller }} on {{ $labels.instance }} has run for 10 minutes.
+      # Only a parent that was ready before counts, so this means that the release has broken it.
+      - alert: OperatorRolloutStuck
+        expr: max by (job, controller) (informer_rollout_oldest_change_seconds{job="app-operator"}) > 1800
+        labels: {severity: warning}
+        annotations:
+          summary: A parent of {{ $labels.controller }} has not become ready within 30 minutes of its upgrade.
       # A standby queues every key, so paused controllers are left out.
       - alert: OperatorQueueBacklog
         expr: >-

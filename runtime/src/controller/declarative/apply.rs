@@ -258,6 +258,7 @@ impl<'a> Apply<'a> {
             self.adoption = self.desired.adoption(&self.session.parent, stored.object(), was_applied);
         }
         self.has_written = true;
+        self.session.scope.progress.lock().is_untouched = false;
         // The outcome may stay unknown.
         self.record(|record| record.is_unsettled = true);
         match self.session.patch(self.kind.resource(), &self.desired.key, kind, &body).await {

@@ -45,7 +45,10 @@ pub(super) async fn finish_rollout(session: &Session) -> Result<(), Error> {
     let gate = session.scope.progress.lock().gate.clone();
     let Some(Gate::Open(Some(state))) = gate else { return Ok(()) };
     let rolling = Rolling::new(session)?;
-    let is_ready = || readiness(Some(&session.scope), &session.parent.reference.uid).map(|all| all.is_ready());
+    // A revision that changes nothing about a parent cannot have broken it.
+    let is_untouched = session.scope.progress.lock().is_untouched;
+    let is_ready =
+        || Ok::<_, Error>(is_untouched || readiness(Some(&session.scope), &session.parent.reference.uid)?.is_ready());
     let Some(complete) = rolling.staging.rules.finish(&state, session.parent.generation, is_ready)? else {
         return Ok(());
     };
@@ -105,7 +108,10 @@ impl<'a> Rolling<'a> {
             let decision = self.decide(&live, Source::Server)?;
             let Some(state) = &decision.write else { return Ok(decision.gate) };
             match self.write(&live, state).await {
-                Ok(()) => return Ok(decision.gate),
+                Ok(()) => {
+                    self.session.scope.progress.lock().is_untouched = decision.takes_slot;
+                    return Ok(decision.gate);
+                }
                 // An earlier write may be what has caused the conflict, so the reservation stays until the cache shows it.
                 Err(error) if error.is_conflict() => {}
                 Err(error) => {

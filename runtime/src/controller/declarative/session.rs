@@ -53,6 +53,8 @@ pub(crate) struct Progress {
     pub(super) applied: Vec<Arc<ChildState>>,
     /// The result of `may_roll_out`.
     pub(super) gate: Option<Gate>,
+    /// This reconcile has admitted the parent to a rollout, and has not written a child since.
+    pub(super) is_untouched: bool,
     /// Calls of `apply_child` that have not succeeded.
     pub(super) unapplied: usize,
     pub(super) has_pruned: bool,
@@ -202,7 +204,9 @@ impl Session {
             let key = &self.parent.key;
             controller.observe(&Observed::ChildChanged { controller: controller.name(), key, change: &change });
         }
-        self.scope.progress.lock().changes.push(change);
+        let mut progress = self.scope.progress.lock();
+        progress.changes.push(change);
+        progress.is_untouched = false;
     }
 
     pub(super) async fn confirm_parent(&self) -> Result<(), Error> {

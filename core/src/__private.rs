@@ -4,9 +4,10 @@ pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason
 pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
 pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
-pub use crate::controller::children::{Note, Notes, Rewrites, Rival};
+pub use crate::controller::children::{Note, Notes, Rehearsal, Rewrites, Rival};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::enqueue_after;
+pub use crate::controller::plan::{Effect, Ending, ObjectName, Planner};
 pub use crate::controller::status::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::object::json::decode_json;
 pub use crate::redact::{MessageOrigin, redact};

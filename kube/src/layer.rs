@@ -31,6 +31,7 @@ use tower::{BoxError, Layer, Service};
 ///
 /// A refused write fails with `kube::Error::Service`, which holds an [`informer_tokio::Error`]. Reads, watches, logs,
 /// upgrades such as `exec`, and token and access reviews are never refused, and their responses are not buffered.
+/// The exception is a [plan](informer_tokio::Manager::plan), which refuses all writes, upgrades and proxy requests.
 ///
 /// Of retries in a lower layer, this one sees only the last response. The metrics then count one request, and
 /// `read_own_writes` misses a write that got a 504, was applied anyway, and got a 409 when it was retried.

@@ -1,6 +1,7 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
 pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
+pub use crate::api::plan_log::{PlanEntry, PlanSwitch};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, with_context_client};

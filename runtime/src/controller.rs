@@ -14,6 +14,7 @@ pub(crate) mod failing_keys;
 mod failures;
 mod inferred_owner;
 mod own_writes;
+mod plan;
 mod reconcile;
 mod running;
 #[cfg(all(test, shuttle))]

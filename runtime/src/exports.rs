@@ -15,7 +15,7 @@ pub mod __shown {
     pub use crate::manager::{ManagerError, ManagerHandle, ManagerOptions, RunWhen, StopReason};
     pub use crate::sharding::Sharding;
     pub use crate::{Config, Error};
-    pub use informer_core::controller::{Child, Outcome, ReconcileError};
+    pub use informer_core::controller::{Child, Outcome, Plan, ReconcileError};
     pub use informer_core::listener::Notification;
     pub use informer_core::object::{
         Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource,

@@ -14,6 +14,7 @@ pub use options::FactoryOptions;
 pub use refcount::Lease;
 pub use refcount::Leased;
 
+use crate::api::plan_log::PlanLog;
 use crate::clock::{Clock, random_seed, system_wall_clock};
 use crate::config::Config;
 use crate::error::{Error, Lagging};
@@ -59,6 +60,8 @@ pub struct FactoryCore {
     pub(crate) fresh: Arc<AtomicBool>,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
+    /// Set if its manager makes a plan.
+    pub(crate) plan: Arc<OnceLock<Arc<PlanLog>>>,
     held: AtomicBool,
     lives: Arc<Lives>,
 }
@@ -93,6 +96,7 @@ impl FactoryCore {
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
             client: options.client,
             records_runs: options.records_runs,
+            plan: Arc::default(),
             controllers: Mutex::default(),
             run_condition: RunCondition::default(),
             supervisor: OnceLock::new(),

@@ -10,6 +10,7 @@ pub(crate) mod lifecycle;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod options;
+mod progress;
 #[cfg(feature = "metrics")]
 mod recorder;
 mod signals;

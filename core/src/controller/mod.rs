@@ -89,6 +89,7 @@ pub(crate) mod dispatch;
 mod json;
 mod outcome;
 mod overdue;
+pub(crate) mod plan;
 mod predicate;
 mod source;
 pub(crate) mod status;
@@ -97,6 +98,7 @@ pub use children::Child;
 pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;
+pub use plan::Plan;
 pub use predicate::{
     And, Any, GenerationChanged, LabelsMatch, MetadataChanged, Not, Or, Predicate, ResourceVersionChanged, Vote, When,
     annotations_changed, any, finalizers_changed, generation_changed, labels_changed, labels_match,

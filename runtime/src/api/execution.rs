@@ -5,9 +5,14 @@
 //!     ▲                          │
 //!     └── first 401; 429 or 5xx with Retry-After, after that delay; a read whose connection broke
 //! ```
+//!
+//! In a plan, a write is replaced by a read and a dry run, or is refused, before any of this.
 
 use super::call::{Call, TooLarge, append};
 use super::operation::{Decoder, Operation};
+use super::plan_log::PlanEntry;
+use super::planned_write::PlannedWrite;
+use super::refused::is_about_secrets;
 use super::report::{RequestReport, Written};
 use super::settings::ClientSettings;
 use super::tracked_write::TrackedWrite;
@@ -47,6 +52,15 @@ pub struct Execution<R> {
     /// An earlier attempt got a 5xx, and so may have been applied.
     maybe_applied: bool,
     tracked: Option<AssertUnwindSafe<TrackedWrite>>,
+    mode: AssertUnwindSafe<Mode>,
+}
+
+/// Whether a call belongs to a plan.
+enum Mode {
+    /// Its request is unchanged so far. It has the plan of the current reconcile, if that has one.
+    Unchanged(Option<PlanEntry>),
+    /// Its request was replaced. It has the write, unless the plan does not list it.
+    DryRun(Option<Box<PlannedWrite>>),
 }
 
 /// What the adapter does next.
@@ -129,6 +143,7 @@ impl<R> Execution<R> {
         scopes.dedup_by(|one, other| Arc::ptr_eq(one, other));
         let callbacks = scopes.iter().filter_map(|scope| scope.track_write());
         let tracked = TrackedWrite::start(&operation.request, &settings.server, callbacks).map(AssertUnwindSafe);
+        let plan = scopes.iter().find_map(|scope| scope.plan());
         for scope in scopes {
             let fence = Arc::clone(&scope);
             settings.fences.push(Arc::new(move || fence.may_write()));
@@ -145,11 +160,13 @@ impl<R> Execution<R> {
             attempt: None,
             maybe_applied: false,
             tracked,
+            mode: AssertUnwindSafe(Mode::Unchanged(plan)),
         }
     }
 
     /// The next step, or the error that ends the call.
     pub fn step(&mut self, now: Instant) -> Result<Step, Error> {
+        self.enforce_plan()?;
         if let Some(delay) = self.retry_delay.take() {
             return Ok(Step::Sleep(delay));
         }
@@ -190,20 +207,47 @@ impl<R> Execution<R> {
             return Ok(None);
         }
         if (200..300).contains(&code) {
+            if self.continues_plan(Ok(body)) {
+                return Ok(None);
+            }
             return (self.decode)(&self.call.request, code, body).map(Some);
         }
         let mut error = ApiError::from_response(&self.call.request, code, body);
         error.status.retry_after = response.retry_after();
+        if matches!(*self.mode, Mode::DryRun(_)) && is_about_secrets(&self.call.request) {
+            // An admission policy can quote the stored values, which the redaction does not know.
+            error.status.message = "a plan does not show the server's message about a Secret".into();
+        }
         let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
         let retryable = (code == 429 || code >= 500) && self.retries < MAX_RETRIES;
         let left = self.deadline.saturating_duration_since(now);
         self.retry_delay = error.status.retry_after.or(at_once).filter(|delay| retryable && *delay < left);
         if self.retry_delay.is_none() {
-            return Err(error.into());
+            return if self.continues_plan(Err(&error)) { Ok(None) } else { Err(error.into()) };
         }
         self.retries += 1;
         self.maybe_applied |= may_be_applied(&error.status);
         Ok(None)
+    }
+
+    /// Keeps a plan from writing. It is checked for each attempt, because the call may be older than the plan.
+    fn enforce_plan(&mut self) -> Result<(), Error> {
+        let Mode::Unchanged(of_reconcile) = &*self.mode else { return Ok(()) };
+        let plan = of_reconcile.clone().or_else(|| self.settings.plan.entry());
+        let Some(plan) = plan.filter(|_| !self.call.request.is_harmless()) else { return Ok(()) };
+        self.tracked = None;
+        let (request, write) = PlannedWrite::start(plan, &self.call.request)?;
+        self.call = Call::new(request);
+        *self.mode = Mode::DryRun(write);
+        Ok(())
+    }
+
+    /// Passes a final response to the plan. Returns true if it was that of the read, so that the dry run comes next.
+    fn continues_plan(&mut self, response: Result<&[u8], &ApiError>) -> bool {
+        let Mode::DryRun(Some(write)) = &mut *self.mode else { return false };
+        let Some(next) = write.responded(response) else { return false };
+        self.call = Call::new(next);
+        true
     }
 
     /// A collection delete is complete when its response begins, and the list in it is not used.

@@ -1,5 +1,6 @@
 //! [`ExternalClient`]: applies a client's write fences, write tracking and hooks to requests that another library sends.
 
+use super::planned_write::refuse;
 use super::report::{RequestHook, RequestReport, Written};
 use super::request::ApiRequest;
 use super::scope::RequestScope;
@@ -18,10 +19,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A POST to these groups is a question, such as a SubjectAccessReview. It stores nothing, and webhooks ask it on standbys.
-const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
+pub(super) const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
 
 const FENCED: &str =
     "writes are disabled: this replica does not hold the Lease, or its manager or controller has stopped";
+
+const NO_DRY_RUN: &str = "a request of another library's client cannot be turned into a dry run";
 
 /// The settings of one of our clients, for another library's client of the server at some URL.
 pub struct ExternalClient {
@@ -51,9 +54,13 @@ impl ExternalClient {
     ///
     /// # Errors
     ///
-    /// If it is a write, and a fence of the client is closed.
+    /// If it is a write, and a fence of the client is closed. In a plan, if it could change anything.
     pub fn prepare(self: &Arc<Self>, head: &request::Parts) -> Result<PreparedRequest, Error> {
         let request = self.describe(head);
+        let is_upgrade = head.headers.contains_key(UPGRADE);
+        if let Some(plan) = self.settings.plan.entry().filter(|_| is_upgrade || !request.is_harmless()) {
+            return Err(refuse(&plan, &request, NO_DRY_RUN));
+        }
         if request.is_write() && !self.settings.fences.iter().all(|fence| fence()) {
             return Err(Error::not_sent(request.describe(), FENCED, None));
         }
@@ -114,6 +121,11 @@ impl PreparedRequest {
         if request.is_write() {
             fences.clone_from(&settings.fences);
             fences.extend(scopes.iter().cloned().map(|scope| Arc::new(move || scope.may_write()) as _));
+        }
+        // The reconcile is part of a plan, but the client is not a clone of the manager's.
+        if let Some(plan) = scopes.iter().find_map(|scope| scope.plan()).filter(|_| !request.is_harmless()) {
+            refuse(&plan, &request, NO_DRY_RUN);
+            fences.push(Arc::new(|| false));
         }
         let gate = Arc::new(SendGate::new(fences));
         let callbacks = scopes.iter().filter_map(|scope| scope.track_write());

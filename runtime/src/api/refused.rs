@@ -43,7 +43,7 @@ impl ApiError {
 }
 
 /// Goes by the path, because a raw request has no resource.
-fn is_about_secrets(request: &ApiRequest) -> bool {
+pub(super) fn is_about_secrets(request: &ApiRequest) -> bool {
     let path = request.target.split('?').next().unwrap_or_default();
     path.strip_prefix("/api/v1/namespaces/").is_some_and(|rest| rest.split('/').nth(1) == Some("secrets"))
 }

@@ -1,5 +1,6 @@
 //! [`RequestScope`]: a write fence and request hook for all calls that start inside a closure, whatever their client.
 
+use super::plan_log::PlanEntry;
 use super::report::RequestReport;
 use super::tracked_write::WriteCallback;
 use std::cell::RefCell;
@@ -13,6 +14,10 @@ pub trait RequestScope: Send + Sync {
     fn report(&self, report: &RequestReport);
     /// Called when a write starts. The callback receives its outcome, even if the call is cancelled.
     fn track_write(&self) -> Option<WriteCallback> {
+        None
+    }
+    /// If the calls belong to a plan, their writes become dry runs, and are recorded here.
+    fn plan(&self) -> Option<PlanEntry> {
         None
     }
 }

@@ -1,6 +1,7 @@
 //! [`ClientSettings`]: everything in a client except its connections.
 
 use super::event_queue::EventQueues;
+use super::plan_log::PlanSwitch;
 use super::report::RequestHook;
 use super::scope::RequestScope;
 use crate::sync::{Mutex, deadline};
@@ -31,6 +32,7 @@ pub struct ClientSettings {
     /// The reconcile that the client is bound to.
     pub(crate) scope: Option<Arc<dyn RequestScope>>,
     pub event_queues: EventQueues,
+    pub plan: Arc<PlanSwitch>,
 }
 
 // The callbacks are only called, so a panic cannot leave the settings half changed.
@@ -49,6 +51,7 @@ impl Default for ClientSettings {
             server,
             scope,
             event_queues,
+            plan: Arc::default(),
         }
     }
 }

@@ -114,6 +114,13 @@ impl<T: Send + Sync + 'static> Context<T> {
         self.scope.as_ref().is_some_and(|scope| scope.shared.is_cancelled())
     }
 
+    /// True if this reconcile is part of `Manager::plan`. Its writes to the API server are then dry runs, and it must not
+    /// change any other system.
+    #[doc(alias = "dry_run")]
+    pub fn is_plan(&self) -> bool {
+        self.scope.as_ref().is_some_and(|scope| scope.plan.is_some())
+    }
+
     /// True if the newest version of the object could not be decoded.
     pub fn is_stale(&self, key: &Key<impl AsRef<str>>) -> bool {
         self.lister.is_stale(key)

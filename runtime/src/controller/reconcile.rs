@@ -20,9 +20,15 @@ impl ControllerCore {
         run: Run,
         reconciler: impl FnOnce(Key, Context<T>) -> Result<Outcome, ReconcileError>,
     ) {
+        if !self.may_reconcile(primary, run.key()) {
+            self.end(run, Verdict::Done, None);
+            return;
+        }
         let (scope, context) = self.begin(primary, &run);
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        self.end(run, result.map_or_else(Verdict::Panicked, Verdict::from), scope.end());
+        let verdict = result.map_or_else(Verdict::Panicked, Verdict::from);
+        self.record_in_plan(&scope.scope, &verdict);
+        self.end(run, verdict, scope.end());
     }
 
     /// Runs an async reconciler and records its result. Its future is dropped on cancellation, or when `timeout` completes.
@@ -37,6 +43,10 @@ impl ControllerCore {
         use std::pin::pin;
         use std::task::Poll;
 
+        if !self.may_reconcile(primary, run.key()) {
+            self.end(run, Verdict::Done, None);
+            return;
+        }
         let (scope, context) = self.begin(primary, &run);
         let verdict = match scope.run(|| guard::call(|| reconciler(run.key().clone(), context))) {
             Err(panic) => Verdict::Panicked(panic),
@@ -61,6 +71,7 @@ impl ControllerCore {
                 .await
             }
         };
+        self.record_in_plan(&scope.scope, &verdict);
         self.end(run, verdict, scope.end());
     }
 
@@ -76,6 +87,7 @@ impl ControllerCore {
             retry_after: Mutex::default(),
             progress: Mutex::default(),
             install_changes: self.scope.declarative.upgrade().map_or(0, |state| state.install_changes()),
+            plan: self.plan_entry(informer, run.key()),
         });
         let context = Context {
             attempt: run.attempt(),

@@ -4,10 +4,12 @@ use super::caches::SourceCaches;
 use super::declarative::Declarative;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
+use super::plan::PlanProgress;
 use super::scope::ControllerScope;
 use super::source::Selection;
 use super::startup::{Ended, Gate, Look};
 use super::watchdog::SLOW_RECONCILE;
+use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
 use crate::factory::registry::InformerRegistry;
@@ -73,6 +75,11 @@ pub struct ControllerCore {
     pub(super) deadline: Option<Duration>,
     /// Told when the controller ends.
     pub(super) watch: Signal,
+    pub(super) has_children: bool,
+    pub(super) supports_plan: bool,
+    /// Set if its manager makes a plan.
+    pub(super) plan: Arc<OnceLock<Arc<PlanLog>>>,
+    pub(super) plan_progress: Mutex<PlanProgress>,
 }
 
 pub(super) struct State {

@@ -3,6 +3,7 @@
 use super::declarative::{Declarative, Progress};
 use super::own_writes::ExpectedWrite;
 use super::running::{ControllerCore, State};
+use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget};
 use crate::factory::{AnyClient, RunCondition};
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -44,6 +45,8 @@ pub(super) struct ReconcileScope {
     pub(super) progress: Mutex<Progress>,
     /// [`Declarative::install_changes`] when the reconcile began.
     pub(super) install_changes: u64,
+    /// Set if the reconcile is part of a plan.
+    pub(super) plan: Option<PlanEntry>,
 }
 
 // No user code runs while it is being changed.
@@ -63,6 +66,10 @@ impl RequestScope for ReconcileScope {
         {
             self.progress.lock().parent_version.clone_from(&written.version);
         }
+    }
+
+    fn plan(&self) -> Option<PlanEntry> {
+        self.plan.clone()
     }
 
     fn track_write(&self) -> Option<WriteCallback> {

@@ -38,10 +38,10 @@ impl ManagerHandle {
     }
 
     /// Returns true if this replica holds the Lease at this moment. Without leader election, it is true from when the caches
-    /// have synced until the manager has stopped.
+    /// have synced until the manager has stopped. It is false during a plan.
     #[doc(alias = "Elected")]
     pub fn is_leader(&self) -> bool {
-        self.0.hooks.may_reconcile()
+        self.0.hooks.may_reconcile() && !self.0.hooks.is_planning()
     }
 
     /// Returns the identity of the Lease's holder, as last read from the server.

@@ -16,6 +16,8 @@ pub struct Hooks {
     pub(super) synced: AtomicBool,
     /// The manager has stopped or is cancelling its reconciles.
     pub(super) closed: AtomicBool,
+    /// The manager makes a plan, so its client sends only dry runs, which need no Lease.
+    pub(super) is_planning: AtomicBool,
     #[cfg(feature = "metrics")]
     pub(super) recorder: Arc<super::recorder::Recorder>,
 }
@@ -51,6 +53,11 @@ impl Hooks {
     }
 
     fn may_write(&self) -> bool {
-        !self.closed.load(Ordering::Acquire) && self.elector.get().is_none_or(|elector| elector.is_leader())
+        let is_leader = || self.elector.get().is_none_or(|elector| elector.is_leader());
+        !self.closed.load(Ordering::Acquire) && (self.is_planning() || is_leader())
+    }
+
+    pub(super) fn is_planning(&self) -> bool {
+        self.is_planning.load(Ordering::SeqCst)
     }
 }

@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod exploration;
+mod plan;
 mod shutdown;
 
 use super::checks::Checks;
@@ -24,6 +25,7 @@ use crate::leader::host::Host;
 use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
+use plan::Planning;
 use shutdown::Shutdown;
 use std::mem;
 use std::time::{Duration, Instant};
@@ -42,6 +44,7 @@ pub struct ManagerCore {
     /// Present once this replica leads.
     barrier: Option<Barrier>,
     groups: Vec<ShardGroup>,
+    planning: Option<Planning>,
     factory_options: FactoryOptions,
     result: Result<StopReason, ManagerError>,
     sync_timeout: Duration,
@@ -111,6 +114,7 @@ impl ManagerCore {
             started: Round::now(),
             barrier: None,
             groups: Vec::new(),
+            planning: None,
             factory_options,
             result: Ok(StopReason::Requested),
             sync_timeout: options.sync_timeout,
@@ -195,6 +199,7 @@ impl ManagerCore {
                 Phase::New => self.start(now),
                 Phase::Starting => self.start_informers(seen, now),
                 Phase::Syncing(until) => self.sync(seen, now, until),
+                Phase::Running if self.planning.is_some() => self.supervise_plan(seen, now),
                 Phase::Running => self.supervise(seen, now),
                 Phase::Stopping(shutdown) => self.shut_down(shutdown, seen, now),
                 Phase::Stopped => Some(ManagerStep::Done(self.take_result())),
@@ -215,7 +220,11 @@ impl ManagerCore {
                 Phase::Stopping(_) | Phase::Stopped => group.drain(factory.clock().now(), self.shutdown_timeout),
             }
         }
-        let running = self.groups.iter().flat_map(ShardGroup::factories).cloned().collect();
+        if let (Some(planning), Phase::Stopping(_)) = (&mut self.planning, self.phase) {
+            planning.stop_shards();
+        }
+        let planned = self.planning.iter().flat_map(Planning::shards);
+        let running = self.groups.iter().flat_map(ShardGroup::factories).chain(planned).cloned().collect();
         let previous = mem::replace(&mut *self.handle.0.shards.lock(), running);
         drop(previous); // frees caches, so not under the lock
     }
@@ -284,7 +293,7 @@ impl ManagerCore {
             self.handle.0.hooks.synced.store(true, Ordering::Release);
             self.start_tasks(RunWhen::AfterSync, now);
             self.phase = Phase::Running;
-            self.handle.elector().cloned().map(ManagerStep::Campaign)
+            self.handle.elector().filter(|_| self.planning.is_none()).cloned().map(ManagerStep::Campaign)
         } else if now >= until {
             if self.handle.0.tasks.is_running(RunWhen::BeforeSync) {
                 tracing::warn!(

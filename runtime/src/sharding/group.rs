@@ -8,6 +8,7 @@ use crate::clock::random_seed;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
 use crate::sync::Arc;
+use crate::transport::send_gate::WriteFence;
 use informer_core::leader::Input;
 use informer_core::selector::{Shard, ShardBy};
 use informer_core::sharding::Assignment;
@@ -107,6 +108,11 @@ impl ShardGroup {
             }
             slot.enter(now, &self.poller, &*self.host);
         }
+    }
+
+    /// Starts every shard without a Lease, for a plan. The caller stops them.
+    pub(crate) fn start_all(&self, may_run: WriteFence) -> Vec<Arc<dyn ManagedFactory>> {
+        self.shards.iter().map(|shard| self.host.start_shard(*shard, Arc::clone(&may_run))).collect()
     }
 
     /// Creates the member Lease, and a new one if it was lost.

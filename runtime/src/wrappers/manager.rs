@@ -37,7 +37,7 @@ macro_rules! manager {
     };
     (@define $doc_fn:literal, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
         use crate::{Client, DeleteOptions, DynamicObject, Factory, Key, ListOptions, ObjectList};
-        use crate::{ManagerError, ManagerHandle, ManagerOptions, StopReason};
+        use crate::{ManagerError, ManagerHandle, ManagerOptions, Plan, StopReason};
         use std::fmt;
         use std::time::{Duration, Instant};
         use $crate::__private::{Host, Job, Pending};
@@ -134,6 +134,29 @@ macro_rules! manager {
                 // After a failure a reconcile may still be running, so the process should exit soon.
                 self.unfenced.finish_events(Duration::from_millis(if result.is_ok() { 5000 } else { 500 }))$(.$await)?;
                 result
+            }
+
+            /// Reports what [`run`](Self::run) would change, without changing anything. It can run beside the installed operator.
+            ///
+            /// It syncs the caches, and reconciles each parent once, in all shards, with every write sent as a server-side dry
+            /// run. Only controllers with [`supports_plan`](crate::Controller::supports_plan) run. It takes no Lease, starts
+            /// no tasks, sends no Events, and closes the HTTP listener first. If standard error is a terminal, it shows the
+            /// progress. `docs/plan.md` has an example.
+            ///
+            /// The client that was passed to [`new`](Self::new), and every clone of it, **never writes again**, even after
+            /// this has returned. Connect a new client to run a manager afterwards.
+            ///
+            /// # Errors
+            ///
+            /// If the caches do not sync, an informer panics or the shutdown times out. A failed reconcile, or a stop by a
+            /// signal, is not an error, but makes the plan [incomplete](Plan::is_complete).
+            ///
+            /// # Panics
+            ///
+            /// Where [`Factory::start`] does.
+            #[doc(alias = "dry_run", alias = "diff")]
+            pub $($async)? fn plan(mut self) -> Result<Plan, ManagerError> {
+                finish(self.core.plan(&self.host, self.unfenced.plan_switch()))$(.$await)?
             }
         }
 

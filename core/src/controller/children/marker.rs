@@ -3,7 +3,7 @@
 use core::fmt;
 use serde_json::Value;
 
-pub(super) const ANNOTATION: &str = "informer-child";
+pub(in crate::controller) const ANNOTATION: &str = "informer-child";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Marker<'a> {

@@ -105,6 +105,11 @@ macro_rules! __client_methods {
                 EventRecorder::new(self, queue)
             }
 
+            #[allow(dead_code)] // in an adapter without a manager
+            pub(crate) fn plan_switch(&self) -> &$crate::__private::PlanSwitch {
+                &self.settings.plan
+            }
+
             /// Flushes the recorders of this client and its clones. What is left after `timeout` counts as dropped.
             #[allow(dead_code)] // in an adapter without a manager
             pub(crate) $($async)? fn finish_events(&self, timeout: Duration) {

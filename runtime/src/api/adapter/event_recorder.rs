@@ -13,7 +13,7 @@ macro_rules! __event_recorder_type {
         /// every 10 s. An event is dropped if 4,096 others are waiting, if the server rejects it, or after 12 failed tries.
         /// One object gets 25 distinct Events of each type, and then one every 5 minutes; more are dropped.
         ///
-        /// Events are written whether or not this replica is the leader.
+        /// Events are written whether or not this replica is the leader. A [plan](crate::Manager::plan) discards them.
         #[derive(Clone)]
         #[doc(alias = "Recorder")]
         pub struct EventRecorder {
@@ -64,6 +64,9 @@ macro_rules! __event_recorder_type {
             }
 
             fn record(&self, event: Event) {
+                if self.client.settings.plan.is_on() {
+                    return;
+                }
                 self.queue.record(event, Client::now());
                 self.start_job();
             }

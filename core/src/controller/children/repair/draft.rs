@@ -11,6 +11,8 @@ use serde_json::{Map, Value};
 /// Not merged. Labels and annotations make no object invalid, and admission policies may depend on them.
 const UNTOUCHED: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
 
+const EDITABLE_METADATA: [&str; 4] = ["labels", "annotations", "ownerReferences", "finalizers"];
+
 /// One step into a draft. Items sort by their index.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Step {
@@ -72,7 +74,10 @@ pub(super) struct Draft {
 
 impl Draft {
     pub(super) fn new(body: &Value, live: &Value, manager: &str, changes: Changes) -> Self {
-        let sets = Sets::of(live, manager);
+        Draft::of_parts(&contents(body), &contents(live), &Sets::of(live, manager), changes)
+    }
+
+    fn of_parts(body: &Value, live: &Value, sets: &Sets, changes: Changes) -> Self {
         let mut draft = Draft {
             object: Value::Null,
             dropped: BTreeSet::new(),
@@ -81,7 +86,7 @@ impl Draft {
             changes,
             path: Vec::new(),
         };
-        draft.object = draft.merge_members(&contents(body), sets.node(&contents(live)));
+        draft.object = draft.merge_members(body, sets.node(live));
         draft
     }
 
@@ -248,7 +253,11 @@ pub(super) fn with_stored_values(body: &Value, live: &Value, created: &Value, ma
 
 /// The merge patch that turns the contents of `live` into `wanted`.
 pub(super) fn merge_patch(live: &Value, wanted: &Value) -> Value {
-    fn difference(old: &Value, new: &Value) -> Value {
+    difference(&contents(live), wanted)
+}
+
+/// The merge patch that turns `old` into `new`.
+pub(in crate::controller::children) fn difference(old: &Value, new: &Value) -> Value {
         if !old.is_object() || !new.is_object() {
             return new.clone();
         }
@@ -257,7 +266,19 @@ pub(super) fn merge_patch(live: &Value, wanted: &Value) -> Value {
         let removed = members(old).filter(|(name, _)| new.get(name).is_none());
         changed.chain(removed.map(|(name, _)| (name.clone(), Value::Null))).collect::<Map<_, _>>().into()
     }
-    difference(&contents(live), wanted)
+
+/// The [editable] part of `live` after an apply of `body`, before the server adds its defaults.
+pub(in crate::controller::children) fn applied(body: &Value, live: &Value, manager: &str) -> Value {
+    let draft = Draft::of_parts(&editable(body), &editable(live), &Sets::of(live, manager), Changes::All);
+    draft.without(&draft.dropped)
+}
+
+/// The contents, and the metadata that clients write.
+pub(in crate::controller::children) fn editable(object: &Value) -> Value {
+    let metadata = members(&object["metadata"]).filter(|(name, _)| EDITABLE_METADATA.contains(&name.as_str()));
+    let mut editable = contents(object);
+    editable["metadata"] = metadata.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into();
+    editable
 }
 
 pub(super) fn contents(object: &Value) -> Value {

@@ -17,6 +17,7 @@ mod draft;
 mod search;
 
 pub use cause::Cause;
+pub(super) use draft::{applied, difference, editable};
 
 use super::desired::Desired;
 use super::fieldset::{is_apply_of, select};
@@ -150,7 +151,7 @@ impl Desired {
     }
 
     /// The new object under a generated name, so that the server returns it.
-    fn renamed(&self) -> Value {
+    pub fn renamed(&self) -> Value {
         let mut object = self.initial().clone();
         remove(&mut object["metadata"], "name");
         object["metadata"]["generateName"] = format!("{}-", self.key.name()).into();

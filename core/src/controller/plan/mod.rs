@@ -1,0 +1,130 @@
+//! [`Plan`]: what a run of an operator would write, worked out from the responses to dry runs.
+
+mod diff;
+mod planner;
+mod report;
+mod restart;
+#[cfg(test)]
+mod tests;
+
+pub use planner::{Effect, Ending, Planner};
+
+use crate::escape::Escaped;
+use crate::object::Key;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt;
+use restart::Restart;
+
+/// What an operator would create, change, recreate and delete if it ran now. `Manager::plan` returns it.
+///
+/// `Display` prints it by parent, and ends with a summary. It names the changed fields, but not their values. `Debug` prints
+/// the same text.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The key `None` has what belongs to no parent. No entry is empty.
+    entries: BTreeMap<Option<ObjectName>, Entry>,
+    /// How many parents were reconciled.
+    parents: usize,
+}
+
+impl Plan {
+    /// True if an object would be created, changed, recreated or deleted. Changes of a status do not count.
+    pub fn has_changes(&self) -> bool {
+        self.changes().next().is_some()
+    }
+
+    /// False if a run may make changes that the plan does not list. The plan has the reasons.
+    pub fn is_complete(&self) -> bool {
+        self.entries.values().all(|entry| entry.incomplete.is_empty())
+    }
+
+    /// The workloads whose Pods would be replaced, sorted, as in `Deployment shop/web`.
+    ///
+    /// It includes those that wait for something first: a paused Deployment, the strategy `OnDelete`, or a partition.
+    /// An [incomplete](Self::is_complete) plan may miss some.
+    pub fn restarts(&self) -> Vec<String> {
+        let restarted = self.changes().filter(|(_, change)| change.restart.is_some());
+        let names: BTreeSet<_> = restarted.map(|(object, _)| object.to_string()).collect();
+        names.into_iter().collect()
+    }
+
+    /// The exit status for a command: 0 for no changes, 2 for changes, and 3 for an incomplete plan. That leaves 1 to errors.
+    pub fn exit_code(&self) -> u8 {
+        match (self.is_complete(), self.has_changes()) {
+            (true, false) => 0,
+            (true, true) => 2,
+            (false, _) => 3,
+        }
+    }
+
+    fn changes(&self) -> impl Iterator<Item = (&ObjectName, &Change)> {
+        self.entries.values().flat_map(|entry| &entry.changes)
+    }
+}
+
+/// Identifies an object in a plan.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ObjectName {
+    /// Its kind, or its plural name if the kind is not known.
+    pub kind: String,
+    /// Empty for the core group.
+    pub group: String,
+    /// The name ends with `*` if the server generates it.
+    pub key: Key,
+}
+
+impl ObjectName {
+    /// The name of the object of `resource` that has this key.
+    pub fn new(resource: &crate::object::Resource, key: Key) -> Self {
+        let kind = if resource.kind.is_empty() { &resource.plural } else { &resource.kind };
+        ObjectName { kind: kind.to_string(), group: resource.group.to_string(), key }
+    }
+}
+
+impl fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", Escaped(&self.kind), Escaped(&self.key))
+    }
+}
+
+/// What the reconciles of one parent would do.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Entry {
+    changes: BTreeMap<ObjectName, Change>,
+    /// The changed fields of each status.
+    statuses: BTreeMap<ObjectName, BTreeSet<String>>,
+    /// Why there may be more changes.
+    incomplete: BTreeSet<String>,
+    /// An annotation keeps the parent from being rolled out.
+    is_held: bool,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct Change {
+    action: Action,
+    fields: BTreeSet<String>,
+    restart: Option<Restart>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Create,
+    Change,
+    Recreate,
+    Delete,
+}
+
+impl Action {
+    const ALL: [Action; 4] = [Action::Create, Action::Change, Action::Recreate, Action::Delete];
+
+    fn as_str(self) -> &'static str {
+        match self {
+            Action::Create => "create",
+            Action::Change => "change",
+            Action::Recreate => "recreate",
+            Action::Delete => "delete",
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! [`PlanLog`]: where the requests and reconciles of a plan are recorded, and the switch that makes a client use it.
+
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Mutex};
+use informer_core::__private::{Effect, ObjectName, Planner};
+use informer_core::controller::Plan;
+
+/// One plan in the making.
+pub(crate) struct PlanLog(Mutex<Option<Planner>>);
+
+impl PlanLog {
+    pub(crate) fn new() -> Arc<Self> {
+        Arc::new(PlanLog(Mutex::new(Some(Planner::default()))))
+    }
+
+    /// Returns `None` once the plan is finished.
+    pub(crate) fn with<R>(&self, access: impl FnOnce(&mut Planner) -> R) -> Option<R> {
+        self.0.lock().as_mut().map(access)
+    }
+
+    pub(crate) fn finish(&self) -> Plan {
+        self.0.lock().take().unwrap_or_default().finish()
+    }
+}
+
+/// The part of a plan that belongs to one parent, or to none.
+#[derive(Clone)]
+pub struct PlanEntry {
+    pub(crate) log: Arc<PlanLog>,
+    pub(crate) parent: Option<ObjectName>,
+}
+
+impl PlanEntry {
+    pub(crate) fn write(&self, object: &ObjectName, effect: Effect<'_>) {
+        self.log.with(|planner| planner.write(self.parent.as_ref(), object, effect));
+    }
+
+    pub(crate) fn has_change(&self, object: &ObjectName) -> bool {
+        self.log.with(|planner| planner.has_change(self.parent.as_ref(), object)) == Some(true)
+    }
+
+    pub(crate) fn incomplete(&self, reason: &str) {
+        self.log.with(|planner| planner.incomplete(self.parent.as_ref(), reason));
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.log.with(|_| ()).is_none()
+    }
+}
+
+/// Shared by a client and all of its clones. It is never turned off, because work that a plan has started can outlive it.
+#[derive(Default)]
+pub struct PlanSwitch {
+    is_on: AtomicBool,
+    log: Mutex<Option<Arc<PlanLog>>>,
+}
+
+impl PlanSwitch {
+    pub(crate) fn turn_on(&self, log: &Arc<PlanLog>) {
+        *self.log.lock() = Some(Arc::clone(log));
+        self.is_on.store(true, Ordering::SeqCst);
+    }
+
+    /// True if the client sends no real writes.
+    pub fn is_on(&self) -> bool {
+        self.is_on.load(Ordering::SeqCst)
+    }
+
+    /// The entry for requests from outside a reconcile, if the switch is on.
+    pub(super) fn entry(&self) -> Option<PlanEntry> {
+        if !self.is_on() {
+            return None;
+        }
+        self.log.lock().clone().map(|log| PlanEntry { log, parent: None })
+    }
+}

@@ -1,0 +1,152 @@
+//! [`PlannedWrite`]: reads an object, sends the dry run of a write to it, and records the difference in the plan.
+
+use super::plan_log::PlanEntry;
+use super::request::ApiRequest;
+use crate::error::{ApiError, Error};
+use informer_core::__private::{Effect, ObjectName};
+use informer_core::Key;
+use informer_core::wire::Verb;
+use serde_json::Value;
+
+/// One write of a plan. Dropping it without a response makes the plan incomplete.
+pub(super) struct PlannedWrite {
+    plan: PlanEntry,
+    write: ApiRequest,
+    stage: Stage,
+    /// The stored object: null if there is none, and `None` if it could not be read.
+    before: Option<Value>,
+}
+
+#[derive(PartialEq, Eq)]
+enum Stage {
+    Reading,
+    Writing,
+    Recorded,
+}
+
+/// Marks the plan as incomplete, and returns the error for the caller.
+pub(super) fn refuse(plan: &PlanEntry, request: &ApiRequest, why: &str) -> Error {
+    // A query can have values, such as the command of an exec.
+    let path = request.target.split('?').next().unwrap_or_default();
+    let request = format!("{} {path}", request.verb.method());
+    plan.incomplete(&format!("{request} was not sent: {why}"));
+    Error::not_sent(request, format_args!("a plan never writes, and {why}"), None)
+}
+
+impl PlannedWrite {
+    /// Returns the first request to send in place of `request`, and the write if the plan has to list it.
+    pub(super) fn start(plan: PlanEntry, request: &ApiRequest) -> Result<(ApiRequest, Option<Box<Self>>), Error> {
+        if plan.is_finished() {
+            return Err(refuse(&plan, request, "this client has made one; connect a new client"));
+        }
+        let write = request.as_dry_run().map_err(|why| refuse(&plan, request, why))?;
+        let resource = &write.resource;
+        let is_event = resource.plural == "events" && matches!(&*resource.group, "" | "events.k8s.io");
+        if request.dry_run || is_event {
+            return Ok((write, None));
+        }
+        if write.name.is_empty() {
+            let planned = PlannedWrite { plan, write: write.clone(), stage: Stage::Writing, before: Some(Value::Null) };
+            return Ok((write, Some(Box::new(planned))));
+        }
+        // The other subresources respond with the object itself, and need not be readable.
+        let subresource = Some("scale").filter(|scale| write.subresource == *scale);
+        let key = Key::new(&write.namespace, &write.name);
+        let read = ApiRequest::object(Verb::Get, resource, key.borrowed(), subresource)?;
+        Ok((read, Some(Box::new(PlannedWrite { plan, write, stage: Stage::Reading, before: None }))))
+    }
+
+    /// Takes the final response to a request. Returns the next request, if there is one.
+    pub(super) fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Option<ApiRequest> {
+        let response = response.map(|body| serde_json::from_slice(body).ok().filter(Value::is_object));
+        if self.stage == Stage::Reading {
+            self.before = response.unwrap_or_else(|error| error.is_not_found().then_some(Value::Null));
+            self.stage = Stage::Writing;
+            return Some(self.write.clone());
+        }
+        self.stage = Stage::Recorded;
+        match response {
+            Ok(Some(after)) if self.write.is_collection_delete() => self.record_collection(&after),
+            Ok(Some(after)) => self.record(&after),
+            Ok(None) => self.record_unknown("the response is not an object"),
+            Err(error) => self.record_rejection(error),
+        }
+        None
+    }
+
+    fn is_delete(&self) -> bool {
+        self.write.verb == Verb::Delete || self.write.subresource == "eviction"
+    }
+
+    fn record(&self, after: &Value) {
+        let effect = match &self.before {
+            Some(before) if self.is_delete() && !before["metadata"]["deletionTimestamp"].is_null() => return,
+            _ if self.is_delete() => Effect::Delete,
+            None => return self.record_unknown("the object cannot be read"),
+            Some(Value::Null) => Effect::Create,
+            Some(before) if self.write.subresource == "status" => Effect::Status { before, after },
+            Some(before) => Effect::Change { before, after },
+        };
+        self.plan.write(&self.object(), effect);
+    }
+
+    fn record_collection(&self, list: &Value) {
+        let Some(items) = list.get("items") else { return self.record_unknown("the response is not a list") };
+        for item in items.as_array().into_iter().flatten() {
+            let key = Key::new(&self.write.namespace, item["metadata"]["name"].as_str().unwrap_or_default());
+            self.plan.write(&ObjectName::new(&self.write.resource, key), Effect::Delete);
+        }
+    }
+
+    fn record_rejection(&self, error: &ApiError) {
+        // A real write would get the same response, unless an earlier one of the plan had changed the object.
+        let is_expected = error.is_conflict() || error.is_not_found();
+        if is_expected && !self.plan.has_change(&self.object()) {
+            return;
+        }
+        if error.status.code == 403 {
+            return self.record_unknown(&error.status.to_string());
+        }
+        self.incomplete(&error.status.to_string());
+    }
+
+    /// Lists the write without knowing its result.
+    fn record_unknown(&self, why: &str) {
+        self.incomplete(why);
+        let effect = match &self.before {
+            _ if self.write.subresource == "status" => return,
+            _ if self.is_delete() => Effect::Delete,
+            Some(Value::Null) => Effect::Create,
+            Some(_) | None => Effect::UnknownChange,
+        };
+        self.plan.write(&self.object(), effect);
+    }
+
+    fn incomplete(&self, why: &str) {
+        self.plan.incomplete(&format!("cannot plan the {} of {}: {why}", self.write.verb, self.object()));
+    }
+
+    fn object(&self) -> ObjectName {
+        let name = if self.write.name.is_empty() { self.name_in_body() } else { self.write.name.clone() };
+        let mut object = ObjectName::new(&self.write.resource, Key::new(&self.write.namespace, &name));
+        let stored_kind = self.before.as_ref().and_then(|before| before["kind"].as_str());
+        if let Some(kind) = stored_kind.filter(|_| self.write.subresource != "scale") {
+            object.kind = kind.into();
+        }
+        object
+    }
+
+    fn name_in_body(&self) -> String {
+        let body: Value = serde_json::from_slice(&self.write.body).unwrap_or_default();
+        let text = |name: &str| body["metadata"][name].as_str().filter(|text| !text.is_empty());
+        text("name").map_or_else(|| format!("{}*", text("generateName").unwrap_or_default()), String::from)
+    }
+}
+
+impl Drop for PlannedWrite {
+    fn drop(&mut self) {
+        if self.stage != Stage::Recorded {
+            self.incomplete("no response arrived");
+        }
+    }
+}

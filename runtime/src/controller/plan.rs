@@ -1,0 +1,105 @@
+//! A controller's part in a plan: it reconciles each parent once, and reports those that it could not.
+
+use super::running::{ControllerCore, PRIMARY};
+use super::scope::ReconcileScope;
+use crate::api::plan_log::{PlanEntry, PlanLog};
+use crate::informer::{AnyCache, InformerHandle};
+use crate::sync::Arc;
+use informer_core::__private::{Ending, HoldReason, ObjectName};
+use informer_core::controller::Verdict;
+use informer_core::object::Meta;
+use informer_core::queue::Priority;
+use informer_core::store::Lookup;
+use informer_core::{Key, Object};
+use std::collections::BTreeSet;
+
+/// How far a controller has come with a plan.
+#[derive(Default)]
+pub(super) struct PlanProgress {
+    /// The keys that a start would reconcile. `None` until the sources have synced.
+    expected: Option<Vec<Key>>,
+    /// The keys that have had their turn.
+    taken: BTreeSet<Key>,
+}
+
+impl ControllerCore {
+    /// False if a plan must not call the reconciler for this run.
+    pub(super) fn may_reconcile<T: Object>(&self, primary: &InformerHandle<T>, key: &Key) -> bool {
+        if self.plan.get().is_none() {
+            return true;
+        }
+        let is_first = self.supports_plan && self.plan_progress.lock().taken.insert(key.clone());
+        // The cleanup of a parent that is being deleted usually calls other systems.
+        is_first && matches!(primary.lister().lookup(key), Lookup::Present(parent) if !parent.metadata().is_terminating())
+    }
+
+    pub(super) fn plan_entry<T: Send + Sync + 'static>(&self, primary: &InformerHandle<T>, key: &Key) -> Option<PlanEntry> {
+        let log = Arc::clone(self.plan.get()?);
+        Some(PlanEntry { log, parent: Some(ObjectName::new(&primary.0.resource, key.clone())) })
+    }
+
+    pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
+        let Some(PlanEntry { log, parent: Some(parent) }) = &scope.plan else { return };
+        let has_skipped_prune = self.has_children && !scope.progress.lock().has_finished_pruning;
+        let ending = Ending { controller: self.name_without_shard(), verdict, has_skipped_prune };
+        log.with(|planner| planner.reconciled(parent, &ending));
+    }
+
+    /// Returns true once the controller has nothing more to add to the plan.
+    pub(crate) fn poll_plan(&self) -> bool {
+        if !self.supports_plan || self.is_stopped() {
+            return true;
+        }
+        if !self.state.lock().started {
+            return false;
+        }
+        if self.plan_progress.lock().expected.is_none() {
+            let keys = (self.selection)();
+            self.plan_progress.lock().expected = Some(keys.clone());
+            // An object that is in the cache may not have reached the queue yet.
+            self.enqueue_from(keys, Priority::Low, PRIMARY);
+        }
+        self.is_idle()
+    }
+
+    /// Records what the controller has left out.
+    pub(crate) fn finish_plan(&self, log: &PlanLog) {
+        let name = self.name_without_shard();
+        let report = |parent: Option<&ObjectName>, reason: &str| _ = log.with(|planner| planner.incomplete(parent, reason));
+        if !self.supports_plan {
+            return report(None, &format!("controller {name} did not run, because it does not call supports_plan()"));
+        }
+        let caches = self.state.lock().caches.all.clone();
+        let Some(primary) = caches.first() else {
+            return report(None, &format!("controller {name} has stopped"));
+        };
+        for reason in caches.iter().flat_map(|cache| unreadable_namespaces(&**cache)) {
+            report(None, &reason);
+        }
+        let parent = |key: &Key| ObjectName::new(&primary.scope().resource, key.clone());
+        for object in primary.all_undecodable(usize::MAX) {
+            report(object.key.as_ref().map(parent).as_ref(), "the object cannot be decoded; the log names the field");
+        }
+        let missed: Vec<_> = {
+            let progress = self.plan_progress.lock();
+            progress.expected.iter().flatten().filter(|key| !progress.taken.contains(*key)).cloned().collect()
+        };
+        let state = self.state.lock();
+        let held: BTreeSet<_> = state.admission.held(HoldReason::Namespace).map(|(key, _)| key.clone()).collect();
+        drop(state);
+        for key in missed.iter().filter(|key| primary.has_object(key, None) && primary.undecodable(key).is_none()) {
+            let reason = if held.contains(key) { HoldReason::Namespace.to_string() } else { "not reconciled".into() };
+            report(Some(&parent(key)), &format!("controller {name}: {reason}"));
+        }
+    }
+
+    fn name_without_shard(&self) -> &str {
+        self.shard.and_then(|shard| self.name.strip_suffix(&format!("/{shard}"))).unwrap_or(&self.name)
+    }
+}
+
+fn unreadable_namespaces(cache: &dyn AnyCache) -> Vec<String> {
+    let Some(set) = cache.namespaces() else { return Vec::new() };
+    let unreadable = set.wanted().into_iter().filter(|namespace| !set.is_ready(namespace));
+    unreadable.map(|namespace| format!("cannot list {} in the namespace {namespace}", cache.scope().resource)).collect()
+}

@@ -1,0 +1,150 @@
+//! Implements `Manager::plan`: the phases of a run, with one pass over the parents in place of the election.
+
+use super::{ManagerCore, ManagerStep, POLL_INTERVAL};
+use crate::api::plan_log::{PlanLog, PlanSwitch};
+use crate::controller::Barrier;
+use crate::error::Error;
+use crate::factory::FactoryCore;
+use crate::informer::Round;
+use crate::leader::host::Host;
+use crate::manager::exit::{ManagerError, StopReason};
+use crate::manager::progress::ProgressLine;
+use crate::sharding::{ManagedFactory, ShardGroup};
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, deadline};
+use informer_core::controller::Plan;
+use std::mem;
+use std::time::{Duration, Instant};
+
+/// The state of a manager that makes a plan.
+pub(super) struct Planning {
+    log: Arc<PlanLog>,
+    /// The sharded controllers, which take no Leases.
+    groups: Vec<ShardGroup>,
+    /// The factories of all their shards.
+    shards: Vec<Arc<dyn ManagedFactory>>,
+    /// One for the manager's factory, and then one for each shard. Empty until the manager's caches have synced.
+    barriers: Vec<Barrier>,
+    /// When the sources of all controllers must have synced.
+    sync_deadline: Option<Instant>,
+    is_finished: bool,
+    progress: ProgressLine,
+}
+
+impl ManagerCore {
+    /// Implements `Manager::plan`. `switch` is that of the manager's client.
+    pub async fn plan(&mut self, host: &Arc<dyn Host>, switch: &PlanSwitch) -> Result<Plan, ManagerError> {
+        let log = PlanLog::new();
+        // In this order, because the last step opens the write fence.
+        switch.turn_on(&log);
+        self.handle.factory().plan.get_or_init(|| Arc::clone(&log));
+        self.handle.0.hooks.is_planning.store(true, Ordering::SeqCst);
+        #[cfg(feature = "http-server")]
+        drop(self._server.take());
+        self.handle.0.tasks.drop_unstarted();
+        let mut progress = ProgressLine::new();
+        progress.show("Planning: waiting for the caches");
+        self.planning = Some(Planning {
+            log: Arc::clone(&log),
+            groups: mem::take(&mut self.groups),
+            shards: Vec::new(),
+            barriers: Vec::new(),
+            sync_deadline: None,
+            is_finished: false,
+            progress,
+        });
+
+        let result = self.run(host).await;
+        if self.planning.take().is_none_or(|planning| !planning.is_finished) {
+            log.with(|planner| planner.incomplete(None, "the manager was stopped before the plan was finished"));
+        }
+        let plan = log.finish();
+        result.map(|_| plan)
+    }
+
+    pub(super) fn supervise_plan(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
+        if self.stop_if_due(now) {
+            return None;
+        }
+        let planning = self.planning.as_mut().expect("the manager is planning");
+        match planning.poll(self.handle.factory(), self.started, now, self.sync_timeout) {
+            Ok(false) => Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL))),
+            Ok(true) => self.begin_drain(now, Ok(StopReason::Requested)),
+            Err(error) => self.begin_drain(now, Err(error)),
+        }
+    }
+}
+
+impl Planning {
+    /// Returns true once every controller has made its part of the plan.
+    fn poll(&mut self, main: &FactoryCore, round: Round, now: Instant, timeout: Duration) -> Result<bool, ManagerError> {
+        if self.barriers.is_empty() {
+            self.start(main, round);
+        }
+        let is_late = now >= *self.sync_deadline.get_or_insert_with(|| deadline(now, timeout));
+        let factories = [main].into_iter().chain(self.shards.iter().map(|shard| shard.core()));
+        let mut controllers = Vec::new();
+        for (factory, barrier) in factories.zip(&mut self.barriers) {
+            if let Some(dead) = factory.lagging().into_iter().find(|informer| informer.dead) {
+                return Err(ManagerError::InformerDied(dead.subject));
+            }
+            barrier.poll(factory, timeout).map_err(ManagerError::CachesBehind)?;
+            controllers.extend(factory.controllers());
+        }
+        if is_late && let Some(source) = controllers.iter().find_map(|controller| controller.unsynced_source()) {
+            return Err(ManagerError::NotSynced(Error::NotSynced(vec![source])));
+        }
+
+        let reconciled = self.log.with(|planner| planner.parents()).unwrap_or_default();
+        self.progress.show(&format!("Planning: {reconciled} parents reconciled"));
+        if controllers.iter().filter(|controller| !controller.poll_plan()).count() > 0 {
+            return Ok(false);
+        }
+        for controller in &controllers {
+            controller.finish_plan(&self.log);
+        }
+        self.progress.clear();
+        self.is_finished = true;
+        Ok(true)
+    }
+
+    fn start(&mut self, main: &FactoryCore, round: Round) {
+        // A shard's controllers must not run before its factory knows that this is a plan.
+        let may_run = Arc::new(AtomicBool::new(false));
+        for group in &self.groups {
+            let may_run = Arc::clone(&may_run);
+            self.shards.extend(group.start_all(Arc::new(move || may_run.load(Ordering::SeqCst))));
+        }
+        for shard in &self.shards {
+            shard.core().plan.get_or_init(|| Arc::clone(&self.log));
+        }
+        may_run.store(true, Ordering::SeqCst);
+        for factory in [main].into_iter().chain(self.shards.iter().map(|shard| shard.core())) {
+            self.barriers.push(Barrier::new(factory, round));
+            for controller in factory.controllers() {
+                controller.signal().notify();
+            }
+        }
+    }
+
+    /// Asks the shards to stop, and forgets those that have.
+    pub(super) fn stop_shards(&mut self) {
+        for shard in &self.shards {
+            shard.request_stop();
+        }
+        self.shards.retain(|shard| shard.core().lives().count() > 0);
+    }
+
+    pub(super) fn shards(&self) -> &[Arc<dyn ManagedFactory>] {
+        &self.shards
+    }
+}
+
+impl Drop for Planning {
+    fn drop(&mut self) {
+        for shard in &self.shards {
+            shard.core().abort();
+            shard.request_stop();
+        }
+    }
+}

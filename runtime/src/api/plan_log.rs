@@ -43,6 +43,12 @@ impl PlanEntry {
         self.log.with(|planner| planner.incomplete(self.parent.as_ref(), reason));
     }
 
+    pub(crate) fn held(&self) {
+        if let Some(parent) = &self.parent {
+            self.log.with(|planner| planner.held(parent));
+        }
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.log.with(|_| ()).is_none()
     }

@@ -62,6 +62,7 @@ pub struct ControllerBuilder<T> {
     kinds: Vec<Box<dyn ChildKind>>,
     rules: Vec<(Resource, ReadinessRule)>,
     staging: Option<Staging>,
+    supports_plan: bool,
     reads: Vec<Arc<ReadSource>>,
 }
 
@@ -86,6 +87,7 @@ impl<T: Object> ControllerBuilder<T> {
             kinds: Vec::new(),
             rules: Vec::new(),
             staging: None,
+            supports_plan: false,
             reads: Vec::new(),
         }
     }
@@ -187,6 +189,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Lets the controller run in a plan.
+    pub fn supports_plan(mut self) -> Self {
+        self.supports_plan = true;
+        self
+    }
+
     /// Sets how many reconciles can run at once.
     pub fn workers(mut self, workers: usize) -> Self {
         self.workers = workers;
@@ -244,7 +252,8 @@ impl<T: Object> ControllerBuilder<T> {
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(mut self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
         self.own_writes_timeout.take_if(|timeout| timeout.is_zero());
-        if !self.kinds.is_empty() {
+        let has_children = !self.kinds.is_empty();
+        if has_children {
             self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
         }
         let declarative = self.take_declarative(factory);
@@ -295,6 +304,10 @@ impl<T: Object> ControllerBuilder<T> {
             workers: self.workers.max(1),
             deadline: self.deadline,
             watch: Signal::new(),
+            has_children,
+            supports_plan: self.supports_plan,
+            plan: Arc::clone(&factory.plan),
+            plan_progress: Mutex::default(),
         });
         let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger, added: None, waiting: None });
         let (sources, loops): (Vec<_>, Vec<_>) =

@@ -12,6 +12,7 @@ mod prune;
 mod readiness;
 mod reads;
 mod records;
+mod rehearse;
 mod rejection;
 mod rollout;
 mod session;

@@ -30,10 +30,15 @@ impl ControllerCore {
         }
         let is_first = self.supports_plan && self.plan_progress.lock().taken.insert(key.clone());
         // The cleanup of a parent that is being deleted usually calls other systems.
-        is_first && matches!(primary.lister().lookup(key), Lookup::Present(parent) if !parent.metadata().is_terminating())
+        is_first
+            && matches!(primary.lister().lookup(key), Lookup::Present(parent) if !parent.metadata().is_terminating())
     }
 
-    pub(super) fn plan_entry<T: Send + Sync + 'static>(&self, primary: &InformerHandle<T>, key: &Key) -> Option<PlanEntry> {
+    pub(super) fn plan_entry<T: Send + Sync + 'static>(
+        &self,
+        primary: &InformerHandle<T>,
+        key: &Key,
+    ) -> Option<PlanEntry> {
         let log = Arc::clone(self.plan.get()?);
         Some(PlanEntry { log, parent: Some(ObjectName::new(&primary.0.resource, key.clone())) })
     }
@@ -65,7 +70,8 @@ impl ControllerCore {
     /// Records what the controller has left out.
     pub(crate) fn finish_plan(&self, log: &PlanLog) {
         let name = self.name_without_shard();
-        let report = |parent: Option<&ObjectName>, reason: &str| _ = log.with(|planner| planner.incomplete(parent, reason));
+        let report =
+            |parent: Option<&ObjectName>, reason: &str| _ = log.with(|planner| planner.incomplete(parent, reason));
         if !self.supports_plan {
             return report(None, &format!("controller {name} did not run, because it does not call supports_plan()"));
         }

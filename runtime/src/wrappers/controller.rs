@@ -173,6 +173,16 @@ macro_rules! controller_methods {
                     self.watches_when(informer, predicate, mapped(map))
                 }
 
+                /// Lets this controller run in [`Manager::plan`](crate::Manager::plan). One that does not makes the plan incomplete.
+                ///
+                /// A plan stops only writes to the API server. Check [`Context::is_plan`](crate::Context::is_plan) before the
+                /// reconciler changes anything else, such as a database or a cloud account.
+                #[must_use]
+                pub fn supports_plan(mut self) -> Self {
+                    self.builder = self.builder.supports_plan();
+                    self
+                }
+
                 /// Sets the name in logs, spans and metrics. The default is the name of the primary resource.
                 #[must_use]
                 pub fn named(mut self, name: &str) -> Self {

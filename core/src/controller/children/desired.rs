@@ -114,6 +114,14 @@ impl Desired {
         }
     }
 
+    /// True if the body states a null, which a merge patch would take for a removal.
+    pub fn has_nulls(&self) -> bool {
+        fn has_null_member(value: &Value) -> bool {
+            members(value).any(|(_, member)| member.is_null() || has_null_member(member))
+        }
+        self.options.keep_nulls && has_null_member(&self.body)
+    }
+
     /// False if the child outlives its parent.
     pub fn has_owner(&self) -> bool {
         !self.options.outlive_parent

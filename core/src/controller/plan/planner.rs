@@ -16,12 +16,22 @@ use serde_json::Value;
 #[allow(missing_docs)]
 pub enum Effect<'a> {
     Create,
-    Change { before: &'a Value, after: &'a Value },
+    Change {
+        before: &'a Value,
+        after: &'a Value,
+    },
     /// A change whose fields are not known.
     UnknownChange,
     /// A write to the status subresource.
-    Status { before: &'a Value, after: &'a Value },
-    Recreate { before: &'a Value, after: &'a Value, dependents: Dependents },
+    Status {
+        before: &'a Value,
+        after: &'a Value,
+    },
+    Recreate {
+        before: &'a Value,
+        after: &'a Value,
+        dependents: Dependents,
+    },
     Delete,
 }
 
@@ -94,7 +104,9 @@ impl Planner {
                 String::from("returned before prune_children")
             }
             Verdict::Done | Verdict::RequeueAfter(_) => return,
-            Verdict::Retry(error) | Verdict::RetryAfter(error, _) | Verdict::GiveUp(error) => format!("failed: {error}"),
+            Verdict::Retry(error) | Verdict::RetryAfter(error, _) | Verdict::GiveUp(error) => {
+                format!("failed: {error}")
+            }
             Verdict::Panicked(message) => format!("panicked: {message}"),
             Verdict::CutShort(deadline) => format!("was cancelled after {deadline:?}"),
             Verdict::Unanswered => String::from("did not finish"),

@@ -102,7 +102,8 @@ fn is_resumed(before: &Value, after: &Value) -> bool {
     let has_old_pods = count("updatedReplicas") < count("replicas")
         || count("updatedNumberScheduled") < count("currentNumberScheduled");
     let partition = |workload: &Value| workload["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_i64();
-    let was_waiting = Restart::of(before) != Restart::Now || partition(before).unwrap_or(0) > partition(after).unwrap_or(0);
+    let was_waiting =
+        Restart::of(before) != Restart::Now || partition(before).unwrap_or(0) > partition(after).unwrap_or(0);
     has_old_pods && was_waiting && Restart::of(after) == Restart::Now
 }
 

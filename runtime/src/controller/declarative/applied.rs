@@ -29,6 +29,8 @@ pub(super) struct ChildState {
     pub(super) rule: Option<ReadinessRule>,
     /// Another client has changed it, and its repair is delayed.
     pub(super) is_contested: bool,
+    /// A plan changes it. It counts as ready, so that the steps which wait for it are planned too.
+    pub(super) is_planned: bool,
 }
 
 pub(super) enum State {
@@ -59,7 +61,8 @@ impl AppliedChild {
 
     /// Whether the applied spec is fully in effect, by the rule of `Controller::ready_when` or else the built-in one.
     ///
-    /// It sends no request. A change of the child's status runs the reconciler again.
+    /// It sends no request. A change of the child's status runs the reconciler again. In a plan, a child that
+    /// would change counts as ready.
     ///
     /// # Errors
     ///
@@ -92,6 +95,9 @@ impl ChildState {
                 return Err(Error::Context(format!("cannot tell whether {child} is ready: {ONLY_METADATA}")));
             }
         };
+        if self.is_planned {
+            return Ok(Readiness::ready());
+        }
         Ok(child_readiness(&self.resource, object, self.rule.as_ref()))
     }
 }

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{ChildStep, Desired, Known, Note, Query, Rewrites, Rival, Stored, Verified};
+use informer_core::__private::{ChildStep, Desired, Known, Note, Query, Rehearsal, Rewrites, Rival, Stored, Verified};
 use informer_core::controller::Child;
 use informer_core::object::Meta;
 use informer_core::selector::{FieldSelector, LabelSelector};
@@ -73,6 +73,8 @@ pub(super) struct Apply<'a> {
     rival: Option<Rival>,
     /// Why this call adopts the object.
     adoption: Option<String>,
+    /// In a plan, the patches that this call would have sent.
+    pub(super) rehearsal: Option<Rehearsal>,
 }
 
 /// How a call continues after a step.
@@ -114,6 +116,7 @@ impl<'a> Apply<'a> {
             has_replicas_note: false,
             rival: None,
             adoption: None,
+            rehearsal: None,
         };
         apply.mark_as_stated()?;
         Ok(apply)
@@ -143,7 +146,9 @@ impl<'a> Apply<'a> {
             self.session.patch_parent(&Note::removal(parent, [name.as_str()])).await?;
         }
         let child = self.session.state.child_state(self.index, &self.desired.key, state);
-        let child = Arc::new(ChildState { is_contested: self.rival.is_some() && !self.has_written, ..child });
+        let is_contested = self.rival.is_some() && !self.has_written;
+        let is_planned = self.was_changed && self.session.scope.plan.is_some();
+        let child = Arc::new(ChildState { is_contested, is_planned, ..child });
         self.session.scope.progress.lock().applied.push(Arc::clone(&child));
         Ok(AppliedChild { child, was_changed: self.was_changed })
     }
@@ -192,7 +197,14 @@ impl<'a> Apply<'a> {
             return Ok(Next::Return(State::Parsed(job)));
         }
         let target = Target::new(&self.desired.key, stored.object());
-        match self.decide(&stored, &target)? {
+        let step = self.decide(&stored, &target)?;
+        if let Some(plan) = &self.session.scope.plan
+            && step == ChildStep::Done
+            && self.rehearsal.is_some()
+        {
+            return Box::pin(self.rehearse_change(plan, stored.object(), None)).await;
+        }
+        match step {
             ChildStep::Done => {
                 if let Some(cached) = self.kind.get(&target.key)
                     && cached.identity().1.as_str() == target.version
@@ -244,6 +256,9 @@ impl<'a> Apply<'a> {
     }
 
     async fn write(&mut self, stored: Stored, target: &Target, kind: PatchType, body: Value) -> Result<Next, Error> {
+        if let Some(plan) = &self.session.scope.plan {
+            return Box::pin(self.rehearse(plan, stored, kind, body)).await;
+        }
         if !self.has_written && self.must_delay_repair(&stored, target)? {
             return match (stored.into_object(), &self.rival) {
                 (Value::Null, Some(rival)) => {

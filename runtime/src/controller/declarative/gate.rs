@@ -33,6 +33,7 @@ async fn pass_gate(session: Result<Session, Error>, cached: Box<dyn Cached>) -> 
     let gate = match earlier {
         Some(gate) => gate,
         None if session.parent.is_terminating => Gate::Open(None),
+        None if session.scope.plan.is_some() => Rolling::new(&session)?.pass_in_plan(&cached.to_json()?),
         None => Rolling::new(&session)?.admit(&cached.to_json()?).await?,
     };
     let mut progress = session.scope.progress.lock();
@@ -86,6 +87,21 @@ impl<'a> Rolling<'a> {
         let staging = session.state.staging.as_ref().ok_or_else(|| refused("call Controller::rollout"))?;
         staging.rules.check().map_err(|why| refused(&why))?;
         Ok(Rolling { session, staging })
+    }
+
+    /// A plan shows the whole rollout, so it takes no slot. Without a state, there is nothing to finish either.
+    fn pass_in_plan(&self, cached: &Value) -> Gate {
+        let state = self.staging.rules.state(cached);
+        let candidate = Candidate {
+            state: state.as_ref(),
+            annotation: cached["metadata"]["annotations"][ROLLOUT_ANNOTATION].as_str(),
+            generation: self.session.parent.generation,
+            has_children: true,
+        };
+        if let (Some(plan), Admittance::Hold) = (&self.session.scope.plan, self.staging.rules.admit(&candidate)) {
+            plan.held();
+        }
+        Gate::Open(None)
     }
 
     async fn admit(&self, cached: &Value) -> Result<Gate, Error> {

@@ -79,6 +79,7 @@ async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     let mut pruning = Pruning { session: &session, is_parent_confirmed: false };
     pruning.delete_unwanted().await?;
     pruning.remove_unwanted_notes().await?;
+    session.scope.progress.lock().has_finished_pruning = true;
     finish_rollout(&session).await
 }
 

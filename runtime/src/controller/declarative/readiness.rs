@@ -86,7 +86,14 @@ impl Declarative {
         let rule = self.rules.iter().rfind(|(of, _)| of.group == resource.group && of.plural == resource.plural);
         // A response has the whole object, but using it would hide that later reconciles get only the metadata.
         let state = if kind.is_metadata_only() { State::MetadataOnly } else { state };
-        ChildState { rule: rule.map(|(_, rule)| rule.clone()), resource, key: key.clone(), state, is_contested: false }
+        ChildState {
+            rule: rule.map(|(_, rule)| rule.clone()),
+            resource,
+            key: key.clone(),
+            state,
+            is_contested: false,
+            is_planned: false,
+        }
     }
 
     /// The cached children of a parent, sorted by kind and key, except those in `stated`.

@@ -8,7 +8,7 @@ use crate::api::adapter::Verbs;
 use crate::api::{Operation, PatchType};
 use crate::error::{ApiError, Error};
 use crate::observe::ChildAction;
-use informer_core::__private::{Dependents, Diagnosis, DryRun, DryRunVerdict, Note, Repair, Stored};
+use informer_core::__private::{Dependents, Diagnosis, DryRun, DryRunVerdict, Note, Rehearsal, Repair, Stored};
 use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key};
 use serde_json::Value;
@@ -67,6 +67,12 @@ impl Apply<'_> {
         let mut live = live.clone();
         let mut conflicts = 0;
         while let Some(patch) = &repair.patch {
+            if self.session.scope.plan.is_some() {
+                let rehearsal = self.rehearsal.get_or_insert_with(|| Rehearsal::new(live));
+                rehearsal.merge(patch);
+                live = rehearsal.current().clone();
+                break;
+            }
             match self.session.send(verbs.patch::<DynamicObject>(key.borrowed(), None, PatchType::Merge, patch)?).await
             {
                 // An edit starts a rollout, whose status changes should not cost another diagnosis.
@@ -115,6 +121,12 @@ impl Apply<'_> {
             return Err(self.not_recreated(rejected, &format!("a dry run failed: {invalid}")));
         }
         session.confirm_parent().await?;
+        if let Some(plan) = &session.scope.plan {
+            if let Some(count) = self.desired.released_replicas(live) {
+                self.desired.start_with_replicas(count);
+            }
+            return self.rehearse_recreation(plan, live, dependents).await;
+        }
         // Only the parent can carry the count over a restart between the delete and the create.
         if let Some(count) = self.desired.released_replicas(live) {
             session.patch_parent(&Note::Replicas(count).patch(&session.parent, resource, &target.key)).await?;

@@ -56,6 +56,8 @@ pub(crate) struct Progress {
     /// Calls of `apply_child` that have not succeeded.
     pub(super) unapplied: usize,
     pub(super) has_pruned: bool,
+    /// `prune_children` has also succeeded.
+    pub(crate) has_finished_pruning: bool,
     /// The version after the last write to the reconciled object itself.
     pub(crate) parent_version: Option<Version>,
     pub(crate) has_ended: bool,
@@ -64,7 +66,7 @@ pub(crate) struct Progress {
 /// Whether a reconcile may change the parent's children.
 #[derive(Clone)]
 pub(super) enum Gate {
-    /// With the parent's state, unless it is being deleted.
+    /// With the parent's state, unless it is being deleted or this is a plan.
     Open(Option<RolloutState>),
     Closed {
         /// Its spec has changed since its children were last applied.
@@ -195,8 +197,11 @@ impl Session {
         self.scope.shared.controller.upgrade().ok_or(Error::Stopped)
     }
 
-    /// Logs and counts a change, and keeps it for `cx.child_changes`.
+    /// Logs and counts a change, and keeps it for `cx.child_changes`. A plan changes nothing, so it reports nothing.
     pub(super) fn report(&self, action: ChildAction, resource: &Resource, child: &Key, reason: String) {
+        if self.scope.plan.is_some() {
+            return;
+        }
         let change = ChildChange { action, kind: resource.kind.to_string(), key: child.clone(), reason };
         if let Ok(controller) = self.controller() {
             let key = &self.parent.key;

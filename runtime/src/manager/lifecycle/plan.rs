@@ -77,7 +77,13 @@ impl ManagerCore {
 
 impl Planning {
     /// Returns true once every controller has made its part of the plan.
-    fn poll(&mut self, main: &FactoryCore, round: Round, now: Instant, timeout: Duration) -> Result<bool, ManagerError> {
+    fn poll(
+        &mut self,
+        main: &FactoryCore,
+        round: Round,
+        now: Instant,
+        timeout: Duration,
+    ) -> Result<bool, ManagerError> {
         if self.barriers.is_empty() {
             self.start(main, round);
         }

@@ -258,14 +258,14 @@ pub(super) fn merge_patch(live: &Value, wanted: &Value) -> Value {
 
 /// The merge patch that turns `old` into `new`.
 pub(in crate::controller::children) fn difference(old: &Value, new: &Value) -> Value {
-        if !old.is_object() || !new.is_object() {
-            return new.clone();
-        }
-        let changed = members(new).filter(|(name, value)| old[name] != **value);
-        let changed = changed.map(|(name, value)| (name.clone(), difference(&old[name], value)));
-        let removed = members(old).filter(|(name, _)| new.get(name).is_none());
-        changed.chain(removed.map(|(name, _)| (name.clone(), Value::Null))).collect::<Map<_, _>>().into()
+    if !old.is_object() || !new.is_object() {
+        return new.clone();
     }
+    let changed = members(new).filter(|(name, value)| old[name] != **value);
+    let changed = changed.map(|(name, value)| (name.clone(), difference(&old[name], value)));
+    let removed = members(old).filter(|(name, _)| new.get(name).is_none());
+    changed.chain(removed.map(|(name, _)| (name.clone(), Value::Null))).collect::<Map<_, _>>().into()
+}
 
 /// The [editable] part of `live` after an apply of `body`, before the server adds its defaults.
 pub(in crate::controller::children) fn applied(body: &Value, live: &Value, manager: &str) -> Value {

@@ -15,6 +15,9 @@ spec:
       additionalPrinterColumns:
         - {name: Deployed, type: string, jsonPath: '.status.conditions[?(@.type=="Deployed")].status'}
         - {name: Reason, type: string, jsonPath: '.status.conditions[?(@.type=="Deployed")].reason'}
+        - {name: Ready, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status'}
+        - {name: Rollout, type: string, jsonPath: '.status.conditions[?(@.type=="RolledOut")].reason'}
+        - {name: Revision, type: string, jsonPath: '.status.conditions[?(@.type=="RolledOut")].message'}
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
       schema:
         openAPIV3Schema:

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 /// A result with any error.
 pub type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
 
-const IMAGE: &str = "registry.k8s.io/pause:3.10";
+pub(super) const IMAGE: &str = "registry.k8s.io/pause:3.10";
 const SECRET: &str = "credentials";
 const TIMEOUT: Duration = Duration::from_secs(120);
 const DEFINITIONS: Resource =
@@ -132,9 +132,11 @@ impl Cluster {
             };
             expect(&apps, "/metadata/finalizers", json!(["example.com/cleanup"]))?;
             let metadata = &apps[name]["metadata"];
-            expect(&apps, "/status/conditions/0/status", json!(status))?;
-            expect(&apps, "/status/conditions/0/reason", json!(reason))?;
-            expect(&apps, "/status/conditions/0/observedGeneration", json!(metadata["generation"]))?;
+            let deployed = condition(&apps[name], "Deployed");
+            let is_current = deployed["observedGeneration"] == metadata["generation"];
+            if deployed["status"] != status || deployed["reason"] != reason || !is_current {
+                return Err(format!("{name}: the condition Deployed is {deployed}, expected {reason}").into());
+            }
             let Some(checksum) = &self.checksum else { continue };
             expect(&deployments, "/metadata/ownerReferences/0/uid", json!(metadata["uid"]))?;
             expect(&deployments, "/spec/replicas", json!(replicas))?;
@@ -175,16 +177,16 @@ impl Cluster {
         }
     }
 
-    fn list<T: Object>(&self) -> Result<BTreeMap<String, Value>> {
+    pub(super) fn list<T: Object>(&self) -> Result<BTreeMap<String, Value>> {
         let list = self.api::<T>().list(&self.namespace, &ListOptions::default())?;
         list.items.iter().map(|object| Ok((object.metadata().name.clone(), object.parse()?))).collect()
     }
 
-    fn api<T: Object>(&self) -> Api<DynamicObject> {
+    pub(super) fn api<T: Object>(&self) -> Api<DynamicObject> {
         self.client.api_of(T::resource())
     }
 
-    fn key(&self, name: &str) -> Key {
+    pub(super) fn key(&self, name: &str) -> Key {
         Key::new(&self.namespace, name)
     }
 }
@@ -201,10 +203,20 @@ pub(super) fn wait_until<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T>
     }
 }
 
+/// Null if the object does not have it.
+pub(super) fn condition<'a>(object: &'a Value, name: &str) -> &'a Value {
+    object["status"]["conditions"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|one| one["type"] == name)
+        .unwrap_or(&Value::Null)
+}
+
 fn app_name(number: usize) -> String {
     format!("app-{number}")
 }
 
-fn ignore_not_found<T>(result: Result<T, Error>) -> Result<()> {
+pub(super) fn ignore_not_found<T>(result: Result<T, Error>) -> Result<()> {
     result.err().filter(|error| !error.is_not_found()).map_or(Ok(()), |error| Err(error.into()))
 }

@@ -6,5 +6,7 @@ pub mod cluster;
 pub mod demo;
 pub mod tasks;
 pub mod threads;
+mod upgrades;
+mod workloads;
 
 pub use tasks::App;

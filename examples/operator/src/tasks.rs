@@ -1,12 +1,14 @@
 //! An operator on tokio: each `App` owns a Deployment and optionally a Service, and its Pods restart when its Secret changes.
+//! A new release of the operator changes two Apps at a time, and stops if they do not become ready.
 
-use informer_tokio::RunningController;
 use informer_tokio::prelude::*;
+use informer_tokio::{ErrorKind, RunningController};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 /// The custom resource, defined in `deploy/crd.yaml`.
@@ -45,10 +47,33 @@ impl Object for App {
     }
 }
 
-/// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context.
+impl App {
+    pub(crate) fn has_condition(&self, wanted: &Condition) -> bool {
+        let mut conditions = self.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default();
+        !set_condition(&mut conditions, wanted.clone().observed_generation(self.metadata.generation))
+    }
+}
+
+/// The operator's own settings that reach the Pods.
+pub struct Release {
+    /// The image of a container that is added to every App.
+    pub sidecar: Option<String>,
+    /// How the Apps move to this release.
+    pub rollout: Rollout,
+}
+
+impl Release {
+    /// The revision covers everything besides an App and its Secret that decides its children.
+    pub fn new(sidecar: Option<String>) -> Self {
+        let settings = sidecar.as_ref().map(|image| format!("+{:.8}", sha256(image))).unwrap_or_default();
+        Release { sidecar, rollout: Rollout::new(format!("{}{settings}", env!("CARGO_PKG_VERSION"))).max_parents(2) }
+    }
+}
+
+/// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context. With `--plan`, prints what it would change.
 #[tokio::main]
-pub async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    tracing_subscriber::fmt::init();
+pub async fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let client = Client::connect_default()?;
     let mut options = ManagerOptions::new().leader_election(LeaderElection::new("app-operator"));
     if let Ok(address) = std::env::var("LISTEN") {
@@ -56,8 +81,13 @@ pub async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     }
     let manager = Manager::new(client.clone(), options)?;
     setup(manager.factory(), &client.config().namespace);
+    if std::env::args().any(|argument| argument == "--plan") {
+        let plan = manager.plan().await?;
+        println!("{plan}");
+        return Ok(plan.exit_code().into());
+    }
     manager.run().await?;
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Adds the informers and the controller to `factory`.
@@ -72,16 +102,23 @@ pub struct Operator {
     services: Informer<DynamicObject>,
     secrets: Informer<Secret>,
     events: EventRecorder,
+    release: Release,
 }
 
 impl Operator {
     /// Adds the informers of related objects to `factory`.
     pub fn new(factory: &Factory, namespace: &str) -> Arc<Self> {
+        Operator::with_release(factory, namespace, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
+    }
+
+    /// The same with other settings than those of the environment.
+    pub fn with_release(factory: &Factory, namespace: &str, release: Release) -> Arc<Self> {
         Arc::new(Operator {
             deployments: factory.informer_with(InformerSpec::of(Deployment::resource()).namespace(namespace)),
             services: factory.informer_with(InformerSpec::of(Service::resource()).namespace(namespace)),
             secrets: factory.informer_with(InformerSpec::new().namespace(namespace).without_managed_fields()),
             events: factory.client().event_recorder("example.com/app-operator"),
+            release,
         })
     }
 
@@ -93,6 +130,9 @@ impl Operator {
             .manages(&self.deployments)
             .manages(&self.services)
             .reads(&self.secrets)
+            .rollout(self.release.rollout.clone())
+            // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
+            .supports_plan()
             .start(move |key, cx| Arc::clone(&self).reconcile(key, cx))
     }
 
@@ -108,47 +148,67 @@ impl Operator {
         };
 
         let Some(secret) = cx.read(&self.secrets.lister(), &Key::new(key.namespace(), &app.spec.secret))? else {
-            self.report(&cx, &app, false, "SecretNotFound", &format!("Secret {} does not exist", app.spec.secret))
-                .await?;
+            let message = format!("Secret {} does not exist", app.spec.secret);
+            let [deployed, ready] =
+                ["Deployed", "Ready"].map(|name| Condition::new(name, false, "SecretNotFound", &message));
+            self.report(&cx, &app, deployed, ready).await?;
             return Ok(Outcome::done());
         };
-        for child in children(&app, &secret) {
-            if let Err(error) = cx.apply_child(&app, child).await {
-                if !error.is_outcome_unknown() {
-                    self.report(&cx, &app, false, "ApplyFailed", &error.to_string()).await?;
-                }
-                return Err(error.into());
-            }
+        if !cx.may_roll_out(&app).await? {
+            // Its children stay at their revision until its turn comes.
+            cx.set_status(&app, json!({}), [cx.readiness()?.into()]).await?;
+            return Ok(Outcome::done());
         }
-        cx.prune_children(&app).await?;
-        self.report(&cx, &app, true, "Applied", "the children are up to date").await?;
+        let result = match self.apply(&cx, &app, &secret).await {
+            // The retry will tell, so this is not reported.
+            Err(error) if error.is_outcome_unknown() || error.kind() == ErrorKind::TryAgain => return Err(error.into()),
+            result => result,
+        };
+        let deployed = match &result {
+            Ok(()) => Condition::new("Deployed", true, "Applied", "the children are up to date"),
+            Err(error) => Condition::new("Deployed", false, "ApplyFailed", error.to_string()),
+        };
+        self.report(&cx, &app, deployed, cx.ready_condition(&result)).await?;
+        result?;
         Ok(Outcome::done())
     }
 
+    async fn apply(&self, cx: &Context<App>, app: &Obj<App>, secret: &Secret) -> Result<(), Error> {
+        for child in children(app, secret, &self.release) {
+            cx.apply_child(app, child).await?;
+        }
+        cx.prune_children(app).await
+    }
+
+    /// Writes both conditions, and an Event if `deployed` is news.
     async fn report(
         &self,
         cx: &Context<App>,
         app: &Obj<App>,
-        is_deployed: bool,
-        reason: &str,
-        message: &str,
+        deployed: Condition,
+        ready: Condition,
     ) -> Result<(), Error> {
-        if cx.set_status(app, json!({}), [Condition::new("Deployed", is_deployed, reason, message)]).await? {
-            let record = if is_deployed { EventRecorder::normal } else { EventRecorder::warning };
-            record(&self.events, app, reason, "Deploy", message);
+        if cx.set_status(app, json!({}), [deployed.clone(), ready]).await? && !app.has_condition(&deployed) {
+            let record = if deployed.is_true() { EventRecorder::normal } else { EventRecorder::warning };
+            record(&self.events, app, &deployed.reason, "Deploy", &deployed.message);
         }
         Ok(())
     }
 }
 
 /// Returns everything that should exist for an App. Fields and children that are left out get removed.
-pub(crate) fn children(app: &App, secret: &Secret) -> Vec<Value> {
+pub(crate) fn children(app: &App, secret: &Secret, release: &Release) -> Vec<Value> {
     let (spec, labels) = (&app.spec, json!({"example.com/app": app.metadata.name}));
     let metadata = json!({"name": app.metadata.name, "labels": labels});
     let env = spec
         .env
         .as_ref()
         .map(|env| Vec::from_iter(env.iter().map(|(name, value)| json!({"name": name, "value": value}))));
+    let mut containers = vec![json!({
+        "name": "app", "image": spec.image, "args": spec.args,
+        "env": env, "envFrom": [{"secretRef": {"name": spec.secret}}],
+    })];
+    containers.extend(release.sidecar.as_ref().map(|image| json!({"name": "sidecar", "image": image})));
     let mut children = vec![json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata,
         "spec": {
@@ -156,10 +216,7 @@ pub(crate) fn children(app: &App, secret: &Secret) -> Vec<Value> {
             "selector": {"matchLabels": labels},
             "template": {
                 "metadata": {"labels": labels, "annotations": {"example.com/secret-checksum": checksum(secret)}},
-                "spec": {"containers": [{
-                    "name": "app", "image": spec.image, "args": spec.args,
-                    "env": env, "envFrom": [{"secretRef": {"name": spec.secret}}],
-                }]},
+                "spec": {"containers": containers},
             },
         },
     })];
@@ -174,7 +231,10 @@ pub(crate) fn children(app: &App, secret: &Secret) -> Vec<Value> {
 
 /// Changes with the Secret's data, but not with its labels. The uid keeps a reader of the Deployment from testing guesses.
 pub fn checksum(secret: &Secret) -> String {
-    let content = json!([secret.metadata.uid, secret.data]).to_string();
+    sha256(&json!([secret.metadata.uid, secret.data]).to_string())
+}
+
+fn sha256(content: &str) -> String {
     ring::digest::digest(&ring::digest::SHA256, content.as_bytes())
         .as_ref()
         .iter()

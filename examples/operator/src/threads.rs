@@ -1,16 +1,17 @@
 //! The operator of [`tasks`](super::tasks) on plain threads. It shares the types and the functions that do no IO.
 
-use super::tasks::{App, children};
-use informer_blocking::RunningController;
+use super::tasks::{App, Release, children};
 use informer_blocking::prelude::*;
+use informer_blocking::{ErrorKind, RunningController};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
 use serde_json::json;
+use std::process::ExitCode;
 use std::sync::Arc;
 
-/// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context.
-pub fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    tracing_subscriber::fmt::init();
+/// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context. With `--plan`, prints what it would change.
+pub fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let client = Client::connect_default()?;
     let mut options = ManagerOptions::new().leader_election(LeaderElection::new("app-operator"));
     if let Ok(address) = std::env::var("LISTEN") {
@@ -18,8 +19,13 @@ pub fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     }
     let manager = Manager::new(client.clone(), options)?;
     setup(manager.factory(), &client.config().namespace);
+    if std::env::args().any(|argument| argument == "--plan") {
+        let plan = manager.plan()?;
+        println!("{plan}");
+        return Ok(plan.exit_code().into());
+    }
     manager.run()?;
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Adds the informers and the controller to `factory`.
@@ -34,16 +40,23 @@ pub struct Operator {
     services: Informer<DynamicObject>,
     secrets: Informer<Secret>,
     events: EventRecorder,
+    release: Release,
 }
 
 impl Operator {
     /// Adds the informers of related objects to `factory`.
     pub fn new(factory: &Factory, namespace: &str) -> Arc<Self> {
+        Operator::with_release(factory, namespace, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
+    }
+
+    /// The same with other settings than those of the environment.
+    pub fn with_release(factory: &Factory, namespace: &str, release: Release) -> Arc<Self> {
         Arc::new(Operator {
             deployments: factory.informer_with(InformerSpec::of(Deployment::resource()).namespace(namespace)),
             services: factory.informer_with(InformerSpec::of(Service::resource()).namespace(namespace)),
             secrets: factory.informer_with(InformerSpec::new().namespace(namespace).without_managed_fields()),
             events: factory.client().event_recorder("example.com/app-operator"),
+            release,
         })
     }
 
@@ -55,6 +68,9 @@ impl Operator {
             .manages(&self.deployments)
             .manages(&self.services)
             .reads(&self.secrets)
+            .rollout(self.release.rollout.clone())
+            // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
+            .supports_plan()
             .start(move |key, cx| self.reconcile(key, cx))
     }
 
@@ -70,33 +86,43 @@ impl Operator {
         };
 
         let Some(secret) = cx.read(&self.secrets.lister(), &Key::new(key.namespace(), &app.spec.secret))? else {
-            self.report(&cx, &app, false, "SecretNotFound", &format!("Secret {} does not exist", app.spec.secret))?;
+            let message = format!("Secret {} does not exist", app.spec.secret);
+            let [deployed, ready] =
+                ["Deployed", "Ready"].map(|name| Condition::new(name, false, "SecretNotFound", &message));
+            self.report(&cx, &app, deployed, ready)?;
             return Ok(Outcome::done());
         };
-        for child in children(&app, &secret) {
-            if let Err(error) = cx.apply_child(&app, child) {
-                if !error.is_outcome_unknown() {
-                    self.report(&cx, &app, false, "ApplyFailed", &error.to_string())?;
-                }
-                return Err(error.into());
-            }
+        if !cx.may_roll_out(&app)? {
+            // Its children stay at their revision until its turn comes.
+            cx.set_status(&app, json!({}), [cx.readiness()?.into()])?;
+            return Ok(Outcome::done());
         }
-        cx.prune_children(&app)?;
-        self.report(&cx, &app, true, "Applied", "the children are up to date")?;
+        let result = match self.apply(&cx, &app, &secret) {
+            // The retry will tell, so this is not reported.
+            Err(error) if error.is_outcome_unknown() || error.kind() == ErrorKind::TryAgain => return Err(error.into()),
+            result => result,
+        };
+        let deployed = match &result {
+            Ok(()) => Condition::new("Deployed", true, "Applied", "the children are up to date"),
+            Err(error) => Condition::new("Deployed", false, "ApplyFailed", error.to_string()),
+        };
+        self.report(&cx, &app, deployed, cx.ready_condition(&result))?;
+        result?;
         Ok(Outcome::done())
     }
 
-    fn report(
-        &self,
-        cx: &Context<App>,
-        app: &Obj<App>,
-        is_deployed: bool,
-        reason: &str,
-        message: &str,
-    ) -> Result<(), Error> {
-        if cx.set_status(app, json!({}), [Condition::new("Deployed", is_deployed, reason, message)])? {
-            let record = if is_deployed { EventRecorder::normal } else { EventRecorder::warning };
-            record(&self.events, app, reason, "Deploy", message);
+    fn apply(&self, cx: &Context<App>, app: &Obj<App>, secret: &Secret) -> Result<(), Error> {
+        for child in children(app, secret, &self.release) {
+            cx.apply_child(app, child)?;
+        }
+        cx.prune_children(app)
+    }
+
+    /// Writes both conditions, and an Event if `deployed` is news.
+    fn report(&self, cx: &Context<App>, app: &Obj<App>, deployed: Condition, ready: Condition) -> Result<(), Error> {
+        if cx.set_status(app, json!({}), [deployed.clone(), ready])? && !app.has_condition(&deployed) {
+            let record = if deployed.is_true() { EventRecorder::normal } else { EventRecorder::warning };
+            record(&self.events, app, &deployed.reason, "Deploy", &deployed.message);
         }
         Ok(())
     }

@@ -195,7 +195,8 @@ fn is_terminating(app: &Value) -> bool {
 }
 
 fn observed_generation(app: &Value) -> Option<u64> {
-    app["status"]["conditions"][0]["observedGeneration"].as_u64()
+    let conditions = app["status"]["conditions"].as_array()?;
+    conditions.iter().find(|condition| condition["type"] == "Deployed")?["observedGeneration"].as_u64()
 }
 
 fn container(deployment: &Value) -> &Value {

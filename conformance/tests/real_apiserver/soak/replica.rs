@@ -24,7 +24,10 @@ macro_rules! manager {
             options = options.leader_election(LeaderElection::new("app-operator").identity($identity));
         }
         let mut manager = $runtime::Manager::new($runtime::Client::connect($config).unwrap(), options).unwrap();
-        let operator = $example::Operator::new(manager.factory(), &namespace);
+        // No Deployment becomes ready on this server, so each App would keep its slot until the timeout.
+        let mut release = tasks::Release::new(None);
+        release.rollout = release.rollout.repair_timeout(Duration::from_secs(1));
+        let operator = $example::Operator::with_release(manager.factory(), &namespace, release);
         let tokens = manager.factory().informer_with(InformerSpec::<ConfigMap>::new().namespace(&namespace));
         let setup = move |apps: $runtime::Informer<App>| {
             Arc::clone(&operator).start(apps.clone());

@@ -1,0 +1,95 @@
+//! The second part of the demo: a plan, a broken release, its rollback, and a good release.
+
+use super::App;
+use super::cluster::{Cluster, IMAGE, Result, condition, wait_until};
+use super::demo::{Demo, Replica, stop};
+use super::workloads::Workloads;
+use k8s_openapi::api::apps::v1::Deployment;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The trailing space is accepted in a Deployment, but not in its Pods.
+const BROKEN_IMAGE: &str = "registry.k8s.io/pause:3.10 ";
+/// As in `Release::new`.
+const MAX_PARENTS: usize = 2;
+
+/// Replaces `installed` with one release after another, and returns the replica of the last.
+pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Result<Replica> {
+    let fleet = Fleet { cluster, workloads: Workloads::detect(cluster, demo.is_simulated)? };
+    let apps = cluster.list::<App>()?.len();
+    fleet.reach(&[("Complete", "True", apps)], 0)?;
+    let before = fleet.generations()?;
+
+    let plan = demo.plan(Some(BROKEN_IMAGE))?;
+    println!("every App is ready; the plan of a release that adds a sidecar:\n\n{plan}\n");
+    if !plan.is_complete() || plan.restarts().len() != apps || fleet.generations()? != before {
+        return Err("the plan should show a restart of every Deployment, and change none".into());
+    }
+
+    stop(installed)?;
+    let broken = demo.start("broken-release", Some(BROKEN_IMAGE))?;
+    let changed = apps.min(MAX_PARENTS);
+    fleet.reach(&[("Progressing", "False", changed), ("Waiting", "True", apps - changed)], changed)?;
+    println!(
+        "deployed it with a wrong image: it stopped after {changed} Apps, and {} wait and are ready",
+        apps - changed
+    );
+
+    stop(broken)?;
+    let previous = demo.start("previous-release", None)?;
+    fleet.reach(&[("Complete", "True", apps)], 0)?;
+    let touched = fleet.generations()?.iter().filter(|(name, generation)| before[*name] != **generation).count();
+    if touched != changed {
+        return Err(format!("the broken release and its rollback have changed {touched} Deployments").into());
+    }
+    println!("rolled back: those are ready again, and the Deployments of the others never changed");
+
+    stop(previous)?;
+    let corrected = demo.start("corrected-release", Some(IMAGE))?;
+    fleet.reach(&[("Complete", "True", apps)], apps)?;
+    let plan = demo.plan(Some(IMAGE))?;
+    if plan.exit_code() != 0 {
+        return Err(format!("the installed release still plans changes:\n{plan}").into());
+    }
+    println!(
+        "deployed the corrected release, {MAX_PARENTS} Apps at a time: all have the sidecar, and its plan is now empty"
+    );
+    Ok(corrected)
+}
+
+struct Fleet<'a> {
+    cluster: &'a Cluster,
+    workloads: Workloads,
+}
+
+impl Fleet<'_> {
+    /// Waits for these numbers of Apps with a reason of `RolledOut` and a status of `Ready`, and of Deployments with a sidecar.
+    fn reach(&self, expected: &[(&str, &str, usize)], sidecars: usize) -> Result<()> {
+        wait_until(|| {
+            self.workloads.advance(self.cluster)?;
+            let apps = self.cluster.list::<App>()?;
+            for (rollout, ready, count) in expected {
+                let matches = |app: &&Value| {
+                    condition(app, "RolledOut")["reason"] == *rollout && condition(app, "Ready")["status"] == *ready
+                };
+                let found = apps.values().filter(matches).count();
+                if found != *count {
+                    return Err(format!("{found} Apps are {rollout} with Ready={ready}, expected {count}").into());
+                }
+            }
+            let has_sidecar = |deployment: &&Value| !deployment["spec"]["template"]["spec"]["containers"][1].is_null();
+            let found = self.cluster.list::<Deployment>()?.values().filter(has_sidecar).count();
+            if found == sidecars {
+                Ok(())
+            } else {
+                Err(format!("{found} Apps have a sidecar, expected {sidecars}").into())
+            }
+        })?;
+        self.cluster.check()
+    }
+
+    fn generations(&self) -> Result<BTreeMap<String, Value>> {
+        let deployments = self.cluster.list::<Deployment>()?.into_iter();
+        Ok(deployments.map(|(name, mut deployment)| (name, deployment["metadata"]["generation"].take())).collect())
+    }
+}

@@ -9,6 +9,7 @@ use informer_blocking::{Client, Plan, StopReason};
 use informer_blocking::{Config, FactoryOptions, LeaderElection, ManagerError, ManagerHandle, ManagerOptions};
 use informer_sim::Server;
 use informer_sim::serve::Served;
+use std::ffi::OsString;
 use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -55,7 +56,12 @@ struct Arguments {
 
 /// Parses the command line, and runs a replica, a plan or the demo.
 pub fn main(program: Program) -> ExitCode {
-    let result = match Arguments::try_parse() {
+    main_with(std::env::args_os(), program)
+}
+
+/// The same with this command line, which starts with the program's name.
+pub fn main_with(command_line: impl IntoIterator<Item = OsString>, program: Program) -> ExitCode {
+    let result = match Arguments::try_parse_from(command_line) {
         Ok(arguments) if arguments.plan => print_plan(&arguments, &program),
         Ok(arguments) if arguments.replica => (program.main)(),
         Ok(arguments) => run(&arguments, &program).map(|()| ExitCode::SUCCESS),

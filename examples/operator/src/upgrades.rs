@@ -31,7 +31,7 @@ pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Res
     let changed = apps.min(MAX_PARENTS);
     fleet.reach(&[("Progressing", "False", changed), ("Waiting", "True", apps - changed)], changed)?;
     println!(
-        "deployed it with a wrong image: it stopped after {changed} Apps, and {} wait and are ready",
+        "deployed it with a wrong image: it stopped after {changed} Apps, and left {} as they were",
         apps - changed
     );
 

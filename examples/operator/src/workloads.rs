@@ -53,7 +53,7 @@ impl Workloads {
         };
         for (name, status) in statuses {
             let patch = json!({"status": status});
-            ignore_not_found(api.patch_subresource(&cluster.key(&name), "status", PatchType::Merge, &patch))?;
+            ignore_not_found(api.patch_subresource::<Value>(&cluster.key(&name), "status", PatchType::Merge, &patch))?;
         }
         Ok(())
     }

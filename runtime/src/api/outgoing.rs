@@ -1,5 +1,6 @@
 //! Turns an [`ApiRequest`] into an HTTP request.
 
+use super::refused::{is_about_secrets, secret_contents};
 use crate::api::ApiRequest;
 use crate::transport::request::Outgoing;
 use crate::{Config, Error};
@@ -20,6 +21,9 @@ impl Outgoing {
             let headers = outgoing.head.headers_mut();
             headers.insert(CONTENT_TYPE, content_type);
             outgoing.body = request.body.clone();
+        }
+        if is_about_secrets(request) {
+            outgoing.warnings.hide(secret_contents(request));
         }
         outgoing.repeatable = request.is_repeatable();
         Ok(outgoing)

@@ -49,7 +49,7 @@ pub(super) fn is_about_secrets(request: &ApiRequest) -> bool {
 }
 
 /// The body of a request without the members that identify the Secret, which a message should keep.
-fn secret_contents(request: &ApiRequest) -> Value {
+pub(super) fn secret_contents(request: &ApiRequest) -> Value {
     let mut body = serde_json::from_slice(&request.body).unwrap_or_default();
     match &mut body {
         Value::Object(members) => members.retain(|name, _| matches!(name.as_str(), "data" | "stringData")),

@@ -1,7 +1,9 @@
 //! Parses the server's `Warning` headers, and reports each distinct warning once.
 
 use crate::guard;
+use informer_core::__private::{MessageOrigin, redact};
 use informer_core::Escaped;
+use serde_json::Value;
 use std::collections::HashSet;
 use std::fmt;
 use std::hash::BuildHasher;
@@ -15,7 +17,11 @@ type Handler = Box<dyn Fn(&str) + Send + Sync>;
 
 /// Where warnings go. Clones share the record of what has been reported.
 #[derive(Clone, Default)]
-pub(crate) struct Warnings(Arc<Shared>);
+pub(crate) struct Warnings {
+    shared: Arc<Shared>,
+    /// The contents of the Secret that the request is about. An admission policy may quote them.
+    secret: Option<Arc<Value>>,
+}
 
 #[derive(Default)]
 struct Shared {
@@ -25,24 +31,33 @@ struct Shared {
 
 impl Warnings {
     pub(super) fn with_handler(handler: Handler) -> Self {
-        Warnings(Arc::new(Shared { handler: AssertUnwindSafe(Some(handler)), reported: Mutex::default() }))
+        let shared = Shared { handler: AssertUnwindSafe(Some(handler)), reported: Mutex::default() };
+        Warnings { shared: Arc::new(shared), secret: None }
+    }
+
+    /// Removes the values of this Secret from the warnings.
+    pub(crate) fn hide(&mut self, secret: Value) {
+        self.secret = Some(Arc::new(secret));
     }
 
     /// Reports the new warnings among the headers of a response.
     pub(crate) fn report<'h>(&self, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) {
         let values = headers.into_iter().filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
-        for text in
-            values.flat_map(|(_, value)| parse(&String::from_utf8_lossy(value))).filter(|text| self.is_new(text))
-        {
+        let texts = values.flat_map(|(_, value)| parse(&String::from_utf8_lossy(value)));
+        let redacted = texts.map(|text| match &self.secret {
+            Some(secret) => redact(&text, MessageOrigin::Secret(secret)),
+            None => text,
+        });
+        for text in redacted.filter(|text| self.is_new(text)) {
             tracing::warn!("API server warning: {text}");
-            if let Some(Err(panic)) = self.0.handler.as_ref().map(|handler| guard::call(|| handler(&text))) {
+            if let Some(Err(panic)) = self.shared.handler.as_ref().map(|handler| guard::call(|| handler(&text))) {
                 tracing::error!(?panic, "the warning handler panicked");
             }
         }
     }
 
     fn is_new(&self, text: &str) -> bool {
-        let mut reported = self.0.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported = self.shared.reported.lock().unwrap_or_else(PoisonError::into_inner);
         if reported.len() > MAX_REMEMBERED {
             reported.clear();
         }
@@ -77,6 +92,15 @@ fn parse(mut header: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn warning_about_a_secret_does_not_quote_its_values() {
+        let (sender, received) = std::sync::mpsc::channel();
+        let mut warnings = Warnings::with_handler(Box::new(move |text| sender.send(text.to_owned()).unwrap()));
+        warnings.hide(serde_json::json!({"data": {"p": "aHVudGVyMg=="}}));
+        warnings.report([("Warning", &br#"299 - "weak password aHVudGVyMg==""#[..])]);
+        assert_eq!(received.try_recv().unwrap(), "weak password <redacted>");
+    }
 
     #[test]
     fn warnings_are_unquoted_escaped_and_reported_once() {

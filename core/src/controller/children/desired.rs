@@ -27,6 +27,11 @@ const SERVER_METADATA: [&str; 8] = [
     "selfLink",
 ];
 
+const REPLICAS: &str = "/spec/replicas";
+
+/// From `kubectl rollout restart`. A recreated workload that lacked it would replace the Pods that it adopts.
+const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt";
+
 /// A child that is ready to be applied.
 pub struct Desired {
     /// Its key.
@@ -38,7 +43,7 @@ pub struct Desired {
     /// The fields that are kept up to date.
     pub(super) body: Value,
     /// The body with the values of released fields, if it has any.
-    initial: Option<Value>,
+    pub(super) initial: Option<Value>,
     /// Those of the options, and those that are always left to others.
     pub(super) released: Vec<Released>,
     /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
@@ -103,25 +108,6 @@ impl Desired {
         self.initial.as_ref().unwrap_or(&self.body)
     }
 
-    /// Sets the replica count with which the object is created, unless the child states one that is not released.
-    pub fn start_with_replicas(&mut self, replicas: i64) {
-        if !self.body["spec"]["replicas"].is_null() {
-            return;
-        }
-        let initial = self.initial.get_or_insert_with(|| self.body.clone());
-        if let Some(spec) = initial.get_mut("spec").filter(|spec| spec.is_object()) {
-            spec["replicas"] = replicas.into();
-        }
-    }
-
-    /// True if the body states a null, which a merge patch would take for a removal.
-    pub fn has_nulls(&self) -> bool {
-        fn has_null_member(value: &Value) -> bool {
-            members(value).any(|(_, member)| member.is_null() || has_null_member(member))
-        }
-        self.options.keep_nulls && has_null_member(&self.body)
-    }
-
     /// False if the child outlives its parent.
     pub fn has_owner(&self) -> bool {
         !self.options.outlive_parent
@@ -132,11 +118,12 @@ impl Desired {
         self.options.recreate.filter(|_| !self.options.create_only)
     }
 
-    /// The replica count that another client has chosen, if a new object would not get it.
-    pub fn released_replicas(&self, live: &Value) -> Option<i64> {
-        let initial = self.initial()["spec"]["replicas"].as_i64().unwrap_or(1);
-        let is_released = self.body["spec"]["replicas"].is_null();
-        live["spec"]["replicas"].as_i64().filter(|replicas| is_released && *replicas != initial)
+    /// True if the body states a null, which a merge patch would take for a removal.
+    pub fn has_nulls(&self) -> bool {
+        fn has_null_member(value: &Value) -> bool {
+            members(value).any(|(_, member)| member.is_null() || has_null_member(member))
+        }
+        self.options.keep_nulls && has_null_member(&self.body)
     }
 
     /// False if a new object would not select the Pods of `live`, and so would leave them running without an owner.
@@ -195,15 +182,26 @@ fn normalize_child(body: &mut Value, options: &Options) {
 }
 
 fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
-    let always = [
-        ("/spec/replicas", body["spec"].get("replicas").is_none()),
-        ("/rules", is_aggregated(body)),
-        ("/spec/ttlSecondsAfterFinished", options.run_once),
-    ];
-    let always = always.into_iter().filter(|(_, applies)| *applies).map(|(pointer, _)| pointer);
-    // Only a spec that is an object can have a replica count.
-    let always = always.filter(|_| !body["spec"].is_array());
-    options.released.iter().map(String::as_str).chain(always).map(Released::parse).collect()
+    let mut released = Vec::new();
+    for pointer in &options.released {
+        // A Secret's `stringData` has been moved to `data`.
+        let key = pointer.strip_prefix("/stringData").filter(|_| is_secret(body));
+        released.push(Released::parse(&key.map_or(pointer.clone(), |key| format!("/data{key}")))?);
+    }
+    let omits = |pointer: &str| !body["spec"].is_array() && body.pointer(pointer).is_none();
+    if omits(REPLICAS) {
+        released.push(Released::parse(REPLICAS)?);
+    }
+    if options.recreate == Some(Dependents::Orphan) && omits(RESTARTED_AT) {
+        released.push(Released::parse(RESTARTED_AT)?);
+    }
+    if is_aggregated(body) {
+        released.push(Released::parse("/rules")?.not_carried());
+    }
+    if options.run_once {
+        released.push(Released::parse("/spec/ttlSecondsAfterFinished")?.not_carried());
+    }
+    Ok(released)
 }
 
 fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> Result<&'a Resource, String> {

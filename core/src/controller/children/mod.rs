@@ -11,6 +11,7 @@
 //!
 //! Every write has the version that it was decided on as a precondition. After a conflict, read the object and decide again.
 
+mod carry;
 mod child;
 mod coverage;
 mod desired;
@@ -30,6 +31,7 @@ mod step;
 #[cfg(test)]
 mod tests;
 
+pub use carry::Carried;
 pub use child::{Child, Dependents};
 pub(super) use coverage::is_built_in_group;
 pub use desired::Desired;

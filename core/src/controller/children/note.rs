@@ -2,6 +2,7 @@
 //!
 //! It is a stored format; see `docs/stored-formats.md`.
 
+use super::carry::Carried;
 use super::parent::Parent;
 use crate::controller::json::hash;
 use crate::object::{Key, Meta, Resource};
@@ -12,8 +13,11 @@ use serde_json::{Value, json};
 
 pub(super) const NOTE_PREFIX: &str = "informer-note-";
 
+/// Spaces separate the fields of a note. Compact JSON has them only in strings, where this means the same.
+const ESCAPED_SPACE: &str = r"\u0020";
+
 /// What is recorded about one child.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A Job that runs once has succeeded.
     Succeeded {
@@ -22,24 +26,26 @@ pub enum Note {
         /// The note stays when the Job is no longer applied.
         keep: bool,
     },
-    /// The child is being recreated, and had this many replicas.
-    Replicas(i64),
+    /// The child is being recreated, and had these values.
+    Released(Carried),
 }
 
 impl Note {
     /// The name of the annotation for a child.
     pub fn name(parent: &Parent, resource: &Resource, child: &Key) -> String {
-        let identity = json!([*parent.manager, resource.group, resource.kind, child.as_str()]);
+        // A parent may be restored into another namespace.
+        let child = if parent.key.namespace().is_empty() { child.as_str() } else { child.name() };
+        let identity = json!([*parent.manager, resource.group, resource.kind, child]);
         format!("{NOTE_PREFIX}{:016x}", hash(&identity))
     }
 
     /// The merge patch of the parent that records this note.
-    pub fn patch(self, parent: &Parent, resource: &Resource, child: &Key) -> Value {
+    pub fn patch(&self, parent: &Parent, resource: &Resource, child: &Key) -> Value {
         let fact = match self {
             Note::Succeeded { template, keep } => {
-                format!("succeeded {template:016x} {}", if keep { "keep" } else { "prune" })
+                format!("succeeded {template:016x} {}", if *keep { "keep" } else { "prune" })
             }
-            Note::Replicas(count) => format!("replicas {count} prune"),
+            Note::Released(Carried(json)) => format!("released {} prune", json.replace(' ', ESCAPED_SPACE)),
         };
         let text = format!("1 {fact} {}/{} {}", resource.kind, child.name(), parent.manager);
         annotations_patch(parent, json!({Note::name(parent, resource, child): text}))
@@ -59,7 +65,7 @@ impl Note {
         match fact {
             _ if parts.next()? != manager => None,
             "succeeded" => Some(Note::Succeeded { template: u64::from_str_radix(value, 16).ok()?, keep }),
-            "replicas" => Some(Note::Replicas(value.parse().ok()?)),
+            "released" => Some(Note::Released(Carried(value.replace(ESCAPED_SPACE, " ")))),
             _ => None,
         }
     }
@@ -82,7 +88,7 @@ impl Notes {
 
     /// The note about a child of `parent`.
     pub fn get(&self, parent: &Parent, resource: &Resource, child: &Key) -> Option<Note> {
-        if self.0.is_empty() { None } else { self.0.get(&Note::name(parent, resource, child)).copied() }
+        if self.0.is_empty() { None } else { self.0.get(&Note::name(parent, resource, child)).cloned() }
     }
 
     /// The names of the notes that are removed when their child is no longer applied.

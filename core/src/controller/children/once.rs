@@ -9,6 +9,8 @@
 use super::desired::Desired;
 use super::marker::ANNOTATION;
 use super::note::Note;
+use super::parent::Parent;
+use super::relation::Relation;
 use crate::controller::json::{hash, items};
 use serde_json::{Value, json};
 
@@ -20,16 +22,21 @@ impl Desired {
     }
 
     /// True if `note` means that this Job need not run.
-    pub fn has_run(&self, note: Note) -> bool {
+    pub fn has_run(&self, note: &Note) -> bool {
         let Note::Succeeded { template, .. } = note else { return false };
-        self.options.create_only || template == hash(&self.body["spec"]["template"])
+        self.options.create_only || *template == hash(&self.body["spec"]["template"])
     }
 
-    /// True if `live` is this Job, and has succeeded.
-    pub fn has_succeeded(&self, live: &Value) -> bool {
+    /// True if `live` is a Job of this parent that has succeeded, perhaps with an earlier spec.
+    pub fn has_succeeded(&self, parent: &Parent, live: &Value) -> bool {
         let is_complete = |condition: &Value| condition["type"] == "Complete" && condition["status"] == "True";
-        live["metadata"]["annotations"][ANNOTATION] == *self.marker()
+        Relation::of(live, parent, false) == Relation::Marked
             && items(&live["status"]["conditions"]).iter().any(is_complete)
+    }
+
+    /// True if `live` was applied as it is desired now.
+    pub fn is_applied(&self, live: &Value) -> bool {
+        live["metadata"]["annotations"][ANNOTATION] == *self.marker()
     }
 
     /// The merge patch that gives the Job its TTL, unless it has one.

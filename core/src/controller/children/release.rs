@@ -19,9 +19,13 @@ const RESERVED: [&str; 8] = [
     "/metadata/annotations/informer-child",
 ];
 
-/// The segments of a JSON pointer. In a list, a segment is the `name` of an item, or `*` for all items that have one.
 #[derive(Clone, Debug)]
-pub(super) struct Released(Vec<String>);
+pub(super) struct Released {
+    /// The segments of a JSON pointer. In a list, a segment is the `name` of an item, or `*` for all items that have one.
+    path: Vec<String>,
+    /// A child that is created again gets the value that it had.
+    pub(super) is_carried: bool,
+}
 
 impl Released {
     pub(super) fn parse(pointer: &str) -> Result<Self, String> {
@@ -32,23 +36,42 @@ impl Released {
         } else if RESERVED.contains(&pointer) || pointer.starts_with("/metadata/ownerReferences/") {
             Err(format!("cannot release {pointer:?}, because it identifies the child"))
         } else {
-            Ok(Released(segments))
+            Ok(Released { path: segments, is_carried: true })
         }
+    }
+
+    pub(super) fn not_carried(self) -> Self {
+        Released { is_carried: false, ..self }
+    }
+
+    /// A partial object with only this field of `object`, and the names of the items around it.
+    pub(super) fn extract(&self, object: &Value) -> Option<Value> {
+        extract(object, &self.path)
+    }
+
+    /// Sets the field to its value in `source`, if it has one there.
+    pub(super) fn copy(&self, body: &mut Value, source: &Value) {
+        preserve(body, source, &json!({}), &self.path);
+    }
+
+    /// Gives the list items that `live` does not have yet their initial values.
+    pub(super) fn initialize_new_items(&self, body: &mut Value, initial: &Value, live: &Value) {
+        initialize_new_items(body, initial, live, &self.path);
     }
 
     /// True if `path` is this field or lies in it. A list item is given by its name.
     pub(super) fn contains<'a>(&self, mut path: impl Iterator<Item = &'a str>) -> bool {
-        self.0.iter().all(|segment| path.next().is_some_and(|name| segment == "*" || segment == name))
+        self.path.iter().all(|segment| path.next().is_some_and(|name| segment == "*" || segment == name))
     }
 
     pub(super) fn remove_from(&self, body: &mut Value) -> Result<(), String> {
-        remove_from(body, &self.0).map_err(|why| format!("cannot release \"/{}\": {why}", self.0.join("/")))
+        remove_from(body, &self.path).map_err(|why| format!("cannot release \"/{}\": {why}", self.path.join("/")))
     }
 
     /// Takes the field out of our set. An apply removes what is in the set and is no longer stated.
     pub(super) fn disown(&self, set: &mut Value, live: &Value) {
         let mut paths = Vec::new();
-        find(set, live, &self.0, &mut Vec::new(), &mut paths);
+        find(set, live, &self.path, &mut Vec::new(), &mut paths);
         for path in paths {
             let part = select(set, &path);
             subtract(set, &part);
@@ -57,7 +80,7 @@ impl Released {
 
     /// Completes `body` where leaving the field out is not enough to keep it. `owned` is the union of all sets.
     pub(super) fn preserve(&self, body: &mut Value, live: &Value, owned: &Value) {
-        preserve(body, live, owned, &self.0);
+        preserve(body, live, owned, &self.path);
     }
 }
 
@@ -121,7 +144,7 @@ fn preserve(body: &mut Value, live: &Value, owned: &Value, path: &[String]) {
                 None => {}
             }
         }
-    } else if body.is_object() && exists(&live[segment], rest) {
+    } else if body.is_object() && extract(&live[segment], rest).is_some() {
         if rest.is_empty() {
             if is_atomic {
                 body[segment] = live[segment].clone();
@@ -137,12 +160,33 @@ fn preserve(body: &mut Value, live: &Value, owned: &Value, path: &[String]) {
     }
 }
 
-fn exists(live: &Value, path: &[String]) -> bool {
-    match path.split_first() {
-        None => !live.is_null(),
-        Some((segment, rest)) if live.is_array() => {
-            items(live).iter().any(|item| is_selected(item, segment) && exists(item, rest))
+fn extract(value: &Value, path: &[String]) -> Option<Value> {
+    let Some((segment, rest)) = path.split_first() else { return (!value.is_null()).then(|| value.clone()) };
+    let Some(list) = value.as_array() else { return Some(json!({segment: extract(&value[segment], rest)?})) };
+    let extract_item = |item: &Value| {
+        let mut part = extract(item, rest)?;
+        part["name"] = item["name"].clone();
+        Some(part)
+    };
+    let parts: Vec<_> = list.iter().filter(|item| is_selected(item, segment)).filter_map(extract_item).collect();
+    (!parts.is_empty()).then(|| parts.into())
+}
+
+fn initialize_new_items(body: &mut Value, initial: &Value, live: &Value, path: &[String]) {
+    let Some((segment, rest)) = path.split_first() else { return };
+    let Some(list) = body.as_array_mut() else {
+        if let Some(below) = body.get_mut(segment) {
+            initialize_new_items(below, &initial[segment], &live[segment], rest);
         }
-        Some((segment, rest)) => exists(&live[segment], rest),
+        return;
+    };
+    for item in list.iter_mut().filter(|item| is_selected(item, segment)) {
+        let [initial, live] =
+            [initial, live].map(|list| items(list).iter().find(|other| other["name"] == item["name"]));
+        match (initial, live) {
+            (Some(initial), Some(live)) => initialize_new_items(item, initial, live, rest),
+            (Some(initial), None) => item.clone_from(initial),
+            (None, _) => {}
+        }
     }
 }

@@ -261,6 +261,7 @@ impl Desired {
         let mut body = self.body.clone();
         let owned = union(managed_fields(live));
         for released in &self.released {
+            released.initialize_new_items(&mut body, self.initial(), live);
             released.preserve(&mut body, live, &owned);
         }
         if text(&live["metadata"][ANCHOR]).is_empty() {

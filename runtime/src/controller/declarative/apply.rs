@@ -10,7 +10,9 @@ use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{ChildStep, Desired, Known, Note, Query, Rehearsal, Rewrites, Rival, Stored, Verified};
+use informer_core::__private::{
+    Carried, ChildStep, Desired, Known, Note, Query, Rehearsal, Rewrites, Rival, Stored, Verified,
+};
 use informer_core::controller::Child;
 use informer_core::object::Meta;
 use informer_core::selector::{FieldSelector, LabelSelector};
@@ -67,8 +69,10 @@ pub(super) struct Apply<'a> {
     has_written: bool,
     pub(super) was_changed: bool,
     pub(super) has_repaired: bool,
-    /// The parent has a note with the child's replica count.
-    pub(super) has_replicas_note: bool,
+    /// The values in the parent's note about the child.
+    noted: Option<Carried>,
+    /// The child is a Job that is being recreated, so an earlier success does not count.
+    pub(super) must_run: bool,
     /// The change of another client that this call repairs.
     rival: Option<Rival>,
     /// Why this call adopts the object.
@@ -113,7 +117,8 @@ impl<'a> Apply<'a> {
             has_written: false,
             was_changed: false,
             has_repaired: false,
-            has_replicas_note: false,
+            noted: None,
+            must_run: false,
             rival: None,
             adoption: None,
             rehearsal: None,
@@ -136,12 +141,11 @@ impl<'a> Apply<'a> {
 
     async fn run(mut self) -> Result<AppliedChild, Error> {
         let parent = &self.session.parent;
-        if let Some(Note::Replicas(count)) = parent.notes.get(parent, self.kind.resource(), &self.desired.key) {
-            self.desired.start_with_replicas(count);
-            self.has_replicas_note = true;
+        if let Some(Note::Released(carried)) = parent.notes.get(parent, self.kind.resource(), &self.desired.key) {
+            self.noted = Some(carried);
         }
         let state = self.converge().await?;
-        if self.has_replicas_note && self.may_write {
+        if self.noted.is_some() && self.may_write {
             let name = Note::name(parent, self.kind.resource(), &self.desired.key);
             self.session.patch_parent(&Note::removal(parent, [name.as_str()])).await?;
         }
@@ -197,6 +201,7 @@ impl<'a> Apply<'a> {
             return Ok(Next::Return(State::Parsed(job)));
         }
         let target = Target::new(&self.desired.key, stored.object());
+        self.carry(stored.object());
         let step = self.decide(&stored, &target)?;
         if let Some(plan) = &self.session.scope.plan
             && step == ChildStep::Done
@@ -218,6 +223,7 @@ impl<'a> Apply<'a> {
             ChildStep::Read => self.read().await.map(Next::Decide),
             _ if !self.may_write => Err(self.error(Error::TryAgain, "its parent is being deleted")),
             ChildStep::AwaitDeletion => {
+                self.note_carried_values().await?;
                 self.poll_unless_cached()?;
                 Err(self.error(Error::TryAgain, "it is being deleted, and is created again afterwards"))
             }
@@ -230,6 +236,28 @@ impl<'a> Apply<'a> {
             ChildStep::JsonPatch(body) => self.write(stored, &target, PatchType::Json, body).await,
             ChildStep::Apply(body) => self.write(stored, &target, PatchType::Apply, body).await,
         }
+    }
+
+    /// Remembers the released values of an object, or gives them to the one that is about to be created.
+    pub(super) fn carry(&mut self, live: &Value) {
+        if !live.is_null() {
+            let carried = self.desired.carried(&self.session.parent, live);
+            self.record(|record| record.carried = carried);
+        } else if let Some(carried) = self.record(|record| record.carried.clone()).or_else(|| self.noted.clone()) {
+            self.desired.start_with(&carried);
+        }
+    }
+
+    /// Only the parent can keep the values over a restart between the delete and the create.
+    pub(super) async fn note_carried_values(&mut self) -> Result<(), Error> {
+        let carried =
+            self.record(|record| record.carried.clone()).filter(|carried| self.noted.as_ref() != Some(carried));
+        let Some(note) = carried.as_ref().and_then(|carried| self.desired.carrying_note(carried)) else {
+            return Ok(());
+        };
+        self.session.patch_parent(&note.patch(&self.session.parent, self.kind.resource(), &self.desired.key)).await?;
+        self.noted = carried;
+        Ok(())
     }
 
     fn decide(&self, stored: &Stored, target: &Target) -> Result<ChildStep, Error> {

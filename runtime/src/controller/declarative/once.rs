@@ -13,7 +13,10 @@ impl Apply<'_> {
     pub(super) async fn finished_job(&self, stored: &Stored) -> Result<Option<Value>, Error> {
         let Some(note) = self.desired.success_note() else { return Ok(None) };
         let live = stored.object();
-        if self.desired.has_succeeded(live) {
+        // A change that keeps the Pod template does not run it again.
+        if self.desired.has_succeeded(&self.session.parent, live)
+            && (self.desired.is_applied(live) || self.has_run().await?)
+        {
             if self.may_write {
                 self.complete(live, note).await?;
             }
@@ -35,10 +38,25 @@ impl Apply<'_> {
         }
     }
 
+    /// Call it before a Job is recreated. It is replaced in order to run, even if its new template once succeeded.
+    pub(super) async fn forget_success(&mut self) -> Result<(), Error> {
+        if self.desired.success_note().is_some() && self.has_run().await? {
+            let parent = &self.session.parent;
+            let name = Note::name(parent, self.kind.resource(), &self.desired.key);
+            self.session.patch_parent(&Note::removal(parent, [name.as_str()])).await?;
+            self.record(|record| record.success = None);
+            self.must_run = true;
+        }
+        Ok(())
+    }
+
     async fn has_run(&self) -> Result<bool, Error> {
+        if self.must_run {
+            return Ok(false);
+        }
         let parent = &self.session.parent;
         let find = |notes: &Notes| {
-            notes.get(parent, self.kind.resource(), &self.desired.key).filter(|note| self.desired.has_run(*note))
+            notes.get(parent, self.kind.resource(), &self.desired.key).filter(|note| self.desired.has_run(note))
         };
         if let Some(note) = find(&parent.notes) {
             self.remember(note);
@@ -46,7 +64,7 @@ impl Apply<'_> {
         }
         let remembered = self.record(|record| record.success.clone());
         let remembered = remembered
-            .filter(|success| success.parent_uid == parent.reference.uid && self.desired.has_run(success.note));
+            .filter(|success| success.parent_uid == parent.reference.uid && self.desired.has_run(&success.note));
         if remembered.as_ref().is_some_and(|success| success.parent_version == parent.version) {
             return Ok(true);
         }

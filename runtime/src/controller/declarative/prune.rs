@@ -249,7 +249,10 @@ impl Pruning<'_> {
         let resource = self.resource(candidate.kind);
         let target = Target::new(&candidate.key, candidate.stored.object());
         let deleted = self.session.delete(resource, &target, Dependents::Delete).await?;
-        self.record(candidate.kind, &candidate.key, |record| record.last = None);
+        self.record(candidate.kind, &candidate.key, |record| {
+            record.last = None;
+            record.carried = None;
+        });
         if deleted != Deleted::AlreadyGone {
             let is_cleanup = self.session.parent.is_terminating;
             let reason = if is_cleanup { "its parent is being deleted" } else { "the reconciler no longer applies it" };

@@ -4,7 +4,7 @@
 use super::kinds::{Cached, ChildKind};
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Cause, Diagnosis, Note, Rewrites, Verified};
+use informer_core::__private::{Carried, Cause, Diagnosis, Note, Rewrites, Verified};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -36,6 +36,8 @@ pub(super) struct ChildRecord {
     pub(super) rejection: Option<Box<Rejection>>,
     pub(super) success: Option<Box<Success>>,
     pub(super) spared: Option<Box<Spared>>,
+    /// The values of its released fields when it was last seen.
+    pub(super) carried: Option<Carried>,
 }
 
 #[derive(Clone)]
@@ -139,6 +141,7 @@ impl KeyRecord {
         self.children.retain_mut(|child| {
             std::mem::take(&mut child.is_stated)
                 || child.success.is_some()
+                || child.carried.is_some()
                 || kinds[child.kind].cache().has_object(&child.key, None)
         });
     }
@@ -163,6 +166,7 @@ impl ChildRecord {
             rejection: None,
             success: None,
             spared: None,
+            carried: None,
         }
     }
 

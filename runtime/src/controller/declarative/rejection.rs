@@ -8,7 +8,7 @@ use crate::api::adapter::Verbs;
 use crate::api::{Operation, PatchType};
 use crate::error::{ApiError, Error};
 use crate::observe::ChildAction;
-use informer_core::__private::{Dependents, Diagnosis, DryRun, DryRunVerdict, Note, Rehearsal, Repair, Stored};
+use informer_core::__private::{Dependents, Diagnosis, DryRun, DryRunVerdict, Rehearsal, Repair, Stored};
 use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key};
 use serde_json::Value;
@@ -122,17 +122,11 @@ impl Apply<'_> {
         }
         session.confirm_parent().await?;
         if let Some(plan) = &session.scope.plan {
-            if let Some(count) = self.desired.released_replicas(live) {
-                self.desired.start_with_replicas(count);
-            }
+            self.carry(&Value::Null);
             return self.rehearse_recreation(plan, live, dependents).await;
         }
-        // Only the parent can carry the count over a restart between the delete and the create.
-        if let Some(count) = self.desired.released_replicas(live) {
-            session.patch_parent(&Note::Replicas(count).patch(&session.parent, resource, &target.key)).await?;
-            self.desired.start_with_replicas(count);
-            self.has_replicas_note = true;
-        }
+        self.note_carried_values().await?;
+        self.forget_success().await?;
         match session.delete(resource, &target, dependents).await {
             Ok(Deleted::Gone | Deleted::Terminating) => {
                 let orphans = if dependents == Dependents::Orphan { "; its dependents stay" } else { "" };

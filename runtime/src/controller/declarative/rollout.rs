@@ -12,6 +12,7 @@ use informer_core::controller::Rollout;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
+#[cfg(feature = "metrics")]
 use informer_core::time::Duration;
 use informer_core::{Key, Obj, Object, Resource, Version};
 use serde::Serialize;

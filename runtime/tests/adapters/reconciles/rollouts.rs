@@ -7,14 +7,14 @@ fn rule(map: &Value) -> Readiness {
     if is_bad { Readiness::failed("Bad", "it is bad") } else { Readiness::ready() }
 }
 
-fn start(widgets: Informer<Widget>, maps: &Informer<DynamicObject>, revision: &'static str, rollout: Rollout) {
+fn start(widgets: Informer<DynamicObject>, maps: &Informer<DynamicObject>, revision: &'static str, rollout: Rollout) {
     let controller = Controller::new(widgets).field_manager("test").manages(maps).when(generation_changed());
     controller.ready_when(ConfigMap::resource(), rule).rollout(rollout).start(move |key, cx| {
         reconcile!({
             let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
             // Pruning is reached although the gate may be closed.
             if wait!(cx.may_roll_out(&widget))? {
-                let suffix = json!(*widget)["spec"]["suffix"].as_str().unwrap_or_default().to_string();
+                let suffix = widget.parse::<Value>()?["spec"]["suffix"].as_str().unwrap_or_default().to_string();
                 wait!(cx.apply_child(&widget, &ConfigMap::new(key.name(), &format!("{revision}{suffix}"))))?;
             }
             let result = wait!(cx.prune_children(&widget));
@@ -29,7 +29,8 @@ impl Cluster {
     fn with_release(&self, revision: &'static str, settings: fn(Rollout) -> Rollout, test: impl FnOnce()) {
         let options = ManagerOptions::new().handle_signals(false);
         let manager = Manager::new(self.factory.client().clone(), options).unwrap();
-        let (widgets, _) = manager.factory().multi_namespace(InformerSpec::new(), ["ns", "other"]).unwrap();
+        let (widgets, _) =
+            manager.factory().multi_namespace(InformerSpec::of(Widget::resource()), ["ns", "other"]).unwrap();
         start(
             widgets,
             &manager.factory().informer_of(ConfigMap::resource()),
@@ -198,7 +199,7 @@ fn each_shard_has_its_own_slots() {
             Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
         let maps = manager.factory().informer_of(ConfigMap::resource());
         let setup = move |widgets, _| start(widgets, &maps, "bad", Rollout::new("bad"));
-        manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
+        manager.sharded(Sharding::new("lock", 2), || InformerSpec::of(Widget::resource()), setup).unwrap();
         let handle = manager.handle();
         let run = background!(wait!(manager.run()));
         let count = |state: &str| cluster.fleet().iter().filter(|one| *one == state).count();

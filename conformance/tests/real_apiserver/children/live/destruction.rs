@@ -93,9 +93,9 @@ fn edit_that_cannot_be_undone_is_an_error_and_no_recreation() {
     assert_refused(
         scene.want(&[labelled(&volume)]),
         ErrorKind::Invalid,
-        "another client has set spec.resources.requests.storage",
+        "spec.resources.requests.storage cannot be changed",
     );
-    assert_refused(scene.want(&[labelled(&settings)]), ErrorKind::Invalid, "another client has set data.v");
+    assert_refused(scene.want(&[labelled(&settings)]), ErrorKind::Invalid, "data.v cannot be changed");
 
     scene.reach(&[option(labelled(&volume), size), option(labelled(&settings), "/data/v")]);
     assert_eq!([&volume, &settings].map(|child| scene.stored(child)["metadata"]["uid"].take()), uids);
@@ -144,9 +144,11 @@ fn stateful_set_is_recreated_around_its_pods_and_claims() {
     let mut scene = live("destroy-orphan");
     let retention = json!({"whenDeleted": "Delete", "whenScaled": "Delete"});
     let changes = [("/spec/replicas", Value::Null), ("/spec/persistentVolumeClaimRetentionPolicy", retention)];
-    let set = option(with(stateful_set(), &changes), "recreate_orphaning");
+    let set = option(with(stateful_set(), &changes), "recreate_orphaning /spec/template/spec/containers/db/resources");
     scene.reach(std::slice::from_ref(&set));
     scene.kubectl("scale statefulset/db --replicas=2");
+    scene.kubectl("set resources statefulset/db --requests=cpu=4");
+    scene.kubectl("rollout restart statefulset/db");
     scene.kubectl("rollout status statefulset/db");
     let dependents = |scene: &Scene| {
         [0, 1].map(|n| {
@@ -163,7 +165,9 @@ fn stateful_set_is_recreated_around_its_pods_and_claims() {
     // The finalizer makes sure that the controller restarts between the delete and the create.
     scene.edit(&set, &[("/metadata/finalizers", json!(["example.com/hold"]))]);
     let larger = with(set.clone(), &[("/spec/volumeClaimTemplates", claim_templates("2Gi"))]);
-    assert_refused(scene.want(&[larger]), ErrorKind::TryAgain, "it is being deleted");
+    assert_refused(scene.want(std::slice::from_ref(&larger)), ErrorKind::TryAgain, "it is being deleted");
+    scene.kubectl_with("replace", &[object("Map", "parent", json!({"spec": {"children": [larger]}}))]);
+    assert_refused(scene.run(), ErrorKind::TryAgain, "it is being deleted");
     until("the orphaning", || scene.stored(&set)["metadata"]["finalizers"] == json!(["example.com/hold"]));
     scene.edit(&set, &[("/metadata/finalizers", Value::Null)]);
     scene.restart();
@@ -171,9 +175,14 @@ fn stateful_set_is_recreated_around_its_pods_and_claims() {
     scene.kubectl("rollout status statefulset/db");
     let stored = scene.stored(&set);
     assert_eq!(at(&stored, "/spec/volumeClaimTemplates/0/spec/resources/requests/storage"), "2Gi");
-    assert_eq!((&stored["spec"]["replicas"], dependents(&scene)), (&json!(2), before));
+    assert_eq!((&stored["spec"]["replicas"], dependents(&scene)), (&json!(2), before.clone()));
     assert_eq!(scene.get("Pod", "db-1")["metadata"]["ownerReferences"][0]["uid"], stored["metadata"]["uid"]);
     assert_eq!(scene.get("Map", "parent")["metadata"]["annotations"], Value::Null);
+
+    scene.kubectl("delete statefulset/db --cascade=orphan");
+    scene.converge();
+    scene.kubectl("rollout status statefulset/db");
+    assert_eq!((&scene.stored(&set)["spec"], dependents(&scene)), (&stored["spec"], before));
 }
 
 #[test]

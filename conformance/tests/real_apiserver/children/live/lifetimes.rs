@@ -87,6 +87,17 @@ fn job_runs_once_although_its_ttl_removes_it() {
     until("the TTL", || scene.get("Job", "migrate").is_null());
     assert_has_run(&scene);
 
+    // It runs again after another template has failed, and then not for a change that keeps the template.
+    let lasting = |image| with(job(image, "run_once recreate"), &[("/spec/ttlSecondsAfterFinished", Value::Null)]);
+    scene.want(&[lasting("fails")]).unwrap();
+    await_condition(&scene, "Failed");
+    scene.reach(&[lasting("v2")]);
+    await_condition(&scene, "Complete");
+    scene.converge();
+    let uid = scene.uid("Job", "migrate");
+    scene.reach(&[with(lasting("v2"), &[("/spec/completions", json!(2))])]);
+    assert_eq!(scene.uid("Job", "migrate"), uid);
+
     scene.reach(&[]);
     assert_eq!(scene.get("Map", "parent")["metadata"]["annotations"], Value::Null);
 }

@@ -206,7 +206,8 @@ impl Attempt<'_> {
     fn irreversible(&self) -> Diagnosis {
         let fields: Vec<_> = self.draft.reverted.iter().map(|path| describe_path(path)).collect();
         Diagnosis::Blocked(format!(
-            "another client has set {}, which cannot be changed back; state the stored value, or use Child::release",
+            "{} cannot be changed, and was last written by another client or a restore, so the object is not recreated; \
+             state the stored value, use Child::release, or delete the object",
             fields.join(", ")
         ))
     }

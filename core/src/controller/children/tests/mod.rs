@@ -299,16 +299,19 @@ fn notes_have_a_stable_format_and_are_not_copied_to_children() {
     let name = "informer-note-0a43cf926f61cc30";
     for (note, text) in [
         (Note::Succeeded { template: 0xab, keep: true }, "1 succeeded 00000000000000ab keep Thing/c my operator"),
-        (Note::Replicas(5), "1 replicas 5 prune Thing/c my operator"),
+        (
+            Note::Released(Carried(r#"[{"a":"b c"}]"#.into())),
+            r#"1 released [{"a":"b\u0020c"}] prune Thing/c my operator"#,
+        ),
     ] {
         let annotations = json!({name: text});
         assert_eq!(
             note.patch(&parent(), &KINDS[1], &key),
             json!({"metadata": {"uid": "u", "annotations": annotations}})
         );
-        let noted = parent_with(json!({"annotations": annotations}));
-        assert_eq!(noted.notes.get(&noted, &KINDS[1], &key), Some(note));
-        assert_eq!(noted.notes.prunable().count(), usize::from(note == Note::Replicas(5)));
+        let noted = parent_with(json!({"annotations": annotations, "namespace": "restored"}));
+        assert_eq!(noted.notes.get(&noted, &KINDS[1], &crate::object::Key::new("restored", "c")), Some(note.clone()));
+        assert_eq!(noted.notes.prunable().count(), usize::from(matches!(note, Note::Released(_))));
         assert_eq!(Notes::of(&metadata(&json!({"annotations": annotations})), "other").prunable().count(), 0);
 
         let copying = |annotations: Value| {

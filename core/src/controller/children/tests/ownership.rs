@@ -121,7 +121,32 @@ fn released_fields_leave_our_entry_and_are_stated_only_at_creation() {
         [&desired.body["spec"]["list"][1], &desired.initial()["spec"]["list"][1]],
         [&json!({"name": "b"}), &spec["list"][1]]
     );
-    assert_eq!(desired.released_replicas(&live), Some(5));
+
+    let mut live = live;
+    live["spec"]["list"][1]["size"] = json!(7);
+    let carried = desired.carried(&parent(), &live).unwrap();
+    let mut desired = desired;
+    desired.start_with(&carried);
+    assert_eq!((&desired.initial()["spec"], desired.carried(&parent(), &live)), (&live["spec"], None));
+}
+
+#[test]
+fn new_list_item_gets_the_initial_value_of_its_released_field() {
+    let list = json!([{"name": "old", "image": "a"}, {"name": "new", "image": "a"}]);
+    let desired = desired(child(json!({"spec": {"list": list}})).release("/spec/list/*/image"));
+    let set = json!({"f:spec": {"f:list": {r#"k:{"name":"old"}"#: {".": {}, "f:name": {}}}}});
+    let live = merged(applied(&desired, set), &json!({"spec": {"list": [{"name": "old", "image": "b"}]}}));
+    let ChildStep::Apply(body) = step(&desired, &live) else { panic!() };
+    assert_eq!(body["spec"]["list"], json!([{"name": "old"}, list[1]]));
+}
+
+#[test]
+fn released_key_of_a_secret_may_be_named_as_string_data_and_is_never_noted() {
+    let secret = child(json!({"kind": "Secret", "stringData": {"p": "a", "user": "a"}}));
+    let desired = desired(secret.release("/stringData/p").recreate());
+    assert_eq!([&desired.body["data"], &desired.initial()["data"]["p"]], [&json!({"user": "YQ=="}), &json!("YQ==")]);
+    let live = merged(applied(&desired, json!({})), &json!({"data": {"p": "Yg=="}}));
+    assert_eq!(desired.carrying_note(&desired.carried(&parent(), &live).unwrap()), None);
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn only_our_own_change_of_an_immutable_field_allows_recreation() {
     let own = diagnose(json!({"fixed": 1, "a": 1}), json!({"a": 2}), json!({"fixed": 2, "a": 1})).0;
     assert_eq!(own, Diagnosis::Immutable("spec.fixed".into()));
     let theirs = diagnose(json!({"fixed": 1}), json!({"fixed": 2}), json!({"fixed": 1, "new": 1})).0;
-    assert!(matches!(&theirs, Diagnosis::Blocked(why) if why.contains("has set spec.fixed")), "{theirs:?}");
+    assert!(matches!(&theirs, Diagnosis::Blocked(why) if why.contains("spec.fixed cannot be changed")), "{theirs:?}");
     assert_eq!(diagnose(json!({"fixed": 1}), json!({}), json!({"fixed": 2, "bad": 1})), (Diagnosis::Invalid, 1));
 }
 

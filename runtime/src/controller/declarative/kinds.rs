@@ -49,6 +49,8 @@ impl<K: Object + Serialize> Cached for Obj<K> {
     }
 }
 
+pub(crate) type KeyAndObject = (Key, Box<dyn Cached>);
+
 /// An object, and the preconditions for deleting it.
 pub(crate) struct Target {
     pub(super) key: Key,
@@ -82,7 +84,7 @@ pub(crate) trait ChildKind: Send + Sync {
     fn lacks_owners(&self) -> &AtomicBool;
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     /// The objects that this parent controls, except those of other field managers.
-    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<(Key, Box<dyn Cached>)>, Error>;
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
 }
@@ -130,7 +132,7 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
         Some(Box::new(self.informer.0.store.get(key)?))
     }
 
-    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<(Key, Box<dyn Cached>)>, Error> {
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
         let controlled = self.informer.by_index(OWNER_INDEX).try_get(parent_uid)?;
         let children = controlled.iter().filter(|child| is_child_of(child.metadata(), manager));
         Ok(children.map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())

@@ -1,6 +1,6 @@
 //! [`Staging`]: a controller's rollout, counted from an index of its parents.
 
-use super::kinds::Cached;
+use super::kinds::{Cached, KeyAndObject};
 use crate::cache::lister::{Index, Lister};
 use crate::clock::system_wall_clock;
 use crate::controller::ControllerCore;
@@ -28,7 +28,7 @@ pub(crate) struct Staging {
 trait Parents: Send + Sync {
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     /// Those that are not being deleted.
-    fn in_phase(&self, phase: Phase) -> Vec<(Key, Box<dyn Cached>)>;
+    fn in_phase(&self, phase: Phase) -> Vec<KeyAndObject>;
     fn count(&self, phase: Phase) -> usize;
     /// What the cache would keep of this object.
     fn as_cached(&self, object: &Value) -> Option<Value>;
@@ -45,7 +45,7 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
         Some(Box::new(self.lister.get(key)?))
     }
 
-    fn in_phase(&self, phase: Phase) -> Vec<(Key, Box<dyn Cached>)> {
+    fn in_phase(&self, phase: Phase) -> Vec<KeyAndObject> {
         self.by_phase
             .get(phase.name())
             .iter()

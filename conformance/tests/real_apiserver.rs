@@ -54,6 +54,8 @@ mod operator;
 mod optional;
 #[path = "real_apiserver/outage.rs"]
 mod outage;
+#[path = "real_apiserver/plan/mod.rs"]
+mod plan;
 #[path = "real_apiserver/process.rs"]
 mod process;
 #[path = "real_apiserver/programs.rs"]

@@ -30,3 +30,4 @@ page!(simulator, "simulator.md");
 page!(large_clusters, "large-clusters.md");
 page!(sharding, "sharding.md");
 page!(children, "children.md");
+page!(plan, "plan.md");

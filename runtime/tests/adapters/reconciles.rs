@@ -5,6 +5,8 @@
 mod declarative;
 #[path = "reconciles/freshness.rs"]
 mod freshness;
+#[path = "reconciles/plan.rs"]
+mod plan;
 #[path = "reconciles/sources.rs"]
 mod sources;
 #[path = "reconciles/tasks.rs"]

@@ -1,0 +1,70 @@
+//! Plans by accounts that may not write.
+
+use super::*;
+
+/// Returns the configuration of a new account that has these verbs on everything.
+fn account(name: &str, verbs: &str) -> Config {
+    let manifests = format!(
+        "
+{{apiVersion: v1, kind: ServiceAccount, metadata: {{name: {name}}}}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {{name: {name}}}
+rules: [{{apiGroups: ['*'], resources: ['*'], verbs: [{verbs}]}}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {{name: {name}}}
+roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {name}}}
+subjects: [{{kind: ServiceAccount, name: {name}, namespace: default}}]
+"
+    );
+    cluster().apply(&manifests).unwrap();
+    cluster().as_service_account(name).unwrap().config()
+}
+
+/// Installs a release, and returns the next one, which creates, changes and deletes a child.
+fn install(scene: &Scene) -> Release {
+    let map = |name, value| object(&CONFIG_MAPS, name, json!({"data": {"v": value}}));
+    scene.install(&release([map("changed", "1"), map("old", "1"), map("same", "1")]));
+    release([map("changed", "2"), map("new", "1"), map("same", "1")])
+}
+
+#[test]
+#[ignore = "needs kube-apiserver"]
+fn account_that_only_reads_learns_which_children_differ() {
+    let scene = Scene::new("reader");
+    let next = install(&scene);
+    let plan = scene.plan_as(account("reader", "get, list, watch"), &next);
+    let changes =
+        "Site reader/web\n  change ConfigMap changed\n  create ConfigMap new\n  delete ConfigMap old\n  incomplete: ";
+    assert!(plan.to_string().starts_with(changes) && plan.to_string().contains("403 Forbidden"), "{plan}");
+    assert_eq!(plan.exit_code(), 3);
+}
+
+#[test]
+#[ignore = "needs kube-apiserver"]
+fn policy_of_the_manual_allows_a_plan_and_rejects_real_writes() {
+    let scene = Scene::new("policy");
+    let next = install(&scene);
+    let config = account("planner", "get, list, watch, create, patch, delete");
+    let manual = include_str!("../../../../docs/plan.md");
+    let policy = manual.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    cluster().apply(&policy.replace("serviceaccount:operators:", "serviceaccount:default:")).unwrap();
+
+    let planner = Endpoint(config.clone());
+    let is_denied = |method, target: &str, body| planner.ask(method, target, body).body.contains("only dry runs");
+    let maps = scene.path(&CONFIG_MAPS);
+    until("the policy", || is_denied("POST", &maps, r#"{"metadata": {"generateName": "probe-"}}"#));
+    assert!(is_denied("DELETE", &format!("{maps}/old?dryRun=All"), "{}"));
+    assert!(is_denied("PATCH", &format!("{}/web/status", scene.path(&SITES)), r#"{"status": {"a": 1}}"#));
+
+    let expected = "\
+Site policy/web
+  change ConfigMap changed: data.v
+  create ConfigMap new
+  delete ConfigMap old
+Plan for 1 parent: 1 to create, 1 to change, 1 to delete; no workload restarts.";
+    assert_eq!(scene.plan_as(config, &next).to_string(), expected);
+}

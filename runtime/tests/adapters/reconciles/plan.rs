@@ -1,0 +1,283 @@
+//! `Manager::plan` on every runtime. The real-server suite covers how the server treats dry runs.
+
+use super::super::adapter::{ManagerError, Plan, Readiness, Rollout};
+use super::*;
+use informer_runtime::leader::LEASES;
+
+impl Cluster {
+    /// A client of its own, because a plan leaves its client unable to write.
+    fn new_client(&self) -> Client {
+        Client::connect(Config::from_url(&self.served.url()).unwrap()).unwrap()
+    }
+
+    fn new_manager(&self, options: ManagerOptions) -> Manager {
+        Manager::new(self.new_client(), options.handle_signals(false)).unwrap()
+    }
+
+    fn writes(&self) -> u64 {
+        self.served.with(|server, _| server.client_writes())
+    }
+
+    /// Runs a release until it has applied the child of each of these widgets.
+    fn install(&self, value: &'static str, widgets: &[&str]) {
+        for name in widgets {
+            self.put::<Widget>(name, json!({}));
+        }
+        let manager = self.new_manager(ManagerOptions::new());
+        let maps = manager.factory().informer_of(ConfigMap::resource());
+        let log = start_release(manager.factory().informer(), &maps, value);
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
+        until(|| distinct(&log).len() == widgets.len());
+        handle.stop();
+        run.join().unwrap().unwrap();
+    }
+}
+
+fn plan(manager: Manager) -> Plan {
+    background!(wait!(manager.plan())).join().unwrap().unwrap()
+}
+
+fn child(name: &str, value: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"v": value}})
+}
+
+/// Gives each widget a ConfigMap with `value`, and logs the reconciles that succeed.
+fn start_release(widgets: Informer<Widget>, maps: &Informer<DynamicObject>, value: &'static str) -> Log {
+    let reconciles = Log::default();
+    let log = reconciles.clone();
+    Controller::new(widgets).field_manager("test").manages(maps).supports_plan().start(move |key, cx| {
+        let log = log.clone();
+        reconcile!({
+            let widget = cx.get(&key).unwrap();
+            let map = wait!(cx.apply_child(&widget, child(key.name(), value)))?;
+            assert_eq!(map.parse::<ConfigMap>()?.text(), value);
+            wait!(cx.prune_children(&widget))?;
+            wait!(cx.set_status(&widget, json!({"release": value}), []))?;
+            log.add(if cx.is_plan() && map.was_changed() { format!("{key} would change") } else { key.to_string() });
+            Ok(Outcome::done())
+        })
+    });
+    reconciles
+}
+
+#[test]
+fn plan_covers_all_shards_and_namespaces_without_a_lease_task_or_event() {
+    with_cluster(|cluster| {
+        cluster.install("1", &["a", "b"]);
+        cluster.put::<Widget>("c", json!({}));
+        let writes = cluster.writes();
+
+        let mut manager = cluster.new_manager(ManagerOptions::new().leader_election(LeaderElection::new("leader")));
+        let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource());
+        let (maps, _) = manager.factory().multi_namespace(spec, ["ns", "other"]).unwrap();
+        let logs = Arc::new(std::sync::Mutex::new(Vec::new()));
+        let shard_logs = Arc::clone(&logs);
+        let setup = move |widgets, _| shard_logs.lock().unwrap().push(start_release(widgets, &maps, "2"));
+        manager.sharded(Sharding::new("shards", 4), InformerSpec::new, setup).unwrap();
+        let events = manager.factory().client().event_recorder("test");
+        Controller::new(manager.factory().informer::<Widget>()).supports_plan().start(move |key, cx| {
+            events.normal(&cx.get(&key).unwrap(), "Seen", "Look", "");
+            reconcile!(Ok(Outcome::requeue_after(Duration::from_millis(1))))
+        });
+        let tasks = Log::default();
+        for when in [RunWhen::BeforeSync, RunWhen::AfterSync, RunWhen::Leader] {
+            tasks::add_logging_task(&manager, "task", when, &tasks);
+        }
+
+        let plan = plan(manager);
+        let expected = "\
+Widget ns/a
+  change ConfigMap a: data.v
+  status: release
+Widget ns/b
+  change ConfigMap b: data.v
+  status: release
+Widget ns/c
+  create ConfigMap c
+  status: observedGeneration, release
+Plan for 3 parents: 1 to create, 2 to change; no workload restarts.";
+        assert_eq!(plan.to_string(), expected);
+        assert_eq!(plan.exit_code(), 2);
+        let mut reconciles: Vec<_> = logs.lock().unwrap().iter().flat_map(Log::lines).collect();
+        reconciles.sort();
+        assert_eq!(reconciles, ["a", "b", "c"].map(|name| format!("ns/{name} would change")));
+        assert_eq!(tasks.lines(), [""; 0]);
+        assert_eq!(cluster.writes(), writes);
+        let leases = cluster.factory.client().api_of::<DynamicObject>(LEASES);
+        let leases = background!(wait!(leases.list("", &ListOptions::default()))).join().unwrap().unwrap();
+        assert_eq!(leases.items.len(), 0);
+    });
+}
+
+#[test]
+fn plan_without_changes_sends_no_request_and_its_client_never_writes_again() {
+    with_cluster(|cluster| {
+        cluster.install("1", &["a", "b"]);
+        let requests = Log::default();
+        let log = requests.clone();
+        let client = cluster.new_client();
+        let counted = client.with_request_hook(Arc::new(move |report| log.add(report.method)));
+        let manager = Manager::new(counted, ManagerOptions::new().handle_signals(false)).unwrap();
+        start_release(manager.factory().informer(), &manager.factory().informer_of(ConfigMap::resource()), "1");
+
+        let plan = plan(manager);
+        assert_eq!(plan.to_string(), "Plan for 2 parents: no changes.");
+        assert_eq!(plan.exit_code(), 0);
+        assert_eq!(requests.lines(), [""; 0]);
+
+        let create = background!(wait!(client.api::<ConfigMap>().create("ns", &ConfigMap::new("late", ""))));
+        let error = create.join().unwrap().unwrap_err();
+        assert!(error.is_not_sent() && error.to_string().contains("connect a new client"), "{error}");
+    });
+}
+
+#[test]
+fn plan_is_incomplete_for_each_parent_or_controller_that_it_cannot_judge() {
+    with_cluster(|cluster| {
+        for name in ["early", "fails", "fine", "panics"] {
+            cluster.site(name, "10.0.0.1");
+        }
+        cluster.site("undecodable", "x");
+        let finalized = json!({"metadata": {"finalizers": ["example.com/a"]}, "spec": {"addr": "10.0.0.1"}});
+        cluster.put::<Site>("terminating", finalized);
+        let sites = cluster.factory.client().api::<Widget>();
+        let delete = background!(wait!(sites.delete(&Key::new("ns", "terminating"), DeleteOptions::default())));
+        assert!(!delete.join().unwrap().unwrap().is_gone());
+
+        let manager = cluster.new_manager(ManagerOptions::new());
+        let sites = manager.factory().informer::<Site>();
+        let maps = manager.factory().informer::<ConfigMap>();
+        let reconciles = Log::default();
+        let log = reconciles.clone();
+        Controller::new(sites.clone()).named("billing").start(move |_, _| {
+            log.add("billing");
+            reconcile!(Ok(Outcome::done()))
+        });
+        let log = reconciles.clone();
+        Controller::new(sites).named("sites").field_manager("test").manages(&maps).supports_plan().start(
+            move |key, cx| {
+                log.add(key.name());
+                reconcile!({
+                    match key.name() {
+                        "early" => {}
+                        "fails" => return Err("no quota".into()),
+                        "panics" => std::panic::resume_unwind(Box::new("on purpose")),
+                        _ => wait!(cx.prune_children(&cx.get(&key).unwrap()))?,
+                    }
+                    Ok(Outcome::done())
+                })
+            },
+        );
+
+        let plan = plan(manager);
+        let expected = "\
+Operator
+  incomplete: controller billing did not run, because it does not call supports_plan()
+Widget ns/early
+  incomplete: the reconcile of controller sites returned before prune_children
+Widget ns/fails
+  incomplete: the reconcile of controller sites failed: no quota
+Widget ns/panics
+  incomplete: the reconcile of controller sites panicked: on purpose
+Widget ns/undecodable
+  incomplete: the object cannot be decoded; the log names the field
+INCOMPLETE plan for 4 parents: no changes found.";
+        assert_eq!(plan.to_string(), expected);
+        assert_eq!(plan.exit_code(), 3);
+        assert_eq!(distinct(&reconciles), ["early", "fails", "fine", "panics"]);
+        assert_eq!(reconciles.len(), 4, "nothing is retried");
+    });
+}
+
+#[test]
+fn plan_passes_the_rollout_gate_and_counts_changed_children_as_ready() {
+    with_cluster(|cluster| {
+        cluster.install("1", &["a", "b", "held"]);
+        let widgets = cluster.factory.client().api::<Widget>();
+        let hold = json!({"metadata": {"annotations": {"informer-rollout": "hold"}}});
+        background!(wait!(widgets.merge_patch(&Key::new("ns", "held"), &hold))).join().unwrap().unwrap();
+        let writes = cluster.writes();
+
+        let manager = cluster.new_manager(ManagerOptions::new());
+        Controller::new(manager.factory().informer::<Widget>())
+            .field_manager("test")
+            .manages(&manager.factory().informer_of::<DynamicObject>(ConfigMap::resource()))
+            .ready_when(ConfigMap::resource(), |_| Readiness::in_progress("Never", ""))
+            .rollout(Rollout::new("2").max_parents(1))
+            .supports_plan()
+            .start(|key, cx| {
+                reconcile!({
+                    let widget = cx.get(&key).unwrap();
+                    if wait!(cx.may_roll_out(&widget))?
+                        && wait!(cx.apply_child(&widget, child(key.name(), "2")))?.readiness()?.is_ready()
+                    {
+                        wait!(cx.apply_child(&widget, child(&format!("{}-next", key.name()), "2")))?;
+                        wait!(cx.prune_children(&widget))?;
+                    }
+                    Ok(Outcome::done())
+                })
+            });
+
+        let expected = "\
+Widget ns/a
+  change ConfigMap a: data.v
+  create ConfigMap a-next
+Widget ns/b
+  change ConfigMap b: data.v
+  create ConfigMap b-next
+Widget ns/held (held: its rollout waits until it is released)
+  change ConfigMap held: data.v
+  create ConfigMap held-next
+Plan for 3 parents: 3 to create, 3 to change; no workload restarts.";
+        assert_eq!(plan(manager).to_string(), expected);
+        assert_eq!(cluster.writes(), writes);
+    });
+}
+
+#[test]
+fn plan_turns_writes_of_any_client_in_a_reconcile_into_dry_runs() {
+    with_cluster(|cluster| {
+        cluster.put::<Widget>("a", json!({}));
+        let manager = cluster.new_manager(ManagerOptions::new());
+        let unrelated = cluster.new_client();
+        Controller::new(manager.factory().informer::<Widget>()).supports_plan().start(move |key, cx| {
+            let unrelated = unrelated.clone();
+            reconcile!({
+                wait!(cx.client().api::<Widget>().add_finalizer(&cx.get(&key).unwrap(), "example.com/a"))?;
+                wait!(unrelated.api::<ConfigMap>().create("ns", &ConfigMap::new("new", "")))?;
+                Ok(Outcome::done())
+            })
+        });
+        let writes = cluster.writes();
+        let expected = "\
+Widget ns/a
+  create ConfigMap new
+  change Widget a: metadata.finalizers
+Plan for 1 parent: 1 to create, 1 to change; no workload restarts.";
+        assert_eq!(plan(manager).to_string(), expected);
+        assert_eq!(cluster.writes(), writes);
+    });
+}
+
+#[test]
+fn plan_that_is_stopped_is_incomplete() {
+    with_cluster(|cluster| {
+        let manager = cluster.new_manager(ManagerOptions::new());
+        manager.handle().stop();
+        let plan = plan(manager);
+        assert!(plan.to_string().contains("stopped before the plan was finished"), "{plan}");
+        assert_eq!(plan.exit_code(), 3);
+    });
+}
+
+#[test]
+fn plan_fails_if_a_cache_does_not_sync() {
+    with_cluster(|cluster| {
+        cluster.inject(Fault::fail(403).resource("widgets").always());
+        let manager = cluster.new_manager(ManagerOptions::new().sync_timeout(Duration::from_millis(50)));
+        manager.factory().informer::<Widget>();
+        let result = background!(wait!(manager.plan())).join().unwrap();
+        assert!(matches!(result, Err(ManagerError::NotSynced(_))), "{result:?}");
+    });
+}

@@ -7,6 +7,8 @@ mod declarative;
 mod freshness;
 #[path = "reconciles/plan.rs"]
 mod plan;
+#[path = "reconciles/rollouts.rs"]
+mod rollouts;
 #[path = "reconciles/sources.rs"]
 mod sources;
 #[path = "reconciles/tasks.rs"]

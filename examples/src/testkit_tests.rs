@@ -21,6 +21,7 @@ macro_rules! on_both_servers {
 
 mod fixtures;
 mod manager;
+mod plan;
 
 use crate::reconcile::ConfigMap;
 use informer_blocking::prelude::*;

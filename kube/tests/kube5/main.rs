@@ -3,5 +3,6 @@
 mod controller;
 mod fence;
 mod own_writes;
+mod plan;
 mod released_paths;
 mod support;

@@ -300,3 +300,19 @@ fn probes_name_failing_checks_and_the_status_page_lists_tasks() {
     handle.stop();
     run.join().unwrap().unwrap();
 }
+
+#[test]
+fn plan_closes_the_listener_before_it_reconciles() {
+    let served = serve(server());
+    put(&served, "a", "1");
+    // No other test listens on this address, so none can take the port meanwhile.
+    let host = if cfg!(target_os = "linux") { [127, 0, 0, 2] } else { [127, 0, 0, 1] };
+    let manager = Manager::new(client(&served.url()), options().listen((host, 0))).unwrap();
+    let handle = manager.handle();
+    Controller::new(manager.factory().informer::<ConfigMap>()).supports_plan().start(move |_, _| {
+        std::net::TcpListener::bind(handle.local_addr().unwrap())?;
+        assert!(!handle.is_leader());
+        Ok(Outcome::done())
+    });
+    assert_eq!(manager.plan().unwrap().to_string(), "Plan for 1 parent: no changes.");
+}

@@ -68,7 +68,7 @@ impl PlanSwitch {
     }
 
     /// True if the client sends no real writes.
-    pub fn is_on(&self) -> bool {
+    pub(super) fn is_on(&self) -> bool {
         self.is_on.load(Ordering::SeqCst)
     }
 

@@ -39,6 +39,13 @@ pub struct ClientSettings {
 impl UnwindSafe for ClientSettings {}
 impl RefUnwindSafe for ClientSettings {}
 
+impl ClientSettings {
+    /// True if this client, or the reconcile on the current thread, belongs to a plan.
+    pub fn is_planning(&self) -> bool {
+        self.plan.is_on() || super::scope::current().is_some_and(|scope| scope.plan().is_some())
+    }
+}
+
 impl Default for ClientSettings {
     fn default() -> Self {
         let (fences, hooks, server, scope, event_queues) = Default::default();

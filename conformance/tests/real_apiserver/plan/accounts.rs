@@ -68,3 +68,31 @@ Site policy/web
 Plan for 1 parent: 1 to create, 1 to change, 1 to delete; no workload restarts.";
     assert_eq!(scene.plan_as(config, &next).to_string(), expected);
 }
+
+#[test]
+#[ignore = "needs kube-apiserver"]
+fn namespace_that_cannot_be_listed_is_incomplete() {
+    let scene = Scene::new("allowed");
+    scene.create(&SITES, "web", json!({}));
+    let rbac = "
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: tenant}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: tenant, namespace: allowed}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
+subjects: [{kind: ServiceAccount, name: tenant, namespace: default}]
+";
+    cluster().apply(rbac).unwrap();
+    let config = cluster().as_service_account("tenant").unwrap().config();
+    until("the binding", || Endpoint(config.clone()).ask("GET", &scene.path(&SITES), "").status == 200);
+    let manager = Manager::new(Client::connect(config).unwrap(), ManagerOptions::new().handle_signals(false)).unwrap();
+    let spec = InformerSpec::<DynamicObject>::of(SITES);
+    let (sites, _) = manager.factory().multi_namespace(spec, ["allowed", "forbidden"]).unwrap();
+    Controller::new(sites).supports_plan().start(|_, _| Ok(Outcome::done()));
+    let expected = "\
+Operator
+  incomplete: cannot list sites.plan.test in the namespace forbidden
+INCOMPLETE plan for 1 parent: no changes found.";
+    assert_eq!(manager.plan().unwrap().to_string(), expected);
+}

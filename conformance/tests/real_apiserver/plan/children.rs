@@ -98,6 +98,9 @@ fn secrets_show_only_the_names_of_their_keys() {
 fn field_that_the_server_does_not_know_is_incomplete() {
     let scene = Scene::new("unknown-field");
     scene.install(&release([workload(&DEPLOYMENTS, "web")]));
-    let lines = upgrade(&scene, &[("/spec/fromTheFuture", json!(true))]);
-    assert!(lines.starts_with("incomplete: ") && lines.contains("fromTheFuture"), "{lines}");
+    // Without the replica count, the dry run is a merge patch.
+    for replicas in [json!(2), Value::Null] {
+        let lines = upgrade(&scene, &[("/spec/fromTheFuture", json!(true)), ("/spec/replicas", replicas)]);
+        assert!(lines.starts_with("incomplete: ") && lines.lines().count() == 1, "{lines}");
+    }
 }

@@ -64,7 +64,7 @@ macro_rules! __event_recorder_type {
             }
 
             fn record(&self, event: Event) {
-                if self.client.settings.plan.is_on() {
+                if self.client.settings.is_planning() {
                     return;
                 }
                 self.queue.record(event, Client::now());

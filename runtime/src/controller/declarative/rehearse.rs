@@ -3,9 +3,9 @@
 use super::applied::State;
 use super::apply::{Apply, Next};
 use super::session::decode;
-use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::api::plan_log::PlanEntry;
+use crate::api::{FieldValidation, PatchType};
 use crate::error::{ApiError, Error};
 use informer_core::__private::{Dependents, Effect, ObjectName, Rehearsal, Stored};
 use informer_core::DynamicObject;
@@ -131,7 +131,10 @@ impl Apply<'_> {
     }
 
     async fn dry_run(&self, kind: PatchType, body: &Value) -> Result<Value, Error> {
-        let operation = self.dry_run_verbs().patch::<DynamicObject>(self.desired.key.borrowed(), None, kind, body)?;
+        let mut verbs = self.dry_run_verbs();
+        // A merge patch would drop an unknown field, for which the apply that it stands for is rejected.
+        verbs.field_validation = (kind == PatchType::Merge).then_some(FieldValidation::Strict);
+        let operation = verbs.patch::<DynamicObject>(self.desired.key.borrowed(), None, kind, body)?;
         decode(&self.session.send(operation).await?)
     }
 

@@ -4,6 +4,8 @@ use super::super::adapter::{ManagerError, Plan, Readiness, Rollout};
 use super::*;
 use informer_runtime::leader::LEASES;
 
+const EVENTS: Resource = Resource::namespaced("events.k8s.io", "v1", "events", "Event");
+
 impl Cluster {
     /// A client of its own, because a plan leaves its client unable to write.
     fn new_client(&self) -> Client {
@@ -16,6 +18,11 @@ impl Cluster {
 
     fn writes(&self) -> u64 {
         self.served.with(|server, _| server.client_writes())
+    }
+
+    fn count(&self, resource: Resource) -> usize {
+        let api = self.factory.client().api_of::<DynamicObject>(resource);
+        background!(wait!(api.list("", &ListOptions::default()))).join().unwrap().unwrap().items.len()
     }
 
     /// Runs a release until it has applied the child of each of these widgets.
@@ -104,9 +111,8 @@ Plan for 3 parents: 1 to create, 2 to change; no workload restarts.";
         assert_eq!(reconciles, ["a", "b", "c"].map(|name| format!("ns/{name} would change")));
         assert_eq!(tasks.lines(), [""; 0]);
         assert_eq!(cluster.writes(), writes);
-        let leases = cluster.factory.client().api_of::<DynamicObject>(LEASES);
-        let leases = background!(wait!(leases.list("", &ListOptions::default()))).join().unwrap().unwrap();
-        assert_eq!(leases.items.len(), 0);
+        assert_eq!(cluster.count(LEASES), 0);
+        assert_eq!(cluster.count(EVENTS), 0);
     });
 }
 
@@ -246,6 +252,9 @@ fn plan_turns_writes_of_any_client_in_a_reconcile_into_dry_runs() {
             reconcile!({
                 wait!(cx.client().api::<Widget>().add_finalizer(&cx.get(&key).unwrap(), "example.com/a"))?;
                 wait!(unrelated.api::<ConfigMap>().create("ns", &ConfigMap::new("new", "")))?;
+                let events = unrelated.event_recorder("test");
+                events.normal(&cx.get(&key).unwrap(), "Seen", "Look", "");
+                assert!(wait!(events.flush(HOUR)));
                 Ok(Outcome::done())
             })
         });
@@ -257,6 +266,28 @@ Widget ns/a
 Plan for 1 parent: 1 to create, 1 to change; no workload restarts.";
         assert_eq!(plan(manager).to_string(), expected);
         assert_eq!(cluster.writes(), writes);
+        assert_eq!(cluster.count(EVENTS), 0);
+    });
+}
+
+#[test]
+fn plan_is_incomplete_if_a_dry_run_gets_no_response_and_the_error_is_ignored() {
+    with_cluster(|cluster| {
+        cluster.put::<Widget>("a", json!({}));
+        cluster.inject(Fault::delay(HOUR).method("POST").always());
+        let manager = cluster.new_manager(ManagerOptions::new());
+        Controller::new(manager.factory().informer::<Widget>()).supports_plan().start(|_, cx| {
+            let maps = cx.client().timeout(Duration::from_millis(50)).api::<ConfigMap>();
+            reconcile!({
+                assert!(wait!(maps.create("ns", &ConfigMap::new("new", ""))).is_err());
+                Ok(Outcome::done())
+            })
+        });
+        let plan = plan(manager).to_string();
+        assert!(
+            plan.contains("incomplete: cannot plan the create of ConfigMap ns/new: no response arrived\n"),
+            "{plan}"
+        );
     });
 }
 

@@ -1,0 +1,62 @@
+//! A test can assert with a plan that an upgrade restarts nothing.
+
+use informer_blocking::Plan;
+use informer_blocking::prelude::*;
+use informer_testkit::Cluster;
+use serde_json::json;
+
+on_both_servers!(plan_tells_whether_an_upgrade_restarts_a_workload);
+
+const PARENT: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}";
+const MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
+const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");
+
+#[derive(Clone, Copy)]
+struct Release {
+    image: &'static str,
+    /// A label of the Deployment, and not of its Pods.
+    team: &'static str,
+}
+
+fn setup(factory: &Factory, release: Release) {
+    let web = InformerSpec::<DynamicObject>::of(MAPS).fields(&"metadata.name=web".parse().unwrap());
+    let deployments = factory.informer_of::<DynamicObject>(DEPLOYMENTS);
+    let controller = Controller::new(factory.informer_with(web)).field_manager("test").manages(&deployments);
+    controller.supports_plan().start(move |key, cx| {
+        let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let labels = json!({"app": "web"});
+        let pod = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": release.image}]}});
+        let deployment = json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "labels": {"team": release.team}},
+            "spec": {"selector": {"matchLabels": labels}, "template": pod},
+        });
+        cx.apply_child(&parent, deployment)?;
+        cx.prune_children(&parent)?;
+        Ok(Outcome::done())
+    });
+}
+
+fn plan(cluster: &Cluster, release: Release) -> Plan {
+    let client = Client::connect(cluster.config()).unwrap();
+    let manager = Manager::new(client, ManagerOptions::new().handle_signals(false)).unwrap();
+    setup(manager.factory(), release);
+    manager.plan().unwrap()
+}
+
+fn plan_tells_whether_an_upgrade_restarts_a_workload(cluster: Cluster) {
+    let installed = Release { image: "web:1", team: "a" };
+    cluster.apply(PARENT).unwrap();
+    let factory: Factory = cluster.factory().unwrap();
+    setup(&factory, installed);
+    cluster.wait_idle(&factory).unwrap();
+
+    let relabelled = plan(&cluster, Release { team: "b", ..installed });
+    assert!(relabelled.exit_code() == 2 && relabelled.restarts().is_empty(), "{relabelled}");
+    assert_eq!(plan(&cluster, Release { image: "web:2", ..installed }).restarts(), ["Deployment default/web"]);
+    assert_eq!(plan(&cluster, installed).exit_code(), 0);
+
+    // The installed version has kept running, and can still write.
+    cluster.delete("deployments", "web").unwrap();
+    cluster.wait_idle(&factory).unwrap();
+    assert_eq!(cluster.get("deployments", "web").unwrap().unwrap()["metadata"]["labels"]["team"], "a");
+}

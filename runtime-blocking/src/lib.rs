@@ -26,6 +26,7 @@
 //! |---|---|
 //! | run an operator | [`Manager`] |
 //! | apply and prune children, and write status | [`Controller::manages`], then [`ContextExt`] |
+//! | upgrade an operator safely | [`Controller::rollout`], [`Readiness`], [`Manager::plan`] |
 //! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
 //! | receive changes | [`Informer::handle`], [`events`](Informer::events), [`items`](Informer::items) |
 //! | reconcile objects | [`Controller`] |

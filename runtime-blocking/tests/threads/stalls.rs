@@ -120,3 +120,51 @@ fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
     replica.shows("/status/web/shop", "has not reconciled web/shop", 1);
     replica.stop();
 }
+
+#[test]
+fn stuck_rollout_and_deleted_children_show_in_metrics_and_on_the_page() {
+    let served = serve(server());
+    let widgets = client(&served.url()).api::<Widget>();
+    for name in ["a", "b", "c"] {
+        widgets.create("web", &serde_json::json!({"metadata": {"name": name}})).unwrap();
+    }
+    // Each revision has a child of its own name, which is ready only in `v1`.
+    let start = |revision: &'static str| {
+        let manager = Manager::new(client(&served.url()), options().status_page(true)).unwrap();
+        let rule = |map: &serde_json::Value| match map["data"]["v"].as_str() {
+            Some("v1") => Readiness::ready(),
+            _ => Readiness::failed("Broken", "it is broken"),
+        };
+        let controller = Controller::new(manager.factory().informer::<Widget>())
+            .named("w")
+            .field_manager("test")
+            .manages(&manager.factory().informer::<ConfigMap>())
+            .ready_when(ConfigMap::resource(), rule)
+            .rollout(Rollout::new(revision));
+        controller.start(move |key, cx| {
+            let widget = cx.get(&key).unwrap();
+            if cx.may_roll_out(&widget)? {
+                cx.apply_child(&widget, &ConfigMap::new(&format!("{}-{revision}", key.name()), revision))?;
+                cx.prune_children(&widget)?;
+            }
+            Ok(Outcome::done())
+        });
+        Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) }
+    };
+    let first = start("v1");
+    first.shows("/status", "<td>v1, 1 at a time</td><td>3 Complete</td>", 1);
+    eventually("the children", || served.with(|server, _| server.list(&ConfigMap::resource()).len()) == 3);
+    first.stop();
+
+    let second = start("v2");
+    second.shows("/status", "<td>1 Progressing, 2 Waiting</td>", 1);
+    second.shows("/status", "<td>Progressing</td><td>v1 -&gt; v2</td>", 1);
+    second.shows("/metrics", "informer_rollout_parents{controller=\"w\",state=\"Waiting\"} 2", 1);
+    second.shows("/metrics", "informer_rollout_oldest_change_seconds{controller=\"w\"}", 1);
+    second.shows(
+        "/metrics",
+        "informer_child_changes_total{controller=\"w\",kind=\"ConfigMap\",action=\"deleted\"} 1",
+        1,
+    );
+    second.stop();
+}

@@ -112,10 +112,7 @@ impl Scene {
 
     /// Runs `kubectl patch` with JSON patch operations that set, or for null remove, these members.
     fn try_edit(&self, child: &Value, changes: &[(&str, Value)]) -> Result<String, String> {
-        let operation = |(pointer, value): &(&str, Value)| match value {
-            Value::Null => json!({"op": "remove", "path": expand(pointer)}),
-            _ => json!({"op": "add", "path": expand(pointer), "value": value}),
-        };
+        let operation = |(pointer, value): &(&str, Value)| json!({"op": if value.is_null() { "remove" } else { "add" }, "path": expand(pointer), "value": value});
         let patch = Value::from_iter(changes.iter().map(operation));
         let name = format!("{}/{}", child["kind"].as_str().unwrap(), child["metadata"]["name"].as_str().unwrap());
         self.try_kubectl(&format!("patch {name} --type=json -p {patch}"), "")

@@ -2,15 +2,16 @@
 
 pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason, Evidence, HoldReason, KeyEvent};
 pub use crate::controller::admission::{EarlyRuns, Rerun};
-pub use crate::controller::children::{Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of};
+pub use crate::controller::children::{Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of};
 pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
 pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::enqueue_after;
 pub use crate::controller::plan::{Effect, Ending, ObjectName, Planner};
 pub use crate::controller::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
+pub use crate::controller::readiness::{NOT_APPLIED, RECONCILE_FAILED};
 pub use crate::controller::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
-pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, Slots};
+pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, Setback, Slots};
 pub use crate::controller::status::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::object::json::decode_json;
 pub use crate::redact::{MessageOrigin, redact};

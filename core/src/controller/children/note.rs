@@ -11,7 +11,7 @@ use alloc::format;
 use alloc::string::String;
 use serde_json::{Value, json};
 
-pub(super) const NOTE_PREFIX: &str = "informer-note-";
+pub(crate) const NOTE_PREFIX: &str = "informer-note-";
 
 /// Spaces separate the fields of a note. Compact JSON has them only in strings, where this means the same.
 const ESCAPED_SPACE: &str = r"\u0020";

@@ -16,6 +16,11 @@ use serde_json::Value;
 /// A condition's message may have 32 KiB, but nobody reads that much in `kubectl describe`.
 const MAX_MESSAGE_CHARS: usize = 1_000;
 
+/// The reason for an error of the reconciler.
+pub const RECONCILE_FAILED: &str = "ReconcileFailed";
+/// The reason for a reconcile that has not applied its children.
+pub const NOT_APPLIED: &str = "NotApplied";
+
 /// Whether a child, or all children of a parent, are ready, in progress or failed, and why.
 ///
 /// Ready means that the applied spec is fully in effect: no Pod of an earlier template is left, for example. Failed is not

@@ -11,12 +11,14 @@
 
 #[cfg(test)]
 mod model;
+mod setback;
 mod slots;
 mod state;
 #[cfg(test)]
 mod tests;
 
 pub use slots::{ParentCache, Slots};
+pub use setback::Setback;
 pub use state::{Phase, RolloutState};
 
 use crate::time::Duration;
@@ -87,7 +89,7 @@ pub struct Candidate<'a> {
     pub annotation: Option<&'a str>,
     /// Its `metadata.generation`.
     pub generation: Option<i64>,
-    /// It has children that this reconcile has not applied yet.
+    /// It has children that this reconcile has not applied yet, or they were restored and wait to be adopted.
     pub has_children: bool,
 }
 
@@ -150,13 +152,17 @@ impl RolloutRules {
         let is_released = released_for == Some(self.revision());
         // A misspelt value must not let a parent through that was meant to wait.
         let is_held = parent.annotation.is_some_and(|value| !value.is_empty()) && released_for.is_none();
-        match parent.state {
-            Some(state) if state.phase.is_changing() => {
-                Admittance::Pass(if is_released { Phase::Released } else { state.phase })
-            }
-            Some(state) if state.completed == self.revision() => Admittance::Pass(Phase::Complete),
+        let is_rollback = parent.state.is_some_and(|state| state.completed == self.revision());
+        // A parent that is still changing has been admitted only to the revision that it was changing to.
+        let is_admitted = is_rollback || parent.state.is_some_and(|state| state.target == self.revision());
+        let changing = parent.state.map(|state| state.phase).filter(|phase| phase.is_changing());
+        match changing {
+            Some(_) if is_released => Admittance::Pass(Phase::Released),
+            Some(phase) if is_admitted => Admittance::Pass(phase),
+            _ if is_rollback => Admittance::Pass(Phase::Complete),
             _ if is_held => Admittance::Hold,
-            None if !parent.has_children => Admittance::Pass(Phase::Complete),
+            Some(Phase::Progressing) => Admittance::Pass(Phase::Progressing),
+            _ if parent.state.is_none() && !parent.has_children => Admittance::Pass(Phase::Complete),
             _ if is_released => Admittance::Pass(Phase::Released),
             _ if parent.has_pending_edit() => Admittance::Edited,
             _ => Admittance::NeedsSlot,
@@ -165,31 +171,29 @@ impl RolloutRules {
 
     /// The state of `parent` in `phase`, unless it has that state already.
     pub fn enter(&self, parent: &Candidate<'_>, phase: Phase) -> Option<RolloutState> {
-        let earlier = parent.state.map_or(UNKNOWN_REVISION, |state| &state.completed);
-        // An edit is recorded only once it has been applied. A generation beyond the parent's comes from a backup.
-        let applied = parent.state.and_then(|state| state.generation).filter(|known| Some(*known) <= parent.generation);
+        let is_waiting = matches!(phase, Phase::Waiting | Phase::Held);
+        let completed = match parent.state {
+            _ if phase == Phase::Complete => self.revision(),
+            None => UNKNOWN_REVISION,
+            // Its children are no longer those of the revision that it last completed.
+            Some(state) if is_waiting && state.phase.is_changing() => &state.target,
+            Some(state) => &state.completed,
+        };
+        // An edit stays pending until it has passed the gate. A generation beyond the parent's comes from a backup.
+        let passed = parent.state.and_then(|state| state.generation).filter(|known| Some(*known) <= parent.generation);
         let state = RolloutState {
             phase,
-            completed: if phase == Phase::Complete { self.revision() } else { earlier }.into(),
+            completed: completed.into(),
             target: self.revision().into(),
-            generation: applied.or(parent.generation),
+            generation: passed.filter(|_| is_waiting).or(parent.generation),
             since: parent.state.map_or(0, |state| state.since),
         };
         (parent.state != Some(&state)).then_some(state)
     }
 
-    /// The state after a reconcile that has passed the gate and applied all children, unless it is unchanged.
-    pub fn finish<E>(
-        &self,
-        state: &RolloutState,
-        generation: Option<i64>,
-        is_ready: impl FnOnce() -> Result<bool, E>,
-    ) -> Result<Option<RolloutState>, E> {
-        let is_done = if state.phase.is_changing() { is_ready()? } else { state.generation != generation };
-        let revision = || self.revision().into();
-        let complete =
-            || RolloutState { phase: Phase::Complete, completed: revision(), target: revision(), generation, since: 0 };
-        Ok(is_done.then(complete))
+    /// The state of a parent that was changing, once all of its children are ready.
+    pub fn complete(&self, state: &RolloutState) -> RolloutState {
+        RolloutState { phase: Phase::Complete, completed: self.revision().into(), ..state.clone() }
     }
 
     /// The phase in which a parent is counted. One that has not reached the gate yet counts as waiting.
@@ -221,7 +225,7 @@ impl RolloutRules {
 }
 
 impl Candidate<'_> {
-    /// True if its spec has changed since a reconcile last applied all children.
+    /// True if its spec has changed since it last passed the gate.
     pub fn has_pending_edit(&self) -> bool {
         let generations = self.state.and_then(|state| state.generation).zip(self.generation);
         generations.is_some_and(|(applied, current)| applied < current)

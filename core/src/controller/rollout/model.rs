@@ -153,8 +153,8 @@ impl World {
             }
             Step::Finish => {
                 let stored = &self.server[parent];
-                let finished = self.rules().finish(stored.state.as_ref()?, Some(1), || Ok::<_, ()>(stored.is_ready));
-                finished.unwrap().map(|state| Step::Write(Write { parent, version: stored.version, state }))
+                let state = stored.state.as_ref().filter(|state| state.phase.is_changing() && stored.is_ready)?;
+                Some(Step::Write(Write { parent, version: stored.version, state: self.rules().complete(state) }))
             }
         }
     }

@@ -69,7 +69,7 @@ pub struct RolloutState {
     pub completed: String,
     /// The revision of the operator that wrote this.
     pub target: String,
-    /// The generation whose children were last applied in full.
+    /// The generation that last passed the gate.
     pub generation: Option<i64>,
     /// The Unix time of the last change of the condition's status.
     pub since: u64,
@@ -106,7 +106,10 @@ impl RolloutState {
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
         let mut conditions = items(&parent["status"]["conditions"]).to_vec();
         let index = conditions.iter().position(|one| one["type"] == condition_type).unwrap_or(conditions.len());
-        let earlier = conditions.get(index).filter(|earlier| earlier["status"] == self.phase.status());
+        // An admission to another revision starts the time anew.
+        let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
+        let continues = is_same_target || !self.phase.is_changing();
+        let earlier = conditions.get(index).filter(|earlier| continues && earlier["status"] == self.phase.status());
         let time = earlier.and_then(|earlier| earlier["lastTransitionTime"].as_str());
         let condition = json!({
             "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),

@@ -37,6 +37,41 @@ fn gate_decides_by_state_annotation_and_edit() {
 }
 
 #[test]
+fn parent_that_is_still_changing_is_not_admitted_to_a_further_revision() {
+    use Admittance::{Hold, NeedsSlot, Pass};
+    let rules = RolloutRules::new(Rollout::new("v3"));
+    for (phase, expected) in [
+        (Phase::Progressing, [Pass(Phase::Progressing), Hold]),
+        (Phase::Repairing, [NeedsSlot, Hold]),
+        (Phase::Released, [NeedsSlot, Hold]),
+    ] {
+        let state = state(phase, "v1", 3);
+        assert_eq!([None, Some("hold")].map(|annotation| rules.admit(&candidate(Some(&state), annotation))), expected);
+        assert_eq!(rules.enter(&candidate(Some(&state), None), Phase::Waiting).unwrap().message(), "v2 -> v3");
+
+        let admitted = rules.enter(&candidate(Some(&state), None), Phase::Repairing).unwrap();
+        let parent = admitted.patch(&state.patch(&json!({}), "RolledOut", 1), "RolledOut", 2);
+        assert_eq!(rules.state(&parent).unwrap().since, 2);
+    }
+}
+
+#[test]
+fn edit_that_has_passed_the_gate_does_not_admit_the_parent_to_the_next_revision() {
+    let passed = rules().enter(&candidate(Some(&state(Phase::Complete, "v2", 2)), None), Phase::Complete);
+    assert_eq!(RolloutRules::new(Rollout::new("v3")).admit(&candidate(passed.as_ref(), None)), Admittance::NeedsSlot);
+}
+
+#[test]
+fn failure_counts_as_a_setback_only_from_before_the_wait() {
+    let has_setback = |reason: &str, phase| {
+        let parent = json!({"status": {"conditions": [{"type": "Ready", "status": "False", "reason": reason}]}});
+        Setback::of(&parent, Some(&state(phase, "v1", 1))).is_some()
+    };
+    assert!(has_setback("ReconcileFailed", Phase::Complete) && has_setback(Setback.readiness().reason(), Phase::Waiting));
+    assert!(!has_setback("ReconcileFailed", Phase::Waiting) && !has_setback("Updating", Phase::Complete));
+}
+
+#[test]
 fn edit_is_remembered_while_the_parent_is_held() {
     let held = rules().enter(&candidate(Some(&state(Phase::Complete, "v1", 2)), None), Phase::Held).unwrap();
     assert_eq!(held, state(Phase::Held, "v1", 2));

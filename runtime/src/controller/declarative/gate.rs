@@ -1,5 +1,6 @@
 //! Implements `cx.may_roll_out`, and ends a parent's rollout when its children are ready.
 
+use super::applied::ChildState;
 use super::kinds::Cached;
 use super::readiness::readiness;
 use super::rollout::Staging;
@@ -10,7 +11,7 @@ use crate::clock::system_wall_clock;
 use crate::controller::Context;
 use crate::error::Error;
 use crate::observe::Observed;
-use informer_core::__private::{Admittance, Candidate, Phase, ROLLOUT_ANNOTATION, RolloutState};
+use informer_core::__private::{Admittance, Candidate, Phase, ROLLOUT_ANNOTATION, RolloutState, Setback};
 use informer_core::{DynamicObject, Obj, Object, Version};
 use serde::Serialize;
 use serde_json::Value;
@@ -36,23 +37,25 @@ async fn pass_gate(session: Result<Session, Error>, cached: Box<dyn Cached>) -> 
         None if session.scope.plan.is_some() => Rolling::new(&session)?.pass_in_plan(&cached.to_json()?),
         None => Rolling::new(&session)?.admit(&cached.to_json()?).await?,
     };
+    if matches!(gate, Gate::Open(_)) {
+        session.state.record(&session.parent.key, |record| record.children_while_waiting = 0);
+    }
     let mut progress = session.scope.progress.lock();
     progress.unapplied -= 1;
     Ok(matches!(progress.gate.insert(gate), Gate::Open(_)))
 }
 
-/// Records that the parent has completed its rollout, or that an edit of its spec is applied. Call it after the last child.
+/// Completes the parent's rollout if its children are ready. Call it after the last child.
 pub(super) async fn finish_rollout(session: &Session) -> Result<(), Error> {
     let gate = session.scope.progress.lock().gate.clone();
     let Some(Gate::Open(Some(state))) = gate else { return Ok(()) };
-    let rolling = Rolling::new(session)?;
     // A revision that changes nothing about a parent cannot have broken it.
     let is_untouched = session.scope.progress.lock().is_untouched;
-    let is_ready =
-        || Ok::<_, Error>(is_untouched || readiness(Some(&session.scope), &session.parent.reference.uid)?.is_ready());
-    let Some(complete) = rolling.staging.rules.finish(&state, session.parent.generation, is_ready)? else {
+    if !state.phase.is_changing() || !(is_untouched || readiness(Some(&session.scope), &session.parent.reference.uid)?.is_ready()) {
         return Ok(());
-    };
+    }
+    let rolling = Rolling::new(session)?;
+    let complete = rolling.staging.rules.complete(&state);
     for _ in 0..=MAX_CONFLICTS {
         let Some(live) = rolling.read().await? else { return Ok(()) };
         match rolling.write(&live, &complete).await {
@@ -75,6 +78,7 @@ struct Decision {
     /// The state that has to be written first.
     write: Option<RolloutState>,
     takes_slot: bool,
+    setback: Option<Setback>,
 }
 
 /// What a decision is based on. Only one that is followed by a write reserves a slot.
@@ -116,7 +120,7 @@ impl<'a> Rolling<'a> {
         }
         for _ in 0..=MAX_CONFLICTS {
             // The edit or deletion runs the reconciler again.
-            let Some(live) = self.read().await? else { return Ok(Gate::Closed { has_pending_edit: false }) };
+            let Some(live) = self.read().await? else { return Ok(Gate::Closed { has_pending_edit: false, setback: decision.setback }) };
             let is_cached = live["metadata"]["resourceVersion"] == cached["metadata"]["resourceVersion"];
             if is_cached && self.staging.rules.state(&live) != self.staging.rules.state(cached) {
                 return Err(self.not_kept("the parent's type and its informer's transform"));
@@ -146,8 +150,13 @@ impl<'a> Rolling<'a> {
         let rules = &self.staging.rules;
         let stated = scope.progress.lock().stated.keys().cloned().collect();
         // Children before the gate are left out. A certificate that is being renewed does not make the parent a broken one.
-        let children = declarative.other_children(&parent.reference.uid, &stated)?;
+        let mut children = declarative.other_children(&parent.reference.uid, &stated)?;
         let state = rules.state(object);
+        // A restored parent has no status, but it is not new.
+        if children.is_empty() && state.as_ref().is_none_or(|state| state.phase != Phase::Complete) {
+            children = declarative.orphans(&parent.key)?;
+        }
+        let setback = Setback::of(object, state.as_ref()).or(self.lost_child(&children));
         let candidate = Candidate {
             state: state.as_ref(),
             annotation: object["metadata"]["annotations"][ROLLOUT_ANNOTATION].as_str(),
@@ -155,7 +164,7 @@ impl<'a> Rolling<'a> {
             has_children: !children.is_empty(),
         };
         let admittance = rules.admit(&candidate);
-        let mut is_ready = true;
+        let mut is_ready = setback.is_none();
         if source == Source::Server && matches!(admittance, Admittance::NeedsSlot | Admittance::Edited) {
             for child in &children {
                 is_ready &= child.readiness()?.is_ready();
@@ -174,11 +183,20 @@ impl<'a> Rolling<'a> {
         };
         let write = rules.enter(&candidate, phase);
         let gate = if matches!(phase, Phase::Waiting | Phase::Held) {
-            Gate::Closed { has_pending_edit: candidate.has_pending_edit() }
+            Gate::Closed { has_pending_edit: candidate.has_pending_edit(), setback }
         } else {
             Gate::Open(write.clone().or(state))
         };
-        Ok(Decision { gate, write, takes_slot })
+        Ok(Decision { gate, write, takes_slot, setback })
+    }
+
+    /// Notices a child that is deleted while the parent waits. Jobs come and go by themselves.
+    fn lost_child(&self, children: &[ChildState]) -> Option<Setback> {
+        let count = children.iter().filter(|child| child.resource.kind != "Job").count();
+        self.session.state.record(&self.session.parent.key, |record| {
+            record.children_while_waiting = record.children_while_waiting.max(count);
+            (count < record.children_while_waiting).then_some(Setback)
+        })
     }
 
     fn take_slot(&self, admittance: Admittance, object: &Value, source: Source) -> bool {

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Dependencies, Parent, is_child_of};
+use informer_core::__private::{Dependencies, Parent, is_child_of, is_prunable_child_of};
 use informer_core::object::{DecodeError, Meta};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
@@ -14,6 +14,9 @@ use std::any::Any;
 
 /// Shared by all controllers and shards that manage the informer's kind.
 const OWNER_INDEX: &str = "informer:controller-uid";
+
+/// The value in that index of a child that has lost its owner reference.
+const NO_OWNER: &str = "none";
 
 /// A cached object of any type.
 pub(crate) trait Cached: Send + Sync {
@@ -85,6 +88,8 @@ pub(crate) trait ChildKind: Send + Sync {
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     /// The objects that this parent controls, except those of other field managers.
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
+    /// The children of this field manager that have no owner and look like those of `parent`, as after a restore.
+    fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
 }
@@ -96,8 +101,10 @@ struct Managed<K> {
 }
 
 pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) -> Box<dyn ChildKind> {
-    let owner =
-        |child: &Obj<K>| child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid.to_string());
+    let owner = |child: &Obj<K>| {
+        let uid = child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid);
+        uid.or_else(|| is_prunable_child_of(child.metadata(), None).then_some(NO_OWNER)).map(str::to_string)
+    };
     // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
     _ = informer.try_index(OWNER_INDEX, owner);
     Box::new(Managed {
@@ -136,6 +143,17 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
         let controlled = self.informer.by_index(OWNER_INDEX).try_get(parent_uid)?;
         let children = controlled.iter().filter(|child| is_child_of(child.metadata(), manager));
         Ok(children.map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
+    }
+
+    /// The marker has only the earlier parent's uid. But children are named after their parents.
+    fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
+        let orphans = self.informer.by_index(OWNER_INDEX).try_get(NO_OWNER)?;
+        let is_similar = |child: &&Obj<K>| {
+            ["", child.key().namespace()].contains(&parent.namespace())
+                && child.key().name().contains(parent.name())
+                && is_prunable_child_of(child.metadata(), Some(manager))
+        };
+        Ok(orphans.iter().filter(is_similar).map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
     }
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {

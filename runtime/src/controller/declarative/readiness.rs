@@ -6,7 +6,7 @@ use super::session::Gate;
 use crate::controller::Context;
 use crate::controller::scope::ReconcileScope;
 use crate::error::Error;
-use informer_core::__private::CombinedReadiness;
+use informer_core::__private::{CombinedReadiness, NOT_APPLIED, RECONCILE_FAILED};
 use informer_core::controller::Readiness;
 use informer_core::object::Condition;
 use informer_core::{Key, Object};
@@ -35,7 +35,7 @@ impl<T: Object> Context<T> {
             Ok(_) => self.readiness().map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
-        readiness.unwrap_or_else(|message| Readiness::failed("ReconcileFailed", message)).into()
+        readiness.unwrap_or_else(|message| Readiness::failed(RECONCILE_FAILED, message)).into()
     }
 }
 
@@ -51,11 +51,14 @@ pub(super) fn readiness(scope: Option<&ReconcileScope>, parent_uid: &str) -> Res
     let stated = progress.stated.keys().cloned().collect();
     let is_waiting = matches!(progress.gate, Some(Gate::Closed { .. }));
     let unfinished = match progress.gate {
-        Some(Gate::Closed { has_pending_edit: true }) => {
-            Some(("Held", "the latest spec is not applied while it is held"))
+        Some(Gate::Closed { setback: Some(setback), .. }) => Some(setback.readiness()),
+        Some(Gate::Closed { has_pending_edit: true, .. }) => {
+            Some(Readiness::in_progress("Held", "the latest spec is not applied while it is held"))
         }
-        _ if progress.unapplied > 0 => Some(("NotApplied", "a child could not be applied")),
-        _ if applied.is_empty() && !progress.has_pruned && !is_waiting => Some(("NotApplied", "no child was applied")),
+        _ if progress.unapplied > 0 => Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied")),
+        _ if applied.is_empty() && !progress.has_pruned && !is_waiting => {
+            Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"))
+        }
         _ => None,
     };
     drop(progress);
@@ -71,12 +74,13 @@ pub(super) fn readiness(scope: Option<&ReconcileScope>, parent_uid: &str) -> Res
         all.add(state.kinds[*kind].resource(), key, &readiness?);
     }
     if is_waiting {
-        for child in state.other_children(parent_uid, &stated)? {
+        let children = state.other_children(parent_uid, &stated)?;
+        for child in if children.is_empty() { state.orphans(&scope.key)? } else { children } {
             all.add(&child.resource, &child.key, &child.readiness()?);
         }
     }
     let all = all.finish();
-    Ok(unfinished.filter(|_| !all.is_failed()).map_or(all, |(reason, message)| Readiness::in_progress(reason, message)))
+    Ok(unfinished.filter(|_| is_waiting || !all.is_failed()).unwrap_or(all))
 }
 
 impl Declarative {
@@ -94,6 +98,17 @@ impl Declarative {
             is_contested: false,
             is_planned: false,
         }
+    }
+
+    /// The restored children that `parent` will probably adopt.
+    pub(super) fn orphans(&self, parent: &Key) -> Result<Vec<ChildState>, Error> {
+        let manager = self.field_manager.as_deref().unwrap_or_default();
+        let mut children = Vec::new();
+        for (index, kind) in self.kinds.iter().enumerate() {
+            let orphans = kind.orphans(parent, manager)?.into_iter();
+            children.extend(orphans.map(|(key, child)| self.child_state(index, &key, State::Cached(child))));
+        }
+        Ok(children)
     }
 
     /// The cached children of a parent, sorted by kind and key, except those in `stated`.

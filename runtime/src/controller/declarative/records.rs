@@ -21,6 +21,8 @@ pub(crate) struct KeyRecord {
     pub(super) runs: VecDeque<RunRecord>,
     /// A reconcile has called `may_roll_out`.
     pub(super) has_reached_gate: bool,
+    /// The most lasting children that the parent has had while it waits for a rollout.
+    pub(super) children_while_waiting: usize,
 }
 
 pub(super) struct ChildRecord {

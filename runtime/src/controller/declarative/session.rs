@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::observe::{ChildAction, ChildChange, Observed};
 use crate::sync::Arc;
-use informer_core::__private::{Dependents, Parent, RolloutState};
+use informer_core::__private::{Dependents, Parent, RolloutState, Setback};
 use informer_core::object::DecodeError;
 use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
 use serde::Deserialize;
@@ -71,8 +71,9 @@ pub(super) enum Gate {
     /// With the parent's state, unless it is being deleted or this is a plan.
     Open(Option<RolloutState>),
     Closed {
-        /// Its spec has changed since its children were last applied.
+        /// Its spec has changed since it last passed.
         has_pending_edit: bool,
+        setback: Option<Setback>,
     },
 }
 

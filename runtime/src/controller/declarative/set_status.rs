@@ -37,7 +37,7 @@ pub fn set_status<T: Object + Serialize>(
         let update = StatusUpdate::new(&fields, conditions, session.parent.generation, &session.parent.manager);
         let mut update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
         // `observedGeneration` would say that an edit was acted on.
-        let is_held = matches!(session.scope.progress.lock().gate, Some(Gate::Closed { has_pending_edit: true }));
+        let is_held = matches!(session.scope.progress.lock().gate, Some(Gate::Closed { has_pending_edit: true, .. }));
         update.writes_generation = session.state.writes_generation && !is_held;
         Ok((update, session))
     });

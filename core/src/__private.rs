@@ -2,7 +2,9 @@
 
 pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason, Evidence, HoldReason, KeyEvent};
 pub use crate::controller::admission::{EarlyRuns, Rerun};
-pub use crate::controller::children::{Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of};
+pub use crate::controller::children::{
+    Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of,
+};
 pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
 pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};

@@ -1,6 +1,6 @@
 //! Finds the paths of the fields in which two states of an object differ.
 
-use crate::controller::children::ANNOTATION;
+use crate::controller::children::{ANNOTATION, NOTE_PREFIX};
 use crate::controller::json::{members, remove, text};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -13,6 +13,10 @@ const SERVER_METADATA: [&str; 5] = ["uid", "resourceVersion", "generation", "cre
 
 /// Both repeat the rest of the object: ours as a hash, and kubectl's as text.
 const DERIVED_ANNOTATIONS: [&str; 2] = [ANNOTATION, "kubectl.kubernetes.io/last-applied-configuration"];
+
+/// The server derives these labels of a Job from its name and uid, so they differ in the dry run of a recreation.
+const JOB_LABELS: [&str; 2] = ["controller-uid", "job-name"];
+const JOB_LABEL_MAPS: [&str; 3] = ["/metadata/labels", "/spec/selector/matchLabels", "/spec/template/metadata/labels"];
 
 /// Maps whose keys are listed even if the whole map is added or removed.
 const OPEN_MAPS: [&str; 4] = ["labels", "annotations", "data", "status"];
@@ -35,6 +39,9 @@ pub(super) fn status_fields(before: &Value, after: &Value) -> BTreeSet<String> {
 
 fn content(object: &Value) -> Value {
     let mut object = object.clone();
+    if object["kind"] == "Job" {
+        remove_job_labels(&mut object);
+    }
     for name in ["apiVersion", "kind", "status"] {
         remove(&mut object, name);
     }
@@ -43,9 +50,17 @@ fn content(object: &Value) -> Value {
         remove(metadata, name);
     }
     if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
-        annotations.retain(|name, _| !DERIVED_ANNOTATIONS.contains(&name.as_str()));
+        annotations.retain(|name, _| !DERIVED_ANNOTATIONS.contains(&name.as_str()) && !name.starts_with(NOTE_PREFIX));
     }
     object
+}
+
+fn remove_job_labels(job: &mut Value) {
+    for pointer in JOB_LABEL_MAPS {
+        if let Some(labels) = job.pointer_mut(pointer).and_then(Value::as_object_mut) {
+            labels.retain(|name, _| !JOB_LABELS.contains(&name.trim_start_matches("batch.kubernetes.io/")));
+        }
+    }
 }
 
 fn compare(path: &str, before: &Value, after: &Value, fields: &mut BTreeSet<String>) {

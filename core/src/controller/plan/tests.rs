@@ -48,6 +48,16 @@ fn fields_name_list_items_and_quote_odd_keys() {
 }
 
 #[test]
+fn generated_labels_of_a_job_and_notes_are_not_changes() {
+    let job = |id: &str| {
+        let labels = json!({"batch.kubernetes.io/controller-uid": id, "job-name": id, "app": id});
+        let metadata = json!({"labels": labels, "annotations": {format!("informer-note-{id}"): "1"}});
+        json!({"kind": "Job", "metadata": metadata, "spec": {"selector": {"matchLabels": {"controller-uid": id}}}})
+    };
+    assert_eq!(fields(job("a"), job("b")), "metadata.labels.app");
+}
+
+#[test]
 fn generation_managed_fields_and_marker_are_not_changes() {
     let before = json!({"metadata": {"generation": 1}, "spec": {"template": {}}});
     let metadata = json!({"generation": 2, "managedFields": [{}], "annotations": {"informer-child": "1"}});

@@ -17,8 +17,8 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use slots::{ParentCache, Slots};
 pub use setback::Setback;
+pub use slots::{ParentCache, Slots};
 pub use state::{Phase, RolloutState};
 
 use crate::time::Duration;

@@ -24,7 +24,8 @@ impl Setback {
 
     /// What the parent reports while it waits.
     pub fn readiness(self) -> Readiness {
-        let message = "a child is missing or could not be applied, and is not repaired until the parent's turn in the rollout";
+        let message =
+            "a child is missing or could not be applied, and is not repaired until the parent's turn in the rollout";
         Readiness::in_progress(AWAITING_REPAIR, message)
     }
 }

@@ -107,7 +107,8 @@ impl RolloutState {
         let mut conditions = items(&parent["status"]["conditions"]).to_vec();
         let index = conditions.iter().position(|one| one["type"] == condition_type).unwrap_or(conditions.len());
         // An admission to another revision starts the time anew.
-        let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
+        let is_same_target =
+            RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
         let continues = is_same_target || !self.phase.is_changing();
         let earlier = conditions.get(index).filter(|earlier| continues && earlier["status"] == self.phase.status());
         let time = earlier.and_then(|earlier| earlier["lastTransitionTime"].as_str());

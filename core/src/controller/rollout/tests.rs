@@ -67,7 +67,9 @@ fn failure_counts_as_a_setback_only_from_before_the_wait() {
         let parent = json!({"status": {"conditions": [{"type": "Ready", "status": "False", "reason": reason}]}});
         Setback::of(&parent, Some(&state(phase, "v1", 1))).is_some()
     };
-    assert!(has_setback("ReconcileFailed", Phase::Complete) && has_setback(Setback.readiness().reason(), Phase::Waiting));
+    assert!(
+        has_setback("ReconcileFailed", Phase::Complete) && has_setback(Setback.readiness().reason(), Phase::Waiting)
+    );
     assert!(!has_setback("ReconcileFailed", Phase::Waiting) && !has_setback("Updating", Phase::Complete));
 }
 

@@ -51,7 +51,9 @@ pub(super) async fn finish_rollout(session: &Session) -> Result<(), Error> {
     let Some(Gate::Open(Some(state))) = gate else { return Ok(()) };
     // A revision that changes nothing about a parent cannot have broken it.
     let is_untouched = session.scope.progress.lock().is_untouched;
-    if !state.phase.is_changing() || !(is_untouched || readiness(Some(&session.scope), &session.parent.reference.uid)?.is_ready()) {
+    if !state.phase.is_changing()
+        || !(is_untouched || readiness(Some(&session.scope), &session.parent.reference.uid)?.is_ready())
+    {
         return Ok(());
     }
     let rolling = Rolling::new(session)?;
@@ -120,7 +122,9 @@ impl<'a> Rolling<'a> {
         }
         for _ in 0..=MAX_CONFLICTS {
             // The edit or deletion runs the reconciler again.
-            let Some(live) = self.read().await? else { return Ok(Gate::Closed { has_pending_edit: false, setback: decision.setback }) };
+            let Some(live) = self.read().await? else {
+                return Ok(Gate::Closed { has_pending_edit: false, setback: decision.setback });
+            };
             let is_cached = live["metadata"]["resourceVersion"] == cached["metadata"]["resourceVersion"];
             if is_cached && self.staging.rules.state(&live) != self.staging.rules.state(cached) {
                 return Err(self.not_kept("the parent's type and its informer's transform"));

@@ -153,7 +153,11 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
                 && child.key().name().contains(parent.name())
                 && is_prunable_child_of(child.metadata(), Some(manager))
         };
-        Ok(orphans.iter().filter(is_similar).map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
+        Ok(orphans
+            .iter()
+            .filter(is_similar)
+            .map(|child| (child.key().to_key(), Box::new(child.clone()) as _))
+            .collect())
     }
 
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {

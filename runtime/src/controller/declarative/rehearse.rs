@@ -5,7 +5,7 @@ use super::apply::{Apply, Next};
 use super::session::decode;
 use crate::api::adapter::Verbs;
 use crate::api::plan_log::PlanEntry;
-use crate::api::{FieldValidation, PatchType};
+use crate::api::{FieldValidation, PatchType, PropagationPolicy};
 use crate::error::{ApiError, Error};
 use informer_core::__private::{Dependents, Effect, ObjectName, Rehearsal, Stored};
 use informer_core::DynamicObject;
@@ -108,7 +108,10 @@ impl Apply<'_> {
     ) -> Result<Next, Error> {
         let verbs = self.dry_run_verbs();
         let key = &self.desired.key;
-        self.session.send(verbs.delete::<DynamicObject>(key.borrowed(), &Default::default())?).await?;
+        // Without a policy, the server warns that it would orphan the Pods of a Job.
+        self.session
+            .send(verbs.delete::<DynamicObject>(key.borrowed(), &PropagationPolicy::Background.into())?)
+            .await?;
         // Under its own name, the server would not return the new object.
         let create = verbs.create::<DynamicObject>(key.namespace(), &self.desired.renamed())?;
         let mut after: Value = decode(&self.session.send(create).await?)?;

@@ -13,12 +13,18 @@ fn start(widgets: Informer<DynamicObject>, maps: &Informer<DynamicObject>, revis
         reconcile!({
             let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
             // Pruning is reached although the gate may be closed.
+            let mut result = Ok(());
             if wait!(cx.may_roll_out(&widget))? {
                 let suffix = widget.parse::<Value>()?["spec"]["suffix"].as_str().unwrap_or_default().to_string();
-                wait!(cx.apply_child(&widget, &ConfigMap::new(key.name(), &format!("{revision}{suffix}"))))?;
+                let name = if suffix == "invalid" { "" } else { key.name() };
+                result =
+                    wait!(cx.apply_child(&widget, &ConfigMap::new(name, &format!("{revision}{suffix}")))).map(drop);
             }
-            let result = wait!(cx.prune_children(&widget));
+            if result.is_ok() {
+                result = wait!(cx.prune_children(&widget));
+            }
             wait!(cx.set_status(&widget, json!({}), [cx.ready_condition(&result)]))?;
+            result?;
             Ok(Outcome::done())
         })
     });
@@ -167,6 +173,51 @@ fn parent_that_was_already_broken_blocks_only_until_the_timeout() {
                 cluster.await_fleet(&["v2+bad Repairing!", "v2 Complete"]);
             },
         );
+    });
+}
+
+#[test]
+fn parent_that_fails_or_has_lost_a_child_is_not_ready_while_it_waits_and_does_not_block() {
+    with_fleet(3, |cluster| {
+        cluster.patch_widget("w0", json!({"spec": {"suffix": "invalid"}}));
+        cluster.with_release(
+            "v1",
+            |rollout| rollout,
+            || cluster.await_fleet(&["v1 Complete!", "v1 Complete", "v1 Complete"]),
+        );
+        cluster.with_release(
+            "v2",
+            |rollout| rollout.max_parents(0),
+            || {
+                cluster.await_fleet(&["v1 Waiting!", "v1 Waiting", "v1 Waiting"]);
+                cluster.delete::<ConfigMap>("w1");
+                cluster.await_fleet(&["v1 Waiting!", "- Waiting!", "v1 Waiting"]);
+            },
+        );
+        cluster.with_release(
+            "v2",
+            |rollout| rollout.repair_timeout(Duration::from_secs(1)),
+            || cluster.await_fleet(&["v1 Repairing!", "v2 Complete", "v2 Complete"]),
+        );
+    });
+}
+
+#[test]
+fn restored_parent_is_not_taken_for_a_new_one() {
+    with_fleet(2, |cluster| {
+        // A restore keeps annotations, but neither uids, owners nor statuses.
+        for map in cluster.stored(ConfigMap::resource()) {
+            let name = map["metadata"]["name"].as_str().unwrap();
+            cluster.delete::<ConfigMap>(name);
+            cluster.delete::<Widget>(name);
+            cluster.put::<Widget>(name, json!({"spec": {}}));
+            let metadata = json!({"annotations": map["metadata"]["annotations"]});
+            cluster.put::<ConfigMap>(name, json!({"metadata": metadata, "data": map["data"]}));
+        }
+        cluster.put::<Widget>("x", json!({"spec": {}}));
+        let waiting = ["v1 Waiting", "v1 Waiting", "v2 Complete"];
+        cluster.with_release("v2", |rollout| rollout.max_parents(0), || cluster.await_fleet(&waiting));
+        cluster.with_release("v2", |rollout| rollout, || cluster.await_fleet(&["v2 Complete"; 3]));
     });
 }
 

@@ -202,7 +202,9 @@ fn alert_rules_use_only_exported_metrics_and_labels() {
     let served = serve(server());
     let options = options().leader_election(LeaderElection::new("operator"));
     let mut manager = Manager::new(client(&served.url()), options).unwrap();
-    let start = |maps, _| _ = Controller::new(maps).start(|_, _| Ok(Outcome::done()));
+    let start = |maps, _| {
+        _ = Controller::new(maps).field_manager("test").rollout(Rollout::new("v1")).start(|_, _| Ok(Outcome::done()))
+    };
     manager.sharded(Sharding::new("maps", 1), impatient, start).unwrap();
     let handle = manager.handle();
     let run = thread::spawn(|| manager.run());

@@ -217,7 +217,7 @@ fn each_kind_of_violation_is_reported() {
     use serde_json::json;
 
     let child = || json!({"metadata": {"ownerReferences": [{"name": "a", "uid": "1"}], "annotations": {"informer-child": "1"}}});
-    let app = |seen: u64| json!({"metadata": {"uid": "1"}, "status": {"conditions": [{"observedGeneration": seen}]}});
+    let app = |seen: u64| json!({"metadata": {"uid": "1"}, "status": {"conditions": [{"type": "Deployed", "observedGeneration": seen}]}});
     let deployment = |image: &str, secret: &str| {
         let metadata = json!({"annotations": {"example.com/secret-version": secret}});
         let template = json!({"metadata": metadata, "spec": {"containers": [{"image": image}]}});

@@ -296,7 +296,7 @@ fn nulls_are_kept_on_request_except_in_metadata() {
 #[test]
 fn notes_have_a_stable_format_and_are_not_copied_to_children() {
     let key = crate::object::Key::new("ns", "c");
-    let name = "informer-note-0a43cf926f61cc30";
+    let name = "informer-note-d3d9a23175f3f29e";
     for (note, text) in [
         (Note::Succeeded { template: 0xab, keep: true }, "1 succeeded 00000000000000ab keep Thing/c my operator"),
         (

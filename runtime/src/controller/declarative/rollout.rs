@@ -29,6 +29,7 @@ trait Parents: Send + Sync {
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     /// Those that are not being deleted.
     fn in_phase(&self, phase: Phase) -> Vec<KeyAndObject>;
+    #[cfg(feature = "metrics")]
     fn count(&self, phase: Phase) -> usize;
     /// What the cache would keep of this object.
     fn as_cached(&self, object: &Value) -> Option<Value>;
@@ -53,6 +54,7 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
             .collect()
     }
 
+    #[cfg(feature = "metrics")]
     fn count(&self, phase: Phase) -> usize {
         self.by_phase.count(phase.name())
     }

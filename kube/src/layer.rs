@@ -115,7 +115,7 @@ async fn send<B: Body<Data = Bytes, Error: Into<BoxError>>>(
         request.finish(Some(&head), &[]);
         return Ok(Response::from_parts(head, Either::Left(body)));
     }
-    // This is one object, which kube would read to its end anyway.
+    // This is the result of a write, which kube would read to its end anyway.
     let body = body.collect().await.map(|body| body.to_bytes()).map_err(Into::into);
     request.finish(Some(&head), body.as_deref().unwrap_or_default());
     Ok(Response::from_parts(head, Either::Right(Full::new(body?))))

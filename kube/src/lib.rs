@@ -19,7 +19,7 @@
 //! }
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let options = ManagerOptions::new().leader_election(LeaderElection::new("my-operator"));
+//! let options = ManagerOptions::new().leader_election(LeaderElection::new("my-operator")).standby_on_lease_loss();
 //! let manager = Manager::new(Client::connect_default()?, options)?;
 //! let client = informer_kube::kube5::client(manager.factory().client(), kube::Config::infer().await?)?;
 //! Controller::new(manager.factory().informer::<ConfigMap>()).start_kube(reconcile, error_policy, Arc::new(client));

@@ -53,7 +53,8 @@ impl Client {
 
     fn send(&self, attempt: Attempt) -> Result<Response, Fault> {
         let outgoing = attempt.outgoing(self.config())?;
-        let limits = Limits { connect: attempt.deadline, answer: Some(attempt.deadline) };
+        let limits =
+            Limits { connect: attempt.deadline, answer: Some(attempt.deadline), cancellation: attempt.cancellation.0 };
         let mut answer = self.transport.exchange(&outgoing, &limits, &Nobody)?;
         let mut response = Response::new(answer.head.clone());
         while let Some(chunk) = answer.wire.part()? {
@@ -77,7 +78,7 @@ impl Client {
     }
 }
 
-/// Calls have a deadline of their own; nobody cancels them.
+/// Calls end by their limits, so no other thread needs their socket.
 struct Nobody;
 
 impl Watcher for Nobody {

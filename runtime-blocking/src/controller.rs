@@ -9,8 +9,7 @@ use informer_runtime::controller::{Context, ControllerBuilder, ControllerCore, W
 use informer_runtime::guard::{self, Quiet};
 use informer_runtime::handler::HandlerLoop;
 use informer_runtime::informer::InformerHandle;
-use informer_runtime::sync::Arc;
-use informer_runtime::sync::Lives;
+use informer_runtime::sync::{Arc, Lives, Weak};
 use std::fmt;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
@@ -108,12 +107,16 @@ impl<T: Object> Controller<T> {
         }
         let lives = Arc::new(Lives::default());
         core.set_adapter(&factory, &lives);
-        let reconcile = Arc::new(Quiet::new(reconcile));
-        for number in 1..=core.workers() {
-            let (core, handle, reconcile) = (Arc::clone(&core), handle.clone(), Arc::clone(&reconcile));
-            factory.spawn(&format!("informer-worker-{number}"), Some(lives.enter()), move || {
-                work(&core, &handle, &**reconcile);
-            });
+        let pool = Arc::new(Pool {
+            core: Arc::clone(&core),
+            lives: Arc::clone(&lives),
+            factory: Arc::downgrade(&factory),
+            primary: handle,
+            reconcile: Quiet::new(reconcile),
+        });
+        for number in 1..=core.permanent_workers() {
+            let pool = Arc::clone(&pool);
+            factory.spawn(&format!("informer-worker-{number}"), Some(lives.enter()), move || pool.work());
         }
         let watched = Arc::clone(&core);
         factory.spawn("informer-watchdog", Some(lives.enter()), move || watch(&watched));
@@ -162,16 +165,42 @@ impl<T> fmt::Debug for Controller<T> {
     }
 }
 
-/// One worker's life.
-fn work<T: Object, F>(core: &ControllerCore, handle: &InformerHandle<T>, reconcile: &F)
+/// What the workers of a controller share.
+struct Pool<T, F> {
+    core: Arc<ControllerCore>,
+    lives: Arc<Lives>,
+    factory: Weak<Inner>,
+    primary: InformerHandle<T>,
+    reconcile: Quiet<F>,
+}
+
+impl<T: Object, F> Pool<T, F>
 where
-    F: Fn(Key, Context<T>) -> Result<Outcome, ReconcileError>,
+    F: Fn(Key, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
 {
-    loop {
-        match core.next() {
-            Work::Stop => return,
-            Work::Wait(seen, until) => core.signal().wait_for_work(seen, until),
-            Work::Run(run) => core.reconcile(handle, run, reconcile),
+    fn work(self: Arc<Self>) {
+        let core = &self.core;
+        loop {
+            match core.next() {
+                Work::Stop => return,
+                Work::Wait(..) if core.retires_worker() => return,
+                Work::Wait(seen, until) => core.signal().wait_for_work(seen, until),
+                Work::Run(run) => {
+                    if core.needs_worker() {
+                        self.add_worker();
+                    }
+                    core.reconcile(&self.primary, run, &*self.reconcile);
+                }
+            }
+        }
+    }
+
+    /// If the system has no thread, the other workers take its keys.
+    fn add_worker(self: &Arc<Self>) {
+        let Some(factory) = self.factory.upgrade() else { return };
+        let pool = Arc::clone(self);
+        if factory.try_spawn("informer-worker", Some(self.lives.enter()), move || pool.work()).is_err() {
+            self.core.worker_not_started();
         }
     }
 }

@@ -87,7 +87,8 @@ impl Reader {
             return Ok(());
         }
         let outgoing = Outgoing::request(transport.config(), request)?;
-        let limits = Limits { connect: deadline(Instant::now(), request.connect_within), answer: None };
+        let limits =
+            Limits { connect: deadline(Instant::now(), request.connect_within), answer: None, cancellation: None };
         let mut answer = transport.exchange(&outgoing, &limits, self)?;
         self.push(Event::Head(std::mem::take(&mut answer.head)));
         loop {

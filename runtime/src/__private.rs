@@ -1,5 +1,6 @@
 //! Plumbing between this project's crates. It is not public API, and can change in any release.
 
+pub use crate::api::execution::{CANCEL_POLL, Cancellation};
 pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
 pub use crate::api::plan_log::{PlanEntry, PlanSwitch};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
@@ -14,7 +15,7 @@ pub use crate::factory::supervisor::is_sharded;
 pub use crate::informer::condition::ConditionWait;
 pub use crate::leader::host::{Host, Job, run_blocking};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
-pub use crate::manager::task::{Task, TaskBody};
+pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 
 use crate::api::adapter::ClientSettings;

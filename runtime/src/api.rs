@@ -14,7 +14,7 @@ mod dry_run;
 mod event;
 mod event_limit;
 mod event_queue;
-mod execution;
+pub(crate) mod execution;
 pub(crate) mod external;
 mod finalizer;
 mod list;
@@ -50,6 +50,7 @@ pub use options::{FieldValidation, PatchType};
 pub use report::{RequestHook, RequestReport, Written};
 pub use request::ApiRequest;
 pub use scale::Scale;
+pub(crate) use scope::current as current_scope;
 #[doc(hidden)]
 pub use scope::{RequestScope, with_scope};
 pub use settings::DEFAULT_TIMEOUT;

@@ -23,12 +23,14 @@ mod scope;
 mod source;
 mod startup;
 mod status;
+mod term;
 mod testing;
 mod watchdog;
+mod workers;
 
 pub use crate::observe::Awaited;
 pub use added::SourceHandle;
-pub(crate) use barrier::Barrier;
+pub(crate) use barrier::{Barrier, start_without_failing_informers};
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;

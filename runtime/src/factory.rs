@@ -58,6 +58,9 @@ pub struct FactoryCore {
     pub(crate) supervisor: OnceLock<Weak<dyn supervisor::Supervisor>>,
     /// False while a manager holds the controllers until the caches have caught up.
     pub(crate) fresh: Arc<AtomicBool>,
+    pub(crate) needs_fresh_caches: bool,
+    /// Its manager continues as a standby after losing a Lease.
+    pub(crate) rejoins: bool,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
     /// Set if its manager makes a plan.
@@ -90,10 +93,13 @@ impl FactoryCore {
                 wall_clock: options.wall_clock.unwrap_or_else(|| Arc::new(system_wall_clock)),
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),
                 decode_pool: Arc::new(make(helpers, Arc::clone(&lives))),
+                discovery: Default::default(),
             }),
             gate: options.gate,
             registry: Arc::new(InformerRegistry::new(options.parent, options.needs_fresh_caches)),
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
+            needs_fresh_caches: options.needs_fresh_caches,
+            rejoins: options.rejoins,
             client: options.client,
             records_runs: options.records_runs,
             plan: Arc::default(),

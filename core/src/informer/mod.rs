@@ -78,7 +78,7 @@ mod config;
 mod handlers;
 mod io;
 pub mod manual;
-mod namespaces;
+pub(crate) mod namespaces;
 pub mod registry;
 
 pub use config::{IN_FLIGHT_BYTES, InformerConfig, MIN_RESYNC};

@@ -56,6 +56,9 @@ pub enum Input<'a> {
     Release,
     /// End the election and let the Lease expire.
     Abandon,
+    /// Become a standby again after [`End::Expired`] or [`End::Displaced`], and otherwise do nothing. All work of the lost term
+    /// must have ended. If the Lease still names this candidate, it is renewed without waiting for it to expire.
+    Rejoin,
 }
 
 /// What the driver does next.
@@ -71,7 +74,7 @@ pub enum Output {
     },
     /// Wait for an input, or pass [`Input::Tick`] at the deadline.
     Wait(Option<Deadline>),
-    /// The election is over. To take part again, create a new one.
+    /// The election is over. To take part again, create a new one, or pass [`Input::Rejoin`] after a loss.
     Ended(End),
 }
 

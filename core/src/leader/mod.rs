@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Standby ──write succeeded──► Leading ──renew deadline, or another holder──► Ended
-//!    └────────Release──► Releasing ◄──Release──┘      Releasing ──► Ended
+//!    └────────Release──► Releasing ◄──Release──┘      Releasing ──► Ended ──Rejoin, after a loss──► Standby
 //! ```
 //!
 //! A leader may act for the renew deadline, counted from before it *sent* its last successful write. A standby takes over
@@ -43,7 +43,7 @@ use core::mem;
 /// The duration that client-go writes into a released Lease; the server rejects zero.
 const RELEASED_DURATION: Duration = Duration::from_secs(1);
 
-/// One candidate for one Lease. It leads at most once.
+/// One candidate for one Lease. It leads at most once, unless it [rejoins](Input::Rejoin).
 #[derive(Debug)]
 #[doc(alias = "LeaderElector")]
 pub struct Election {
@@ -136,14 +136,30 @@ impl Election {
         match self.role {
             Role::Leading { until } if now >= until => self.role = Role::Ended(End::Expired),
             Role::Releasing { until } if now >= until => self.role = Role::Ended(End::Abandoned),
-            Role::Ended(_) => {}
-            Role::Standby | Role::Leading { .. } | Role::Releasing { .. } => match input {
-                Input::Tick => {}
-                Input::Response(response) => self.on_response(now, response),
-                Input::Watched(holder) => self.on_watched(now, holder),
-                Input::Release => self.release(now),
-                Input::Abandon => self.role = Role::Ended(End::Abandoned),
-            },
+            Role::Standby | Role::Leading { .. } | Role::Releasing { .. } | Role::Ended(_) => {}
+        }
+        if let Role::Ended(end) = self.role {
+            return self.handle_after_end(now, end, &input);
+        }
+        match input {
+            Input::Tick | Input::Rejoin => {}
+            Input::Response(response) => self.on_response(now, response),
+            Input::Watched(holder) => self.on_watched(now, holder),
+            Input::Release => self.release(now),
+            Input::Abandon => self.role = Role::Ended(End::Abandoned),
+        }
+    }
+
+    fn handle_after_end(&mut self, now: Time, end: End, input: &Input<'_>) {
+        match input {
+            Input::Response(_) => self.step = Step::Due(Action::Read, now),
+            Input::Rejoin if matches!(end, End::Expired | End::Displaced) => {
+                self.role = Role::Standby;
+                if matches!(self.step, Step::Due(..)) {
+                    self.step = Step::Due(Action::Read, now);
+                }
+            }
+            Input::Rejoin | Input::Tick | Input::Watched(_) | Input::Release | Input::Abandon => {}
         }
     }
 
@@ -233,7 +249,10 @@ impl Election {
             Role::Leading { .. } if self.holds_lease() || self.lease.is_none() => {
                 self.step = Step::Due(Action::Claim, now)
             }
-            Role::Leading { .. } => self.role = Role::Ended(End::Displaced),
+            Role::Leading { .. } => {
+                self.role = Role::Ended(End::Displaced);
+                self.step = Step::Due(Action::Read, now);
+            }
             Role::Releasing { .. } if self.holds_lease() => self.step = Step::Due(Action::Free, now),
             Role::Releasing { .. } => self.role = Role::Ended(End::Released),
             Role::Ended(_) => {}

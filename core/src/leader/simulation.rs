@@ -103,6 +103,9 @@ impl World {
             }
             Output::Wait(Some(deadline)) => assert!(deadline.at > now),
             Output::Wait(None) => assert!(candidate.in_flight.is_some()),
+            Output::Ended(End::Expired | End::Displaced) if self.rng.below(4) > 0 => {
+                candidate.election.handle(now, Input::Rejoin)
+            }
             Output::Ended(_) => *candidate = self.candidate(),
         }
         if self.fault(500) {

@@ -211,3 +211,24 @@ fn timing_is_validated_and_the_lease_duration_is_rounded_up() {
         assert!(timing(millis).unwrap_err().to_string().contains(rule), "{millis:?}");
     }
 }
+
+#[test]
+fn rejoin_renews_an_own_lease_at_once_and_waits_for_that_of_another() {
+    for (holder, claimed_at) in [("me", 60_000), ("other", 75_000)] {
+        let mut election = leader();
+        next_request(&mut election);
+        election.handle(Time::from_millis(10_000), Input::Response(Response::Failed));
+        assert_eq!(election.ended(), Some(End::Expired));
+        election.handle(Time::from_millis(60_000), Input::Rejoin);
+        assert!(!election.is_leader(Time::from_millis(60_000)));
+        assert_eq!(first_write(&mut election, &lease("3", holder)), (claimed_at, claim("3")));
+    }
+}
+
+#[test]
+fn rejoin_does_not_undo_a_release() {
+    let mut election = leader();
+    election.handle(Time::ZERO, Input::Abandon);
+    election.handle(Time::ZERO, Input::Rejoin);
+    assert_eq!(election.ended(), Some(End::Abandoned));
+}

@@ -27,12 +27,28 @@ pub(super) struct Proof {
     /// The current request is last.
     steps: Vec<Step>,
     has_objects: bool,
+    /// The discovery document that an installation would change, as far as the responses so far show.
+    sentinel: Sentinel,
+}
+
+/// The discovery document that changes when the resource is installed.
+#[derive(Clone)]
+pub(super) enum Sentinel {
+    /// `/apis`, which listed these versions of the group.
+    Groups(Vec<String>),
+    /// The resource's own version of its group, which exists and has other resources.
+    Version,
 }
 
 enum Step {
     Groups,
-    Version { name: String, is_listed: bool },
+    Version {
+        name: String,
+        is_listed: bool,
+    },
     Definition,
+    /// The only step of a poll, which proves nothing.
+    Poll,
 }
 
 pub(super) enum Finding {
@@ -80,15 +96,32 @@ struct Entry {
 
 impl Proof {
     pub(super) fn new(has_objects: bool) -> Self {
-        Proof { steps: alloc::vec![Step::Groups], has_objects }
+        Proof { steps: alloc::vec![Step::Groups], has_objects, sentinel: Sentinel::Groups(Vec::new()) }
+    }
+
+    /// Requests only the document of `sentinel`.
+    pub(super) fn poll(sentinel: Sentinel) -> Self {
+        Proof { steps: alloc::vec![Step::Poll], has_objects: false, sentinel }
+    }
+
+    pub(super) fn is_poll(&self) -> bool {
+        matches!(self.steps.last(), Some(Step::Poll))
+    }
+
+    pub(super) fn reads_definition(&self) -> bool {
+        matches!(self.steps.last(), Some(Step::Definition))
+    }
+
+    pub(super) fn into_sentinel(self) -> Sentinel {
+        self.sentinel
     }
 
     /// The path to request next.
     pub(super) fn path(&self, resource: &Resource) -> String {
         match self.steps.last().expect("a finished proof is dropped") {
             Step::Groups => "/apis".into(),
-            Step::Version { name, .. } if resource.group.is_empty() => format!("/api/{name}"),
-            Step::Version { name, .. } => format!("/apis/{}/{name}", resource.group),
+            Step::Version { name, .. } => version_path(resource, name),
+            Step::Poll => self.sentinel.path(resource),
             Step::Definition => format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{resource}"),
         }
     }
@@ -98,32 +131,29 @@ impl Proof {
         let path = self.path(resource);
         let unreadable =
             |what: &str| Finding::Failed(Fault::new(reason::UNDECODABLE, format_args!("GET {path}: {what}")));
-        let parse = |body, kind| serde_json::from_slice::<Document>(body).ok().filter(|document| document.kind == kind);
         match (self.steps.pop().expect("a finished proof is dropped"), response) {
             (Step::Groups, Ok(body)) => {
-                let Some(document) = parse(body, "APIGroupList") else { return unreadable("not an APIGroupList") };
-                let groups = document.groups.into_iter().flatten().filter(|group| group.name == resource.group);
-                let listed: Vec<_> = groups.flat_map(|group| group.versions).flatten().map(|one| one.version).collect();
+                let Some(listed) = listed_versions(body, resource) else { return unreadable("not an APIGroupList") };
                 if listed.len() > MAX_VERSIONS || !listed.iter().all(|name| is_subdomain(name)) {
                     return unreadable("the group has too many versions, or an invalid one");
                 }
+                self.sentinel = Sentinel::Groups(listed.clone());
                 let is_listed = listed.iter().any(|name| *name == resource.version);
                 let others = listed.into_iter().filter(|name| *name != resource.version);
                 self.steps.extend(self.has_objects.then_some(Step::Definition));
                 self.steps.extend(others.map(|name| Step::Version { name, is_listed: true }));
                 self.steps.push(Step::Version { name: resource.version.as_ref().into(), is_listed });
             }
-            (Step::Version { .. }, Ok(body)) => {
-                let Some(document) = parse(body, "APIResourceList") else {
-                    return unreadable("not an APIResourceList");
-                };
-                let has_kind = |entry: &Entry| !entry.kind.is_empty() && entry.kind == resource.kind;
-                let is_ours =
-                    |entry: &Entry| entry.name == resource.plural || (has_kind(entry) && !entry.name.contains('/'));
-                if let Some(entry) = document.resources.into_iter().flatten().find(is_ours) {
+            (Step::Version { name, .. }, Ok(body)) => {
+                let Some(entries) = listed_resources(body) else { return unreadable("not an APIResourceList") };
+                if let Some(entry) = entries.iter().find(|entry| entry.is(resource)) {
                     return Finding::Known(format!("discovery lists it as {path}/{}", excerpt(entry.name.as_bytes())));
                 }
+                if name == resource.version {
+                    self.sentinel = Sentinel::Version;
+                }
             }
+            (Step::Poll, _) => unreachable!("the response to a poll is not recorded"),
             (Step::Version { is_listed: false, .. }, Err(Status { code: 404, .. })) => {}
             (Step::Version { is_listed: true, .. }, Err(Status { code: 404, .. })) => {
                 return Finding::Known(format!("discovery lists {path}, which is not found"));
@@ -142,4 +172,50 @@ impl Proof {
         }
         if self.steps.is_empty() { Finding::NotInstalled(Objects::None) } else { Finding::Continue }
     }
+}
+
+impl Sentinel {
+    pub(super) fn path(&self, resource: &Resource) -> String {
+        match self {
+            Sentinel::Groups(_) => "/apis".into(),
+            Sentinel::Version => version_path(resource, &resource.version),
+        }
+    }
+
+    /// True if `document` shows that the resource is still not installed.
+    pub(super) fn is_unchanged(&self, document: &[u8], resource: &Resource) -> bool {
+        match self {
+            Sentinel::Groups(versions) => listed_versions(document, resource).as_ref() == Some(versions),
+            Sentinel::Version => {
+                listed_resources(document).is_some_and(|entries| !entries.iter().any(|entry| entry.is(resource)))
+            }
+        }
+    }
+}
+
+impl Entry {
+    fn is(&self, resource: &Resource) -> bool {
+        let has_kind = !self.kind.is_empty() && self.kind == resource.kind;
+        self.name == resource.plural || (has_kind && !self.name.contains('/'))
+    }
+}
+
+fn version_path(resource: &Resource, version: &str) -> String {
+    if resource.group.is_empty() { format!("/api/{version}") } else { format!("/apis/{}/{version}", resource.group) }
+}
+
+fn parse(body: &[u8], kind: &str) -> Option<Document> {
+    serde_json::from_slice::<Document>(body).ok().filter(|document| document.kind == kind)
+}
+
+/// The versions of the resource's group; `None` if `body` is not an `APIGroupList`.
+fn listed_versions(body: &[u8], resource: &Resource) -> Option<Vec<String>> {
+    let groups = parse(body, "APIGroupList")?.groups.into_iter().flatten();
+    let versions = groups.filter(|group| group.name == resource.group).flat_map(|group| group.versions).flatten();
+    Some(versions.map(|one| one.version).collect())
+}
+
+/// `None` if `body` is not an `APIResourceList`.
+fn listed_resources(body: &[u8]) -> Option<Vec<Entry>> {
+    Some(parse(body, "APIResourceList")?.resources.unwrap_or_default())
 }

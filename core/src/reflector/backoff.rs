@@ -118,6 +118,8 @@ pub(super) enum Next {
     List,
     /// Watch from the last version.
     Watch,
+    /// Look in discovery for a resource that is not installed.
+    Discovery,
 }
 
 /// Waiting before the next request.
@@ -142,6 +144,7 @@ impl Reflector {
         match next {
             Next::List => self.begin_list(now),
             Next::Watch => self.begin_watch(now),
+            Next::Discovery => self.look_for_install(now),
         }
     }
 }

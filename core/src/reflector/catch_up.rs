@@ -1,14 +1,19 @@
 //! Confirms that the cache contains every write that was made before a request to catch up.
 //!
 //! ```text
-//! Idle ── small cache ───────────────────────────────────► Listing ── committed ──► Idle
-//!   └── large cache ──► Probing ──► Watching ── no progress ──┘
-//!                                      └── at the probed version ──► Committing ──► Idle
+//! Idle ── small cache, within the budget ────────────────► Listing ── committed ──► Idle
+//!   └── otherwise ────► Probing ──► Watching ── no progress ──┘
+//!                        ▲   │         └── at the probed version ──► Committing ──► Idle
+//!                      ProbeFailed
 //! ```
 //!
 //! Requests are numbered, and a number is called a round. Only a consistent read that was sent after a request can
 //! confirm it, so a read carries the highest round at the time of sending. Later requests share the next read.
+//!
+//! A list is the most expensive request, so repeated rounds have a budget. Beyond it, they are paced and use the probe. A
+//! server that is overloaded or unreachable gets the same request again, never a list in its place.
 
+use super::failure::{Fault, reason};
 use super::tuning::why;
 use super::{Ask, Effect, ListStrategy, Reflector, State};
 use crate::object::Version;
@@ -22,6 +27,15 @@ const SHORT_WATCH_SECONDS: u64 = 3;
 /// When to cancel a short watch that the server has not ended.
 const SHORT_WATCH_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How many rounds in a row may start at once and list: enough for a start, a takeover and one unrecognised write.
+const BUDGET: u32 = 3;
+
+/// How long it takes to regain one round of the budget.
+const BUDGET_REFILL: Duration = Duration::from_secs(20);
+
+/// How often a round repeats a probe or short watch whose failure may be permanent, before it lists.
+const MAX_RETRIES: u32 = 2;
+
 #[derive(Default)]
 pub(super) struct CatchUp {
     requested: u64,
@@ -31,6 +45,13 @@ pub(super) struct CatchUp {
     step: Step,
     /// The estimated size of a list.
     pub(super) bytes: u64,
+    /// How many other reflectors catch up at the same time and share the size limit of a list.
+    siblings: u64,
+    /// When the whole budget is available again.
+    refilled_at: Time,
+    /// The earliest start of the next round.
+    not_before: Time,
+    retries: u32,
 }
 
 #[derive(Default)]
@@ -41,6 +62,7 @@ enum Step {
         attempt: u64,
     },
     Probing,
+    ProbeFailed,
     /// `from` is where the last short watch started.
     Watching {
         target: Version,
@@ -53,6 +75,43 @@ enum Step {
 impl CatchUp {
     pub(super) fn is_pending(&self) -> bool {
         self.confirmed < self.requested
+    }
+
+    fn may_start(&self, now: Time) -> bool {
+        matches!(self.step, Step::Idle) && self.is_pending() && now >= self.not_before
+    }
+
+    fn has_budget(&self, now: Time) -> bool {
+        self.refilled_at.since(now) <= BUDGET_REFILL * (BUDGET - 1)
+    }
+
+    /// Starts a round. Returns true if it is within the budget.
+    fn start_round(&mut self, now: Time, pace: Duration) -> bool {
+        let has_budget = self.has_budget(now);
+        if has_budget {
+            self.refilled_at = self.refilled_at.max(now) + BUDGET_REFILL;
+        }
+        self.not_before = if self.has_budget(now) { now } else { now + pace };
+        self.in_progress = self.requested;
+        self.retries = 0;
+        has_budget
+    }
+
+    /// A request has failed, and no list is needed to recover. Decides whether the round sends it again.
+    pub(super) fn request_failed(&mut self, fault: &Fault) {
+        let is_outage = matches!(fault.code, 429 | 502..=504)
+            || [reason::REFUSED, reason::DEADLINE].contains(&fault.reason.as_str());
+        if !is_outage {
+            if self.retries >= MAX_RETRIES {
+                return;
+            }
+            self.retries += 1;
+        }
+        match &mut self.step {
+            Step::Probing => self.step = Step::ProbeFailed,
+            Step::Watching { from, .. } => *from = None,
+            Step::Idle | Step::Listing { .. } | Step::ProbeFailed | Step::Committing => {}
+        }
     }
 
     pub(super) fn count(&mut self, event: &RawItem<'_>) {
@@ -76,7 +135,7 @@ impl CatchUp {
 
     /// There is nothing to watch, so a round that has not sent a list starts again.
     pub(super) fn require_list(&mut self) {
-        if matches!(self.step, Step::Probing | Step::Watching { .. }) {
+        if matches!(self.step, Step::Probing | Step::ProbeFailed | Step::Watching { .. }) {
             self.step = Step::Idle;
         }
     }
@@ -91,6 +150,15 @@ impl CatchUp {
 impl Reflector {
     pub(crate) fn request_catch_up(&mut self, round: u64) {
         self.memory.catch_up.requested = self.memory.catch_up.requested.max(round);
+    }
+
+    /// Divides the size up to which a round lists among this reflector and `siblings` others.
+    pub(crate) fn share_relist_limit(&mut self, siblings: usize) {
+        self.memory.catch_up.siblings = siblings as u64;
+    }
+
+    pub(crate) fn is_catching_up(&self) -> bool {
+        self.memory.catch_up.is_pending()
     }
 
     pub(crate) fn caught_up(&self) -> u64 {
@@ -112,16 +180,16 @@ impl Reflector {
             return;
         }
         self.check_target();
-        let is_idle = matches!(self.memory.catch_up.step, Step::Idle);
+        let may_start = self.memory.catch_up.may_start(now);
         match &self.state {
             State::Opening(_) | State::Watching(_) => {
-                if is_idle || self.catch_up_deadline().is_some_and(|deadline| deadline.at <= now) {
+                if may_start || self.catch_up_deadline().is_some_and(|deadline| deadline.at <= now) {
                     self.abandon();
                     self.begin_watch(now);
                 }
             }
             // The caller has just reached the server, so the outage may be over. This skips one delay per round.
-            State::Backoff(state) if is_idle => {
+            State::Backoff(state) if may_start => {
                 let next = state.next;
                 self.backoff.reset(&self.config.tuning);
                 self.go_on(now, now, next);
@@ -137,20 +205,44 @@ impl Reflector {
     }
 
     pub(super) fn catch_up_deadline(&self) -> Option<Deadline> {
-        let Step::Watching { until, .. } = self.memory.catch_up.step else { return None };
-        self.exchange().filter(|exchange| !exchange.is_paused()).map(|_| Deadline { at: until, why: why::END_OF_WATCH })
+        let catch_up = &self.memory.catch_up;
+        let is_interruptible = matches!(self.state, State::Opening(_) | State::Watching(_) | State::Backoff(_));
+        let is_reading = self.exchange().is_some_and(|exchange| !exchange.is_paused());
+        match catch_up.step {
+            Step::Idle if catch_up.is_pending() && is_interruptible => {
+                Some(Deadline { at: catch_up.not_before, why: why::BACKOFF })
+            }
+            Step::Watching { until, .. } if is_reading => Some(Deadline { at: until, why: why::END_OF_WATCH }),
+            Step::Idle
+            | Step::Listing { .. }
+            | Step::Probing
+            | Step::ProbeFailed
+            | Step::Watching { .. }
+            | Step::Committing => None,
+        }
     }
 
     /// Sends the request that the round needs in place of an ordinary watch. Returns false if it needs none.
     pub(super) fn send_catch_up(&mut self, now: Time) -> bool {
         self.check_target();
         let catch_up = &mut self.memory.catch_up;
-        let is_pending = catch_up.is_pending();
+        let may_start = catch_up.may_start(now);
         match &mut catch_up.step {
-            Step::Idle if !is_pending => return false,
+            Step::Idle if !may_start => return false,
             Step::Listing { .. } | Step::Committing => return false,
-            Step::Idle if catch_up.bytes > self.config.tuning.catch_up_relist_bytes => {
-                (catch_up.in_progress, catch_up.step) = (catch_up.requested, Step::Probing);
+            Step::Idle => {
+                let tuning = &self.config.tuning;
+                let is_small = catch_up.bytes <= tuning.catch_up_relist_bytes / (catch_up.siblings + 1);
+                if catch_up.start_round(now, tuning.pace) && is_small {
+                    self.list_to_catch_up(now);
+                } else {
+                    catch_up.step = Step::Probing;
+                    self.begin_probe(now);
+                }
+            }
+            Step::ProbeFailed => {
+                catch_up.in_progress = catch_up.requested;
+                catch_up.step = Step::Probing;
                 self.begin_probe(now);
             }
             Step::Watching { from, until, .. }
@@ -159,13 +251,17 @@ impl Reflector {
                 (*from, *until) = (Some(self.memory.version.clone()), now + SHORT_WATCH_TIMEOUT);
                 self.send_watch(now, SHORT_WATCH_SECONDS);
             }
-            Step::Idle | Step::Probing | Step::Watching { .. } => match self.config.strategy {
-                ListStrategy::Streaming => self.begin_stream(now),
-                // Whatever delays the watch would delay a streaming list too.
-                ListStrategy::Auto | ListStrategy::Paged => self.begin_pages(now),
-            },
+            Step::Probing | Step::Watching { .. } => self.list_to_catch_up(now),
         }
         true
+    }
+
+    fn list_to_catch_up(&mut self, now: Time) {
+        match self.config.strategy {
+            ListStrategy::Streaming => self.begin_stream(now),
+            // Whatever delays the watch would delay a streaming list too.
+            ListStrategy::Auto | ListStrategy::Paged => self.begin_pages(now),
+        }
     }
 
     fn check_target(&mut self) {

@@ -1,29 +1,25 @@
 //! The state `Checking`: an optional resource has responded with 404, and a [`Proof`] finds out why.
 //!
 //! ```text
-//! 404 ──► Checking ── not installed ──► wait 3 s ──► Listing ── 404 ──► wait again; once a minute, Checking
+//! 404 ──► Checking ── not installed ──► see `awaiting_install`
 //!            │ known to the server: Listing once more without a report, then Backoff
 //!            └ failure: Backoff
 //! ```
 //!
 //! Objects leave the cache only if the proof shows that they were deleted.
 
-use super::absence::{Finding, Objects, Proof};
-use super::backoff::{BackingOff, Next, Wait};
+use super::absence::{Finding, Objects, Proof, Sentinel};
+use super::awaiting_install::{DiscoveryCache, PROOF_LIFETIME};
+use super::backoff::{Next, Wait};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::tuning::Tuning;
 use super::{Effect, End, Phase, Reflector, State};
-use crate::time::{Deadline, Duration, Time};
+use crate::time::{Deadline, Time};
 use crate::wire::{Body, Head, ItemKind, Status, Verb};
 use alloc::format;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
-
-/// The delay between two lists of a resource that is not installed. The server rejects them without reading its storage.
-const LIST_INTERVAL: Duration = Duration::from_secs(3);
-
-/// How long a proof explains further 404s. A new one notices that another version was installed.
-const PROOF_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The largest response that a proof reads. Discovery documents and CRDs have up to a few megabytes.
 const MAX_RESPONSE: usize = 16 << 20;
@@ -31,23 +27,38 @@ const MAX_RESPONSE: usize = 16 << 20;
 /// What the reflector remembers about an optional resource.
 #[derive(Default)]
 pub(super) struct Presence {
-    /// When it was last proven not to be installed, unless a list has succeeded since.
-    proven_absent: Option<Time>,
+    /// Set from the proof that it is not installed until a list succeeds.
+    pub(super) absence: Option<Absence>,
+    pub(super) discovery: Option<Arc<dyn DiscoveryCache>>,
     /// An estimate of the cached objects. It only decides whether a proof needs the CRD.
     objects: u64,
     /// A 404 of a known resource was retried without a report.
     has_retried: bool,
     /// Another reflector of the same resource looks for it, so this one can list rarely.
-    is_passive: bool,
+    pub(super) is_passive: bool,
+}
+
+pub(super) struct Absence {
+    /// The time of the first proof.
+    pub(super) since: Time,
+    /// The time of the last proof, unless discovery has changed since.
+    pub(super) proven_at: Option<Time>,
+    pub(super) sentinel: Sentinel,
 }
 
 impl Presence {
+    /// The absence, if its proof still explains a 404.
+    pub(super) fn valid_proof(&self, now: Time) -> Option<&Absence> {
+        self.absence.as_ref().filter(|absence| absence.proven_at.is_some_and(|at| now.since(at) < PROOF_LIFETIME))
+    }
+
     pub(super) fn is_absent(&self) -> bool {
-        self.proven_absent.is_some()
+        self.absence.is_some()
     }
 
     pub(super) fn listed(&mut self, objects: u64) {
-        (self.proven_absent, self.objects) = (None, objects);
+        self.absence = None;
+        self.objects = objects;
     }
 
     pub(super) fn watch_opened(&mut self) {
@@ -80,7 +91,7 @@ impl Reflector {
     }
 
     pub(super) fn begin_check(&mut self, now: Time) {
-        let is_proven = self.memory.presence.proven_absent.is_some_and(|at| now.since(at) < PROOF_LIFETIME);
+        let is_proven = self.memory.presence.valid_proof(now).is_some();
         if is_proven && !self.memory.catch_up.is_pending() && self.health().degraded_since.is_none() {
             self.wait_for_install(now);
         } else {
@@ -88,10 +99,11 @@ impl Reflector {
         }
     }
 
-    fn send_check(&mut self, now: Time, proof: Proof) {
+    pub(super) fn send_check(&mut self, now: Time, proof: Proof) {
         let id = self.send_to(now, Verb::Get, proof.path(&self.config.resource), Vec::new());
         let exchange = Exchange::new(id, now, self.config.tuning.list_head);
-        self.enter(Phase::Listing, State::Checking(Checking { exchange, proof, reader: None, text: Vec::new() }));
+        let phase = if proof.is_poll() { Phase::Polling } else { Phase::Listing };
+        self.enter(phase, State::Checking(Checking { exchange, proof, reader: None, text: Vec::new() }));
     }
 
     pub(super) fn checking_head(&mut self, now: Time, mut checking: Checking, head: &Head) {
@@ -121,11 +133,22 @@ impl Reflector {
     pub(super) fn checking_end(&mut self, now: Time, checking: Checking, end: &End) {
         let Checking { exchange, mut proof, text, .. } = checking;
         let (failure, lost) = (exchange.failure(), exchange.wait_after_loss(now, &self.config.tuning));
+        let is_complete = failure.is_none() && *end == End::Closed && exchange.is_open();
+        let path = proof.path(&self.config.resource);
+        // Only discovery is shared, not the CRD.
+        if let Some(cache) =
+            self.memory.presence.discovery.as_ref().filter(|_| is_complete && !proof.reads_definition())
+        {
+            cache.put(&path, &text, exchange.sent_at);
+        }
+        if proof.is_poll() {
+            return self.sentinel_read(now, is_complete.then_some(&text));
+        }
         let asked = failure.as_ref().and_then(|(_, asked)| *asked).map_or(Wait::Step, Wait::Asked);
         let failed = |reason, text: &str| Finding::Failed(Fault::new(reason, text));
         let (finding, wait) = match (&failure, end) {
             (Some((status, _)), _) => (proof.record(&self.config.resource, Err(status)), asked),
-            (None, End::Closed) if exchange.is_open() => (proof.record(&self.config.resource, Ok(&text)), Wait::Step),
+            (None, End::Closed) if is_complete => (proof.record(&self.config.resource, Ok(&text)), Wait::Step),
             (None, End::Closed) => (failed(reason::RESET, "the connection ended before the response headers"), lost),
             (None, End::Broken(text)) => (failed(reason::RESET, text), lost),
             (None, End::Refused(text)) => (failed(reason::REFUSED, text), Wait::Refused),
@@ -133,7 +156,7 @@ impl Reflector {
         };
         match finding {
             Finding::Continue => self.send_check(now, proof),
-            Finding::NotInstalled(objects) => self.not_installed(now, objects),
+            Finding::NotInstalled(objects) => self.not_installed(now, objects, proof.into_sentinel()),
             Finding::Known(_) if !core::mem::replace(&mut self.memory.presence.has_retried, true) => {
                 self.go_on(now, now + self.config.tuning.pace, Next::List);
             }
@@ -151,9 +174,11 @@ impl Reflector {
         self.fail(now, Phase::Listing, fault, checking.exchange.wait_after_loss(now, &self.config.tuning), Next::List);
     }
 
-    fn not_installed(&mut self, now: Time, objects: Objects) {
+    fn not_installed(&mut self, now: Time, objects: Objects, sentinel: Sentinel) {
         let presence = &mut self.memory.presence;
-        let is_news = presence.proven_absent.replace(now).is_none();
+        let is_news = !presence.is_absent();
+        let since = presence.absence.as_ref().map_or(now, |absence| absence.since);
+        presence.absence = Some(Absence { since, proven_at: Some(now), sentinel });
         presence.has_retried = false;
         match objects {
             Objects::None | Objects::Deleted => presence.objects = 0,
@@ -178,29 +203,9 @@ impl Reflector {
         self.wait_for_install(now);
     }
 
-    fn wait_for_install(&mut self, now: Time) {
-        self.memory.record.good();
-        self.memory.repeats.forget(Phase::Listing);
-        self.alive();
-        let interval = if self.memory.presence.is_passive { PROOF_LIFETIME } else { LIST_INTERVAL };
-        let until = now + interval + self.rng.span(interval / 4);
-        self.enter(Phase::Polling, State::Backoff(BackingOff { until, next: Next::List }));
-    }
-
     /// An [`Effect::NotInstalled`] has taken effect without a commit.
     pub(crate) fn absence_applied(&mut self, attempt: u64) {
         self.memory.catch_up.list_committed(attempt);
-    }
-
-    /// Sets whether another reflector looks for the resource. One that stops being passive lists at once.
-    pub(crate) fn set_passive(&mut self, now: Time, is_passive: bool) -> bool {
-        let presence = &mut self.memory.presence;
-        let was_passive = core::mem::replace(&mut presence.is_passive, is_passive);
-        let lists = was_passive && !is_passive && presence.is_absent() && self.phase == Phase::Polling;
-        if lists {
-            self.begin_list(now);
-        }
-        lists
     }
 }
 

@@ -40,6 +40,7 @@
 //! - The version to resume from never comes from an ERROR event, an object of another kind, or one without a version.
 
 mod absence;
+pub(crate) mod awaiting_install;
 mod backoff;
 mod catch_up;
 mod checking;
@@ -723,6 +724,9 @@ impl Reflector {
     fn fail(&mut self, now: Time, phase: Phase, fault: Fault, wait: Wait, next: Next) {
         let wait = self.wait(wait);
         self.backoff.is_resuming = next == Next::Watch;
+        if next == Next::Watch {
+            self.memory.catch_up.request_failed(&fault);
+        }
         self.report(now, phase, fault, Some(wait));
         self.go_on(now, now + wait, next);
     }

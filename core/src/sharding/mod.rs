@@ -9,6 +9,7 @@
 //!   holders with different layouts, the later one therefore sees the earlier one.
 
 mod assign;
+pub(crate) mod outage;
 #[cfg(test)]
 mod tests;
 
@@ -29,6 +30,8 @@ pub struct Assignment {
     leases: BTreeMap<String, (Record, Time)>,
     /// When the last list was sent.
     listed_at: Time,
+    /// When the first list was sent of those that have failed since.
+    failing_since: Option<Time>,
     assigned: BTreeSet<u16>,
 }
 
@@ -41,6 +44,7 @@ impl Assignment {
             identity: identity.into(),
             leases: BTreeMap::new(),
             listed_at: Time::ZERO,
+            failing_since: None,
             assigned: BTreeSet::new(),
         }
     }
@@ -58,6 +62,11 @@ impl Assignment {
     /// Takes a consistent list of the group's Leases, by name. The layout with the most live members gets to run.
     pub fn listed(&mut self, sent: Time, received: Time, leases: impl IntoIterator<Item = (String, Record)>) {
         let mut known = core::mem::take(&mut self.leases);
+        if let Some(outage) = self.failing_since.take().map(|since| received.since(since)) {
+            for (_, (_, since)) in known.iter_mut().filter(|(name, _)| layout_of(name, "member").is_some()) {
+                *since = *since + outage;
+            }
+        }
         for (name, record) in leases {
             let unchanged = known.remove(&name).filter(|(old, _)| *old == record);
             self.leases.insert(name, unchanged.unwrap_or((record, received)));
@@ -116,9 +125,12 @@ impl Assignment {
 
     /// The name, layout and unexpired holder of each Lease with this role.
     fn leases_of(&self, role: &'static str) -> impl Iterator<Item = (&str, &str, Option<&str>)> {
-        self.leases.keys().filter_map(move |name| {
-            let (layout, its_role) = name.rsplit_once('-')?.0.rsplit_once('-')?;
-            (its_role == role).then_some((name.as_str(), layout, self.holder(name)))
-        })
+        self.leases.keys().filter_map(move |name| Some((name.as_str(), layout_of(name, role)?, self.holder(name))))
     }
+}
+
+/// The layout in the name of a Lease, if that has this role.
+fn layout_of<'a>(lease: &'a str, role: &str) -> Option<&'a str> {
+    let (layout, its_role) = lease.rsplit_once('-')?.0.rsplit_once('-')?;
+    (its_role == role).then_some(layout)
 }

@@ -97,3 +97,18 @@ fn lease_names_are_those_of_the_released_format() {
     assert_eq!([view.shard_lease(shard), format!("{shard}")], ["op-uid-12-shard-11", "shard-11"]);
     assert_eq!(view.member_lease(0xab), "op-uid-12-member-00000000000000ab");
 }
+
+#[test]
+fn outage_does_not_count_against_members() {
+    let mut view = Assignment::new("op", ShardBy::Key, 4, "a");
+    let leases = |version| [lease("4-member-a", "a", version), lease("4-member-b", "b", 1), lease("4-shard-0", "b", 1)];
+    view.listed(at(0), at(0), leases(1));
+    for sent in [2, 30] {
+        outage::list_failed(&mut view, at(sent));
+    }
+    view.listed(at(60), at(60), leases(1));
+    assert_eq!((load(&view), view.departed().count()), (2, 0));
+    assert_eq!(view.holder("op-key-4-shard-0"), None, "a shard's Lease expires as usual");
+    view.listed(at(73), at(73), leases(2));
+    assert_eq!(load(&view), 4);
+}

@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[tokio::main]
 pub async fn main() -> Result {
     tracing_subscriber::fmt::init();
-    let options = ManagerOptions::new().leader_election(LeaderElection::new("page-operator"));
+    let options = ManagerOptions::new().leader_election(LeaderElection::new("page-operator")).standby_on_lease_loss();
     let manager = Manager::new(Client::connect_default()?, options)?;
     let client = informer_kube::kube5::client(manager.factory().client(), kube::Config::infer().await?)?;
     Controller::new(manager.factory().informer::<Page>())

@@ -128,7 +128,7 @@ fn options(name: &'static str) -> ManagerOptions {
         }
     }));
     let election = LeaderElection::new("app-operator").identity(name);
-    ManagerOptions::new().leader_election(election).factory(log).handle_signals(false)
+    ManagerOptions::new().leader_election(election).standby_on_lease_loss().factory(log).handle_signals(false)
 }
 
 fn scenario(cluster: &mut Cluster, apps: usize, demo: &Demo<'_>) -> Result<()> {

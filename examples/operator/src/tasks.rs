@@ -75,7 +75,8 @@ impl Release {
 pub async fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let client = Client::connect_default()?;
-    let mut options = ManagerOptions::new().leader_election(LeaderElection::new("app-operator"));
+    let mut options =
+        ManagerOptions::new().leader_election(LeaderElection::new("app-operator")).standby_on_lease_loss();
     if let Ok(address) = std::env::var("LISTEN") {
         options = options.listen(address.parse::<std::net::SocketAddr>().map_err(|error| format!("LISTEN: {error}"))?);
     }

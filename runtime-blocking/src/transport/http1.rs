@@ -48,6 +48,10 @@ impl Wire {
         self.stream.socket().set_deadline(deadline)
     }
 
+    pub(crate) fn set_cancellation(&mut self, cancellation: Option<informer_runtime::__private::Cancellation>) {
+        self.stream.socket().set_cancellation(cancellation);
+    }
+
     /// What there is to say of the last request, whose head did not come.
     pub(crate) fn unanswered(&self, opened: bool) -> Unanswered {
         self.exchange.unanswered(opened)

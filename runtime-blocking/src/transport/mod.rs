@@ -8,6 +8,7 @@ pub(crate) use http1::Wire;
 pub(crate) use socket::Handle;
 
 use informer_core::wire::Head;
+use informer_runtime::__private::Cancellation;
 use informer_runtime::Error;
 use informer_runtime::config::{Config, HttpVersion};
 use informer_runtime::sync::Arc;
@@ -21,8 +22,11 @@ use informer_runtime::transport::route::{Handshake, Route};
 use socket::Socket;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use stream::Stream;
+
+/// A dial cannot be interrupted, so one that may have to be cancelled gives up after this long.
+const CANCELLABLE_DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connections to one API server.
 pub(crate) struct Transport {
@@ -38,6 +42,8 @@ pub(crate) struct Limits {
     pub(crate) connect: Instant,
     /// Until the answer is complete; somebody else looks after it if `None`.
     pub(crate) answer: Option<Instant>,
+    /// Ends the exchange before its deadlines.
+    pub(crate) cancellation: Option<Cancellation>,
 }
 
 /// An answer whose head has come.
@@ -85,9 +91,10 @@ impl Transport {
         loop {
             let idle = attempts.may_take_idle().then(|| self.take_idle()).flatten();
             let opened = idle.is_none();
-            let mut wire = idle.map_or_else(|| self.connect(outgoing, limits.connect, watcher), Ok)?;
+            let mut wire = idle.map_or_else(|| self.connect(outgoing, limits, watcher), Ok)?;
             watcher.connected(&mut wire)?;
             wire.set_deadline(limits.answer)?;
+            wire.set_cancellation(limits.cancellation.clone());
             match wire.ask(outgoing) {
                 Ok(head) => {
                     self.route.responded(outgoing, head.status);
@@ -101,6 +108,7 @@ impl Transport {
 
     /// Keeps the connection of an answer for another request if it is good for one.
     pub(crate) fn keep(&self, mut answer: Answer, outgoing: &Outgoing) {
+        answer.wire.set_cancellation(None);
         if may_keep(outgoing.watch) && answer.wire.is_usable() {
             self.idle.keep(answer.wire);
         }
@@ -115,12 +123,18 @@ impl Transport {
         std::iter::from_fn(|| self.idle.take()).find_map(|mut wire| wire.is_usable().then_some(wire))
     }
 
-    fn connect(&self, outgoing: &Outgoing, by: Instant, watcher: &dyn Watcher) -> Result<Wire, Fault> {
+    fn connect(&self, outgoing: &Outgoing, limits: &Limits, watcher: &dyn Watcher) -> Result<Wire, Fault> {
         watcher.dialing()?;
         self.route.reload_files();
+        let by = match limits.cancellation {
+            Some(_) => limits.connect.min(Instant::now() + CANCELLABLE_DIAL_TIMEOUT),
+            None => limits.connect,
+        };
         let handle = self.open(by).map_err(|fault| self.route.dial_failed(fault))?;
         watcher.connecting(&handle)?;
-        let mut stream = Stream::Plain(Socket::new(handle, by));
+        let mut socket = Socket::new(handle, limits.connect);
+        socket.set_cancellation(limits.cancellation.clone());
+        let mut stream = Stream::Plain(socket);
         for handshake in self.route.handshakes(outgoing) {
             match handshake {
                 Handshake::Tunnel(tunnel) => tunnel.run(&mut stream)?,

@@ -1,5 +1,6 @@
 //! [`Socket`]: a TCP or Unix socket whose reads and writes end at a deadline.
 
+use informer_runtime::__private::{CANCEL_POLL, Cancellation};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 #[cfg(unix)]
@@ -64,11 +65,17 @@ pub(crate) struct Socket {
     deadline: Option<Instant>,
     patience: Option<Duration>,
     nonblocking: bool,
+    cancellation: Option<Cancellation>,
 }
 
 impl Socket {
     pub(crate) fn new(handle: Handle, deadline: Instant) -> Self {
-        Socket { handle, deadline: Some(deadline), patience: None, nonblocking: false }
+        Socket { handle, deadline: Some(deadline), patience: None, nonblocking: false, cancellation: None }
+    }
+
+    /// Makes reads fail soon after `cancellation` returns true. It needs a deadline.
+    pub(crate) fn set_cancellation(&mut self, cancellation: Option<Cancellation>) {
+        self.cancellation = cancellation;
     }
 
     pub(crate) fn handle(&self) -> &Handle {
@@ -133,11 +140,20 @@ fn late() -> io::Error {
 
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if let Some(left) = self.left()? {
-            each!(&self.handle, socket => socket.set_read_timeout(Some(left)))?;
+        loop {
+            if self.cancellation.as_ref().is_some_and(|is_cancelled| is_cancelled()) {
+                return Err(io::Error::other("cancelled, because the Lease was lost"));
+            }
+            let left = self.left()?;
+            let is_sliced = self.cancellation.is_some() && left.is_some_and(|left| left > CANCEL_POLL);
+            if let Some(timeout) = if is_sliced { Some(CANCEL_POLL) } else { left } {
+                each!(&self.handle, socket => socket.set_read_timeout(Some(timeout)))?;
+            }
+            match (&self.handle).read(buffer) {
+                Err(error) if is_sliced && matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {}
+                read => return self.named(read),
+            }
         }
-        let read = (&self.handle).read(buffer);
-        self.named(read)
     }
 }
 

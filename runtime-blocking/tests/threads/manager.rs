@@ -79,7 +79,8 @@ fn standby_takes_over_only_after_the_leaders_reconcile_has_ended() {
     let mut first = Replica::reconciling(&served, election("first"));
     let mut second = Replica::start(&served, election("second"));
     eventually("the standby reads the Lease", || second.handle.leader().as_deref() == Some("first"));
-    assert!(second.handle.is_ready() && !can_write(&second.client));
+    eventually("the standby is ready", || second.handle.is_ready());
+    assert!(!can_write(&second.client));
 
     first.handle.stop();
     thread::sleep(Duration::from_millis(200));

@@ -38,6 +38,12 @@ const MAX_RETRIES: u32 = 10;
 const FIRST_READ_DELAY: Duration = Duration::from_millis(50);
 const MAX_READ_DELAY: Duration = Duration::from_secs(1);
 
+/// How often a call that waits checks whether its scope has ended.
+pub const CANCEL_POLL: Duration = Duration::from_millis(200);
+
+/// Returns true once a call has to give up.
+pub type Cancellation = std::sync::Arc<dyn Fn() -> bool + Send + Sync>;
+
 /// One operation in progress.
 pub struct Execution<R> {
     settings: ClientSettings,
@@ -46,6 +52,7 @@ pub struct Execution<R> {
     deadline: Instant,
     retries: u32,
     retry_delay: Option<Duration>,
+    cancellation: AssertUnwindSafe<Option<Cancellation>>,
     has_token: bool,
     /// The start and the gate of the attempt in flight.
     attempt: Option<(Instant, Arc<SendGate>)>,
@@ -77,6 +84,9 @@ pub struct Attempt {
     gate: Arc<SendGate>,
     /// When to give up.
     pub deadline: Instant,
+    /// An adapter that cannot drop a call checks this at least every [`CANCEL_POLL`].
+    #[doc(hidden)]
+    pub cancellation: AssertUnwindSafe<Option<Cancellation>>,
 }
 
 impl Attempt {
@@ -144,6 +154,9 @@ impl<R> Execution<R> {
         let callbacks = scopes.iter().filter_map(|scope| scope.track_write());
         let tracked = TrackedWrite::start(&operation.request, &settings.server, callbacks).map(AssertUnwindSafe);
         let plan = scopes.iter().find_map(|scope| scope.plan());
+        let endable: Vec<_> = scopes.iter().filter(|scope| scope.can_end()).cloned().collect();
+        let cancellation =
+            (!endable.is_empty()).then(|| Arc::new(move || endable.iter().any(|scope| scope.has_ended())) as _);
         for scope in scopes {
             let fence = Arc::clone(&scope);
             settings.fences.push(Arc::new(move || fence.may_write()));
@@ -156,6 +169,7 @@ impl<R> Execution<R> {
             settings,
             retries: 0,
             retry_delay: None,
+            cancellation: AssertUnwindSafe(cancellation),
             has_token: false,
             attempt: None,
             maybe_applied: false,
@@ -167,8 +181,11 @@ impl<R> Execution<R> {
     /// The next step, or the error that ends the call.
     pub fn step(&mut self, now: Instant) -> Result<Step, Error> {
         self.enforce_plan()?;
+        if self.cancellation.as_ref().is_some_and(|is_cancelled| is_cancelled()) {
+            return Err(self.not_sent(Fault::broken("cancelled, because the Lease was lost")));
+        }
         if let Some(delay) = self.retry_delay.take() {
-            return Ok(Step::Sleep(delay));
+            return Ok(self.sleep(delay));
         }
         if let Some(limit) = self.settings.rate_limit.as_ref().filter(|_| !self.has_token) {
             let Some(delay) = limit.reserve(now, self.deadline.saturating_duration_since(now)) else {
@@ -177,7 +194,7 @@ impl<R> Execution<R> {
             };
             if !delay.is_zero() {
                 self.has_token = true;
-                return Ok(Step::Sleep(delay));
+                return Ok(self.sleep(delay));
             }
         }
         self.has_token = false;
@@ -187,7 +204,17 @@ impl<R> Execution<R> {
         gate.check().map_err(|fault| self.not_sent(fault))?;
         self.tracked.iter_mut().for_each(|tracked| tracked.sending(&gate));
         self.attempt = Some((now, Arc::clone(&gate)));
-        Ok(Step::Send(Attempt { call: self.call.clone(), gate, deadline: self.deadline }))
+        let cancellation = AssertUnwindSafe(self.cancellation.clone());
+        Ok(Step::Send(Attempt { call: self.call.clone(), gate, deadline: self.deadline, cancellation }))
+    }
+
+    /// A call that can be cancelled sleeps in short steps.
+    fn sleep(&mut self, delay: Duration) -> Step {
+        if self.cancellation.is_none() || delay <= CANCEL_POLL {
+            return Step::Sleep(delay);
+        }
+        self.retry_delay = Some(delay - CANCEL_POLL);
+        Step::Sleep(CANCEL_POLL)
     }
 
     /// Takes the result of an attempt. Returns `None` if the call continues with another [`step`](Self::step).
@@ -291,8 +318,8 @@ impl<R> Execution<R> {
             written: response.and_then(|response| Written::read(request, response.head.status, &response.body)),
         };
         self.settings.hooks.iter().for_each(|hook| hook(&report));
-        if let (Some(tracked), Some(code)) = (&mut self.tracked, report.code) {
-            tracked.responded(code, unknown, report.written);
+        if let (Some(tracked), Some(response)) = (&mut self.tracked, response) {
+            tracked.responded(response.head.status, &response.body, unknown, report.written);
         }
     }
 }

@@ -12,8 +12,9 @@ use crate::transport::error::Fault;
 use crate::transport::send_gate::SendGate;
 use http::header::{RETRY_AFTER, UPGRADE};
 use http::{Method, request, response};
+use informer_core::__private::may_be_applied;
 use informer_core::Resource;
-use informer_core::wire::Verb;
+use informer_core::wire::{Status, Verb};
 use percent_encoding::percent_decode_str;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -161,11 +162,11 @@ impl ExternalRequest {
         })
     }
 
-    /// True if the body of this response names the version that a reconcile has to wait for.
+    /// True if the body of this response shows whether a write was applied, or which version a reconcile has to wait for.
     pub fn needs_body(&self, head: &response::Parts) -> bool {
         let is_wanted = self.tracked.is_some() || !self.scopes.is_empty();
-        let is_one_object = self.request.written_resource().is_some() && !self.request.is_collection_delete();
-        is_wanted && is_one_object && head.status.is_success()
+        let says_more = head.status.is_success() || head.status.is_server_error();
+        is_wanted && self.request.written_resource().is_some() && says_more
     }
 
     /// Reports the response, or that none arrived. `body` is empty if it was not read.
@@ -176,18 +177,19 @@ impl ExternalRequest {
         let code = head.map(|head| head.status.as_u16());
         let retry_after =
             head.filter(|head| head.status.as_u16() >= 400).and_then(|head| head.headers.get(RETRY_AFTER));
+        let is_unknown = code.is_none_or(|code| code >= 500 && may_be_applied(&Status::from_response(code, body)));
         let report = RequestReport {
             method: self.method,
             code,
             duration: self.started.elapsed(),
             written: code.and_then(|code| Written::read(&self.request, code, body)),
-            maybe_written: self.request.written_resource().filter(|_| code.is_none_or(|code| code >= 500)).cloned(),
+            maybe_written: self.request.written_resource().filter(|_| is_unknown).cloned(),
             retry_after: retry_after.and_then(|seconds| seconds.to_str().ok()?.parse().ok()).map(Duration::from_secs),
         };
         self.hooks.iter().for_each(|hook| hook(&report));
         self.scopes.iter().for_each(|scope| scope.report(&report));
         if let (Some(tracked), Some(code)) = (&mut self.tracked, code) {
-            tracked.responded(code, code >= 500, report.written);
+            tracked.responded(code, body, is_unknown, report.written);
         }
     }
 }

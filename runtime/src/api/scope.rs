@@ -16,6 +16,16 @@ pub trait RequestScope: Send + Sync {
     fn track_write(&self) -> Option<WriteCallback> {
         None
     }
+    /// True if the scope can [end](Self::has_ended), so that calls have to check for that while they wait.
+    fn can_end(&self) -> bool {
+        false
+    }
+    /// True once the Lease under which the scope began is lost. Its reads fail too, so that its thread returns soon.
+    fn has_ended(&self) -> bool {
+        false
+    }
+    /// Called when the code in the scope reads a cache that has not synced, and that its manager did not wait for.
+    fn read_too_early(&self, _subject: &str) {}
     /// If the calls belong to a plan, their writes become dry runs, and are recorded here.
     fn plan(&self) -> Option<PlanEntry> {
         None
@@ -40,6 +50,6 @@ pub fn with_scope<R>(scope: &Arc<dyn RequestScope>, work: impl FnOnce() -> R) ->
     work()
 }
 
-pub(super) fn current() -> Option<Arc<dyn RequestScope>> {
+pub(crate) fn current() -> Option<Arc<dyn RequestScope>> {
     CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
 }

@@ -3,6 +3,9 @@
 use super::report::Written;
 use super::request::ApiRequest;
 use crate::transport::send_gate::SendGate;
+use informer_core::wire::Verb;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::sync::Arc;
 
 /// The collection that a write goes to.
@@ -31,6 +34,7 @@ pub(super) struct TrackedWrite {
     target: WriteTarget,
     callbacks: Vec<WriteCallback>,
     outcome: WriteOutcome,
+    is_collection_delete: bool,
     /// The gate of an attempt that has no response.
     in_flight: Option<Arc<SendGate>>,
 }
@@ -42,7 +46,7 @@ impl TrackedWrite {
         server: &Arc<str>,
         callbacks: impl Iterator<Item = WriteCallback>,
     ) -> Option<Self> {
-        let TargetPath { group, plural, namespace, .. } =
+        let TargetPath { group, plural, namespace, name, .. } =
             TargetPath::parse(&request.target).filter(|_| request.is_write() && !request.dry_run)?;
         let callbacks = Some(callbacks.collect::<Vec<_>>()).filter(|callbacks| !callbacks.is_empty())?;
         let target = WriteTarget {
@@ -51,18 +55,32 @@ impl TrackedWrite {
             plural: plural.into(),
             namespace: namespace.into(),
         };
-        Some(TrackedWrite { target, callbacks, outcome: WriteOutcome::NotApplied, in_flight: None })
+        let is_collection_delete = request.verb == Verb::Delete && name.is_empty();
+        Some(TrackedWrite {
+            target,
+            callbacks,
+            outcome: WriteOutcome::NotApplied,
+            is_collection_delete,
+            in_flight: None,
+        })
     }
 
     pub(super) fn sending(&mut self, gate: &Arc<SendGate>) {
         self.in_flight = Some(Arc::clone(gate));
     }
 
-    pub(super) fn responded(&mut self, code: u16, is_unknown: bool, written: Option<Written>) {
+    pub(super) fn responded(&mut self, code: u16, body: &[u8], is_unknown: bool, written: Option<Written>) {
         self.in_flight = None;
+        let is_success = (200..300).contains(&code);
         if is_unknown {
             self.outcome = WriteOutcome::Unknown;
-        } else if (200..300).contains(&code) {
+        } else if self.is_collection_delete {
+            // The server deletes one object after the other, so a rejection can come after some deletions.
+            let has_no_effect = if is_success { is_empty_list(body) } else { matches!(code, 401 | 404 | 405) };
+            if !has_no_effect && matches!(self.outcome, WriteOutcome::NotApplied) {
+                self.outcome = WriteOutcome::Applied(None);
+            }
+        } else if is_success {
             self.outcome = WriteOutcome::Applied(written.map(Box::new));
         }
     }
@@ -75,6 +93,19 @@ impl Drop for TrackedWrite {
         }
         self.callbacks.drain(..).for_each(|callback| callback(&self.target, &self.outcome));
     }
+}
+
+/// The response to a collection delete lists the objects that it selected.
+fn is_empty_list(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct List {
+        kind: String,
+        /// Go may encode an empty list as null.
+        #[serde(deserialize_with = "Option::deserialize")]
+        items: Option<Vec<IgnoredAny>>,
+    }
+    serde_json::from_slice::<List>(body)
+        .is_ok_and(|list| list.kind.ends_with("List") && list.items.is_none_or(|items| items.is_empty()))
 }
 
 /// The segments of a request target, of which missing ones are empty. Raw requests have nothing else to go by.

@@ -18,7 +18,7 @@ use crate::guard::lock_order::{self, Held, Level, Section};
 use crate::guard::{CatchUnwind, refuse_held};
 use crate::guard::{drop_each, drop_quietly};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
+use crate::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard};
 use informer_core::store::checkpoint::Saved;
 use informer_core::store::{BadItem, Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
@@ -43,6 +43,7 @@ pub struct SharedStore<T> {
     /// True while `on_first_read` is set, so that later reads do not take its lock.
     unread: AtomicBool,
     on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
+    on_every_read: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }
 
 /// The right to change one store.
@@ -84,6 +85,7 @@ impl<T> SharedStore<T> {
             has_quarantined: AtomicBool::new(false),
             unread: AtomicBool::new(false),
             on_first_read: Mutex::new(None),
+            on_every_read: OnceLock::new(),
         }
     }
 
@@ -187,7 +189,15 @@ impl<T> SharedStore<T> {
         self.unread.store(true, Ordering::Release);
     }
 
+    /// Calls `check` before each later read, under no lock of the store. Only the first call has an effect.
+    pub(crate) fn on_every_read(&self, check: Box<dyn Fn() + Send + Sync>) {
+        _ = self.on_every_read.set(check);
+    }
+
     fn reading(&self) -> RwLockReadGuard<'_, Store<T>> {
+        if let Some(check) = self.on_every_read.get() {
+            check();
+        }
         if self.unread.load(Ordering::Acquire) {
             self.unread.store(false, Ordering::Release);
             let report = self.on_first_read.lock().take();

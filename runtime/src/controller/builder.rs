@@ -11,7 +11,8 @@ use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle};
-use crate::sync::atomic::AtomicBool;
+use crate::observe::Observed;
+use crate::sync::atomic::{AtomicBool, AtomicU64};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::{Admission, ReadinessRule};
@@ -294,6 +295,8 @@ impl<T: Object> ControllerBuilder<T> {
                 tracks_writes: self.own_writes_timeout.is_some(),
                 condition: factory.run_condition(),
                 aborted: AtomicBool::new(false),
+                term: AtomicU64::new(0),
+                has_terms: factory.rejoins,
                 on_abort: Signal::new(),
             }),
             fresh: Arc::clone(&factory.fresh),
@@ -309,6 +312,12 @@ impl<T: Object> ControllerBuilder<T> {
             plan: Arc::clone(&factory.plan),
             plan_progress: Mutex::default(),
         });
+        if self.workers == 0 {
+            core.observe(&Observed::Ignored(&format!(
+                "controller {}: workers(0) runs one reconcile at a time; for no limit, use workers(usize::MAX)",
+                core.name
+            )));
+        }
         let sinks = (PRIMARY..).map(|trigger| Sink { core: Arc::clone(&core), trigger, added: None, waiting: None });
         let (sources, loops): (Vec<_>, Vec<_>) =
             attach.into_iter().zip(sinks).map(|(attach, sink)| attach(sink)).unzip();

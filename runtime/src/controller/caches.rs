@@ -34,7 +34,7 @@ impl SourceCaches {
     /// Reports the changes since the last call. Returns true if namespaces have changed.
     pub(super) fn report_changes(&mut self, admission: &mut Admission<ExpectedWrite>) -> bool {
         if self.listener.take_change() {
-            admission.recheck(HoldReason::OwnWrites);
+            admission.cache_changed();
         }
         let generation = self.namespaces.iter().map(|set| set.generation()).sum();
         let changed = std::mem::replace(&mut self.generation, generation) != generation;
@@ -45,6 +45,16 @@ impl SourceCaches {
             self.reported = reported;
         }
         changed
+    }
+
+    /// True if the manager went on without a source, and that has not caught up since. The workers are notified when it has.
+    pub(super) fn has_skipped_source(&self) -> bool {
+        self.all.iter().map(|cache| &cache.status().freshness).any(|freshness| {
+            freshness.is_skipped() && {
+                freshness.listen(&self.listener);
+                freshness.is_skipped()
+            }
+        })
     }
 
     /// The name of a source that lacks the key's namespace, unless that was returned before.

@@ -111,7 +111,7 @@ impl<T: Send + Sync + 'static> Context<T> {
     /// True once the controller was aborted or the process has lost leadership. A long reconcile on a thread should check this
     /// and return; an async one is dropped at its next `await`. API writes fail from then on.
     pub fn is_cancelled(&self) -> bool {
-        self.scope.as_ref().is_some_and(|scope| scope.shared.is_cancelled())
+        self.scope.as_ref().is_some_and(|scope| scope.is_cancelled())
     }
 
     /// True if this reconcile is part of `Manager::plan`. Its writes to the API server are then dry runs, and it must not

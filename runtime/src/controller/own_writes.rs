@@ -70,11 +70,9 @@ impl ExpectedWrite {
 
     fn is_in(&self, cache: &Arc<dyn AnyCache>) -> bool {
         let namespace = self.key.namespace();
-        // Catching up skips a forbidden namespace.
-        let is_ready = || cache.namespaces().is_none_or(|set| set.is_ready(namespace));
         self.version.as_ref().is_some_and(|version| cache.has_version(&self.key, version))
             || self.absence.as_ref().is_some_and(|uid| !cache.has_object(&self.key, uid.as_ref()))
-            || self.round.is_some_and(|round| cache.has_caught_up(round) && is_ready())
+            || self.round.is_some_and(|round| cache.has_caught_up_in(namespace, round))
             || !cache.covers(namespace)
             || cache.status().cannot_sync()
             || cache.status().leaving.load(Ordering::Acquire)
@@ -82,7 +80,7 @@ impl ExpectedWrite {
 
     pub(super) fn catch_up(&mut self) {
         if let Some(cache) = self.cache.upgrade() {
-            cache.request_catch_up(*self.round.get_or_insert_with(Round::now));
+            cache.request_catch_up_in(self.key.namespace(), *self.round.get_or_insert_with(Round::now));
         }
     }
 }

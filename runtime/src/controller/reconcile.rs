@@ -7,7 +7,8 @@ use crate::api::{RequestScope, with_scope};
 use crate::guard;
 use crate::informer::InformerHandle;
 use crate::observe::tracing::Span;
-use crate::sync::{Arc, Mutex};
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Mutex, OnceLock};
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
 use informer_core::{Key, Object};
 use std::time::Duration;
@@ -26,7 +27,7 @@ impl ControllerCore {
         }
         let (scope, context) = self.begin(primary, &run);
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        let verdict = result.map_or_else(Verdict::Panicked, Verdict::from);
+        let verdict = scope.scope.correct(result.map_or_else(Verdict::Panicked, Verdict::from));
         self.record_in_plan(&scope.scope, &verdict);
         self.end(run, verdict, scope.end());
     }
@@ -53,11 +54,10 @@ impl ControllerCore {
             // The future is dropped at the end of this block, before its key can run again.
             Ok(future) => {
                 let (mut future, mut timeout) = (pin!(guard::guarded(future)), pin!(timeout));
-                let mut aborted = pin!(self.scope.on_abort.past(0));
-                let cancelled =
-                    || Poll::Ready(Verdict::Retry("cancelled by an abort or the loss of leadership".into()));
+                let mut aborted = pin!(self.scope.on_abort.past(scope.scope.term));
+                let cancelled = || Poll::Ready(Verdict::Retry(super::scope::CANCELLED.into()));
                 std::future::poll_fn(|cx| {
-                    if self.scope.is_cancelled() {
+                    if scope.scope.is_cancelled() {
                         return cancelled();
                     }
                     if let Poll::Ready(result) = scope.run(|| future.as_mut().poll(cx)) {
@@ -71,6 +71,7 @@ impl ControllerCore {
                 .await
             }
         };
+        let verdict = scope.scope.correct(verdict);
         self.record_in_plan(&scope.scope, &verdict);
         self.end(run, verdict, scope.end());
     }
@@ -84,6 +85,8 @@ impl ControllerCore {
         let scope = Arc::new(ReconcileScope {
             shared: Arc::clone(&self.scope),
             key: run.key().clone(),
+            term: self.scope.term.load(Ordering::SeqCst),
+            early_read: OnceLock::new(),
             retry_after: Mutex::default(),
             progress: Mutex::default(),
             install_changes: self.scope.declarative.upgrade().map_or(0, |state| state.install_changes()),

@@ -93,6 +93,8 @@ pub(super) struct State {
     pub(super) early_runs: EarlyRuns,
     pub(super) running: Vec<Running>,
     pub(super) started: bool,
+    /// The workers that were added to the permanent ones.
+    pub(super) extra_workers: usize,
     /// A worker was sent to wait, and the signal has not been notified for it.
     parked: bool,
 }
@@ -121,7 +123,18 @@ impl State {
         declarative: Option<Arc<Declarative>>,
     ) -> Self {
         let (failing, early_runs, running) = Default::default();
-        State { machine, admission, caches, declarative, failing, early_runs, running, started: false, parked: false }
+        State {
+            machine,
+            admission,
+            caches,
+            declarative,
+            failing,
+            early_runs,
+            running,
+            started: false,
+            extra_workers: 0,
+            parked: false,
+        }
     }
 
     fn next(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> Option<Run> {
@@ -176,7 +189,7 @@ pub enum Work {
 }
 
 impl ControllerCore {
-    /// How many workers to run.
+    /// How many reconciles can run at once.
     pub fn workers(&self) -> usize {
         self.workers
     }
@@ -274,7 +287,8 @@ impl ControllerCore {
     }
 
     pub(super) fn conditions(&self, state: &State, leading: bool) -> Conditions {
-        Conditions { synced: state.started, leading, fresh: self.fresh.load(Ordering::SeqCst) }
+        let fresh = self.fresh.load(Ordering::SeqCst) && !state.caches.has_skipped_source();
+        Conditions { synced: state.started, leading, fresh }
     }
 
     /// Changes the state, and wakes the waiting workers if `change` returns true.
@@ -414,7 +428,9 @@ impl ControllerCore {
         let (now, trigger) = (self.clock.now(), run.source());
         let declarative = self.scope.declarative.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
         let mut state = self.state.lock();
-        state.running.retain(|running| running.key != *run.key());
+        if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
+            state.running.remove(position);
+        }
         let mut finished = state.machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
         let stopped = state.machine.is_stopped();

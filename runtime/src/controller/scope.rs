@@ -6,12 +6,15 @@ use super::running::{ControllerCore, State};
 use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget};
 use crate::factory::{AnyClient, RunCondition};
-use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, Signal, Weak};
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
 use informer_core::__private::HoldReason;
 use informer_core::Key;
+use informer_core::controller::Verdict;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
+
+pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leadership";
 
 /// What all reconciles of a controller share. A context can keep it after the controller has ended.
 pub(super) struct ControllerScope {
@@ -21,7 +24,10 @@ pub(super) struct ControllerScope {
     pub(super) tracks_writes: bool,
     pub(super) condition: RunCondition,
     pub(super) aborted: AtomicBool,
-    /// Notified on abort only.
+    /// How often the Lease was lost. Each reconcile belongs to one term.
+    pub(super) term: AtomicU64,
+    pub(super) has_terms: bool,
+    /// Notified on abort, and once at the end of each term. So its generation passes a term's number when that term ends.
     pub(super) on_abort: Signal,
 }
 
@@ -40,6 +46,9 @@ impl ControllerScope {
 pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerScope>,
     pub(super) key: Key,
+    pub(super) term: u64,
+    /// A cache that it has read before that had synced.
+    pub(super) early_read: OnceLock<String>,
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
     pub(super) progress: Mutex<Progress>,
@@ -53,9 +62,43 @@ pub(super) struct ReconcileScope {
 impl UnwindSafe for ReconcileScope {}
 impl RefUnwindSafe for ReconcileScope {}
 
+impl ReconcileScope {
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.shared.is_cancelled() || self.has_ended() || self.early_read.get().is_some()
+    }
+
+    /// A reconcile that could not do its work is retried, whatever it has returned.
+    pub(super) fn correct(&self, verdict: Verdict) -> Verdict {
+        if matches!(verdict, Verdict::Panicked(_)) {
+            verdict
+        } else if let Some(subject) = self.early_read.get() {
+            Verdict::Retry(format!(
+                "it read the cache of {subject}, which has not synced, so its writes were refused; make that informer a \
+                 source of the controller, or check has_synced() first"
+            ))
+        } else if self.shared.has_terms && self.is_cancelled() {
+            Verdict::Retry(CANCELLED.into())
+        } else {
+            verdict
+        }
+    }
+}
+
 impl RequestScope for ReconcileScope {
     fn may_write(&self) -> bool {
-        !self.shared.is_cancelled()
+        !self.is_cancelled()
+    }
+
+    fn can_end(&self) -> bool {
+        self.shared.has_terms
+    }
+
+    fn has_ended(&self) -> bool {
+        self.shared.term.load(Ordering::SeqCst) != self.term
+    }
+
+    fn read_too_early(&self, subject: &str) {
+        self.early_read.get_or_init(|| subject.into());
     }
 
     fn report(&self, report: &RequestReport) {

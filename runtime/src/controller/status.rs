@@ -38,6 +38,8 @@ pub struct ControllerStatus {
     pub held: usize,
     /// Why no key runs, if none may.
     pub paused: Option<String>,
+    /// What the sources read that have not synced.
+    pub unsynced_sources: Vec<String>,
 }
 
 /// A key whose last reconcile failed, or that is not being reconciled.
@@ -60,6 +62,7 @@ impl ControllerCore {
     /// The current numbers.
     pub fn status(&self) -> ControllerStatus {
         let leading = !self.scope.is_cancelled();
+        let unsynced_sources = self.unsynced_sources().into_iter().map(|source| source.subject).collect();
         let (state, now) = (self.state.lock(), self.clock.now());
         let queue = state.machine.queue();
         let running = || state.running.iter().map(|run| now.since(run.since));
@@ -77,13 +80,14 @@ impl ControllerCore {
             running: state.running.iter().map(|run| run.key.clone()).zip(running()).collect(),
             held: reasons.into_iter().map(|reason| state.admission.held(reason).len()).sum(),
             paused: self.conditions(&state, leading).hold_reason().map(|reason| reason.to_string()),
+            unsynced_sources,
         }
     }
 
-    /// A source that keeps the controller from starting.
-    pub(crate) fn unsynced_source(&self) -> Option<Lagging> {
+    /// The sources that keep the controller from starting.
+    pub(crate) fn unsynced_sources(&self) -> Vec<Lagging> {
         let sources = self.state.lock().caches.all.clone();
-        sources.iter().find_map(|source| source.status().lagging(false))
+        sources.iter().filter_map(|source| source.status().lagging(false)).collect()
     }
 
     /// Up to `limit` keys that are undecodable, failing, rewriting a child, or held, in that order.

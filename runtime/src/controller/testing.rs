@@ -7,7 +7,9 @@ impl ControllerCore {
     /// The number of reconciles so far, if none is running, queued or about to be released.
     pub fn reconciles_if_idle(&self) -> Option<u64> {
         let (state, now) = (self.state.lock(), self.clock.now());
-        let is_due = state.caches.listener.has_changed() || state.admission.deadline().is_some_and(|at| at <= now);
+        let is_due = state.caches.listener.has_changed()
+            || state.admission.has_unchecked_change()
+            || state.admission.deadline().is_some_and(|at| at <= now);
         let is_due = is_due && !self.is_stopping();
         let idle = state.machine.is_idle() && !(state.awaits_writes() && is_due);
         idle.then(|| state.machine.counts().reconciles)

@@ -61,8 +61,20 @@ impl ControllerCore {
             run.report_at = now + now.since(run.since);
             slow.push((run.key.clone(), now.since(run.since)));
         }
+        let waiting = self.starved_keys().filter(|_| !slow.is_empty());
         for (key, age) in slow {
             self.observe(&Observed::SlowReconcile { controller: &self.name, key: &key, age });
         }
+        if let Some(waiting) = waiting {
+            self.observe(&Observed::WorkersBusy { controller: &self.name, workers: self.workers, waiting });
+        }
+    }
+
+    /// How many keys wait, if every worker has a slow reconcile.
+    fn starved_keys(&self) -> Option<usize> {
+        let state = self.state.lock();
+        let is_slow = |since| self.clock.now().since(since) >= SLOW_RECONCILE;
+        let is_blocked = state.running.len() >= self.workers && state.running.iter().all(|run| is_slow(run.since));
+        Some(state.machine.queue().len()).filter(|waiting| is_blocked && *waiting > 0)
     }
 }

@@ -6,8 +6,7 @@ use crate::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use crate::guard::{self, Quiet};
 use crate::handler::HandlerLoop;
 use crate::informer::InformerHandle;
-use crate::sync::Arc;
-use crate::sync::Lives;
+use crate::sync::{Arc, Lives, Weak};
 use futures_core::Stream;
 use informer_core::controller::{Outcome, ReconcileError};
 use informer_core::{Key, Object};
@@ -56,12 +55,18 @@ impl Workers {
         for source in sources {
             factory.spawn_handler(is_over(), source);
         }
-        let reconcile = Arc::new(Quiet::new(reconcile));
         let lives = Arc::new(Lives::default());
         core.set_adapter(&factory, &lives);
-        for _ in 0..core.workers() {
-            let work = work(executor, Arc::clone(&core), primary.clone(), Arc::clone(&reconcile));
-            factory.spawn(Some(lives.enter()), is_over(), work);
+        let pool = Arc::new(Pool {
+            core: Arc::clone(&core),
+            lives: Arc::clone(&lives),
+            factory: Arc::downgrade(&factory),
+            executor,
+            primary: primary.clone(),
+            reconcile: Quiet::new(reconcile),
+        });
+        for _ in 0..core.permanent_workers() {
+            add_worker(&pool);
         }
         factory.spawn(Some(lives.enter()), is_over(), report_overdue(executor, Arc::clone(&core)));
         Workers { core, lives, factory }
@@ -106,23 +111,47 @@ impl Workers {
     }
 }
 
-async fn work<T, F, Fut>(
-    executor: &'static dyn Executor,
+/// What the workers of a controller share.
+struct Pool<T, F> {
     core: Arc<ControllerCore>,
+    lives: Arc<Lives>,
+    factory: Weak<AsyncFactory>,
+    executor: &'static dyn Executor,
     primary: InformerHandle<T>,
-    reconcile: Arc<Quiet<F>>,
-) where
+    reconcile: Quiet<F>,
+}
+
+fn add_worker<T, F, Fut>(pool: &Arc<Pool<T, F>>)
+where
     T: Object,
-    F: Fn(Key, Context<T>) -> Fut,
-    Fut: Future<Output = Result<Outcome, ReconcileError>>,
+    F: Fn(Key, Context<T>) -> Fut + Send + Sync + 'static,
+    Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
 {
+    let Some(factory) = pool.factory.upgrade() else { return };
+    let core = Arc::clone(&pool.core);
+    factory.spawn(Some(pool.lives.enter()), move || core.is_stopped(), work(Arc::clone(pool)));
+}
+
+async fn work<T, F, Fut>(pool: Arc<Pool<T, F>>)
+where
+    T: Object,
+    F: Fn(Key, Context<T>) -> Fut + Send + Sync + 'static,
+    Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
+{
+    let Pool { core, executor, primary, reconcile, .. } = &*pool;
     loop {
         for _ in 0..BURST {
             match core.next() {
                 Work::Run(run) => {
+                    if core.needs_worker() {
+                        add_worker(&pool);
+                        // The new task may be bound to this thread, and a reconciler that blocks would keep it from running.
+                        executor.yield_to_woken().await;
+                    }
                     let timeout = core.until(&run).map(|deadline| executor.sleep_until(deadline));
-                    core.reconcile_async(&primary, run, &**reconcile, timeout).await;
+                    core.reconcile_async(primary, run, &**reconcile, timeout).await;
                 }
+                Work::Wait(..) if core.retires_worker() => return,
                 Work::Wait(seen, deadline) => {
                     match deadline {
                         None => core.signal().past(seen).await,

@@ -3,12 +3,14 @@
 use super::freshness::Round;
 use super::namespaces::NamespaceSet;
 use super::{Inner, Shared, Status};
+use crate::api::current_scope;
 use crate::error::Lagging;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::informer::registry::Scope;
 use informer_core::selector::Shard;
 use informer_core::store::{BadItem, Goal};
+use informer_core::time::Duration;
 use informer_core::{Key, Uid, Version};
 
 /// Except for `keys`, these methods run no user code, so they can be called under a controller's lock.
@@ -31,6 +33,8 @@ pub(crate) trait AnyCache: Send + Sync {
     fn has_version(&self, key: &Key, version: &Version) -> bool;
     /// The version of each object, followed by those of the objects that do not decode.
     fn versions(&self) -> Vec<(String, String)>;
+    /// Fails every reconcile that reads the cache while it [is skipped](super::freshness::Freshness::is_skipped).
+    fn fail_early_readers(&self);
 }
 
 impl dyn AnyCache {
@@ -51,6 +55,33 @@ impl dyn AnyCache {
     /// A manually populated cache has no server to compare with, so it always counts as current.
     pub(crate) fn has_caught_up(&self, round: Round) -> bool {
         self.status().fed || self.status().freshness.has_reached(round)
+    }
+
+    /// Asks for the writes in one namespace. The other namespaces of a multi-namespace informer send no request.
+    pub(crate) fn request_catch_up_in(&self, namespace: &str, round: Round) {
+        match self.namespaces() {
+            Some(namespaces) => namespaces.request_catch_up(namespace, round),
+            None => self.request_catch_up(round),
+        }
+    }
+
+    pub(crate) fn has_caught_up_in(&self, namespace: &str, round: Round) -> bool {
+        self.namespaces().map_or_else(|| self.has_caught_up(round), |set| set.has_caught_up(namespace, round))
+    }
+
+    /// Lets a manager go on without this cache. The controllers that have it as a source wait until it has caught up.
+    pub(crate) fn skip(&self, round: Round) {
+        self.status().freshness.skip(round);
+        self.request_catch_up(round);
+    }
+
+    /// True if it has never synced, and was refused or has been failing for `timeout`.
+    pub(crate) fn fails_to_sync(&self, timeout: Duration) -> bool {
+        let status = self.status();
+        let has_failed_for_long = |since| self.shared().clock.now().since(since) >= timeout;
+        status.cannot_sync()
+            || (!status.synced.load(Ordering::Acquire)
+                && status.health.degraded_since().is_some_and(has_failed_for_long))
     }
 
     /// Asks the cache to catch up, and returns why it has not yet.
@@ -107,6 +138,17 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
 
     fn has_version(&self, key: &Key, version: &Version) -> bool {
         self.store.inspect(|store| matches!(Goal::new(version.clone()).seen(store, key), Ok(Some(_))))
+    }
+
+    fn fail_early_readers(&self) {
+        let status = Arc::clone(&self.status);
+        self.store.on_every_read(Box::new(move || {
+            if status.freshness.is_skipped()
+                && let Some(scope) = current_scope()
+            {
+                scope.read_too_early(&status.subject);
+            }
+        }));
     }
 
     fn versions(&self) -> Vec<(String, String)> {

@@ -1,6 +1,7 @@
 //! The state that all informers of a factory share.
 
 use super::defaults::InformerDefaults;
+use super::discovery_cache::SharedDiscovery;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
@@ -25,6 +26,7 @@ pub(crate) struct Shared {
     pub(crate) wall_clock: WallClock,
     pub(crate) in_async_runtime: Option<fn() -> bool>,
     pub(crate) decode_pool: Arc<DecodePool>,
+    pub(crate) discovery: std::sync::Arc<SharedDiscovery>,
 }
 
 impl Shared {

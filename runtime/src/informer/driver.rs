@@ -172,8 +172,9 @@ pub(crate) struct InformerDriver<T> {
 impl<T: Send + Sync + 'static> InformerDriver<T> {
     pub(crate) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>, shared: Arc<crate::informer::Shared>) -> Self {
         let is_optional = spec.config.reflector.optional;
-        let machine =
+        let mut machine =
             Machine::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed), inner.namespaces.clone());
+        machine.share_discovery(shared.discovery.clone());
         let (waiting, attached) = (Vec::new(), Vec::new());
         let (replaced, life) = (Replaced::new(), inner.status.lives.enter());
         let (codec, wall) = (Quiet::new(spec.codec), None);
@@ -295,7 +296,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         self.is_optional
             && status.synced.load(Ordering::Acquire)
             && !status.is_absent()
-            && status.freshness.confirmed.load(Ordering::SeqCst) >= self.round
+            && !self.machine.is_catching_up()
             && self.inner.store.inspect(|store| store.is_empty())
     }
 

@@ -5,7 +5,7 @@ use crate::sync::{Arc, Mutex, Signal, Weak};
 
 /// Rounds are ordered across all informers and factories of the process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Round(u64);
+pub(crate) struct Round(pub(super) u64);
 
 impl Round {
     pub(crate) fn now() -> Self {
@@ -19,6 +19,8 @@ impl Round {
 pub(crate) struct Freshness {
     pub(super) requested: AtomicU64,
     pub(super) confirmed: AtomicU64,
+    /// The last round that a manager did not wait for, because the informer could not sync.
+    skipped: AtomicU64,
     /// Spares the driver the lock.
     has_listeners: AtomicBool,
     listeners: Mutex<Vec<Weak<ChangeListener>>>,
@@ -37,6 +39,15 @@ impl Freshness {
 
     pub(super) fn has_reached(&self, round: Round) -> bool {
         self.confirmed.load(Ordering::SeqCst) >= round.0
+    }
+
+    pub(super) fn skip(&self, round: Round) {
+        self.skipped.fetch_max(round.0, Ordering::SeqCst);
+    }
+
+    /// True from a skipped round until the cache has caught up with it.
+    pub(crate) fn is_skipped(&self) -> bool {
+        self.confirmed.load(Ordering::SeqCst) < self.skipped.load(Ordering::SeqCst)
     }
 
     /// Notifies `listener` once, when the cache next changes, catches up or stops. Call it before reading the cache.

@@ -2,6 +2,7 @@
 
 use super::namespaces::NamespaceSet;
 use crate::sync::Arc;
+use informer_core::__private::{DiscoveryCache, MachineExt, NamespaceRounds};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Output};
 use informer_core::reflector::{Health, Phase};
@@ -31,12 +32,18 @@ impl<T> Machine<T> {
         }
     }
 
-    /// Passes on the namespaces that were added or removed since the last call.
+    pub(super) fn share_discovery(&mut self, cache: std::sync::Arc<dyn DiscoveryCache>) {
+        either!(self.share_discovery(cache));
+    }
+
+    /// Passes on the namespaces that were added, removed or asked to catch up since the last call.
     pub(super) fn update_namespaces(&mut self, now: Time) {
-        if let Machine::Multi(machine, namespaces) = self
-            && let Some(watched) = namespaces.take_update()
-        {
+        let Machine::Multi(machine, namespaces) = self else { return };
+        if let Some(watched) = namespaces.take_update() {
             machine.set_namespaces(now, watched);
+        }
+        for (namespace, round) in namespaces.take_rounds() {
+            machine.catch_up_namespace(now, &namespace, round);
         }
     }
 
@@ -49,6 +56,9 @@ impl<T> Machine<T> {
         if let Machine::Multi(machine, namespaces) = self {
             while let Some((namespace, status)) = machine.poll_change() {
                 namespaces.publish(&namespace, status);
+            }
+            while let Some((namespace, round)) = machine.poll_confirmation() {
+                namespaces.confirm(&namespace, round);
             }
         }
         output
@@ -75,6 +85,10 @@ impl<T> Machine<T> {
 
     pub(super) fn caught_up(&self) -> u64 {
         either!(self.caught_up())
+    }
+
+    pub(super) fn is_catching_up(&self) -> bool {
+        either!(self.is_catching_up())
     }
 
     pub(super) fn is_held_up(&self) -> bool {

@@ -1,6 +1,7 @@
 //! [`Namespaces`]: the set of namespaces that a multi-namespace informer watches.
 
 use super::context::Shared;
+use super::freshness::Round;
 use super::status::Status;
 use crate::error::Error;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -117,6 +118,8 @@ pub(crate) struct NamespaceSet {
     state: Mutex<State>,
     /// The driver has to call `take_update`.
     edited: AtomicBool,
+    /// The driver has to call `take_rounds`.
+    has_rounds: AtomicBool,
     /// Incremented after every change, before the listeners are notified.
     generation: AtomicU64,
     status: Arc<Status>,
@@ -129,6 +132,8 @@ struct State {
     /// Guards that cover every namespace.
     guards_of_all: usize,
     listeners: Vec<Weak<Signal>>,
+    /// The namespaces that were asked to catch up since the driver last looked.
+    rounds: BTreeMap<String, u64>,
 }
 
 /// Only the driver deletes an entry, when it removes the namespace. So a new entry always gets a new list.
@@ -137,6 +142,9 @@ struct Entry {
     wanted: bool,
     guards: usize,
     status: NamespaceStatus,
+    /// The highest rounds of catching up that this namespace was asked for, and has completed.
+    requested: u64,
+    confirmed: u64,
 }
 
 impl State {
@@ -161,7 +169,14 @@ impl NamespaceSet {
     pub(super) fn new(names: &BTreeSet<String>, status: Arc<Status>, shared: Arc<Shared>) -> Self {
         let entries = names.iter().map(|name| (name.clone(), Entry { wanted: true, ..Entry::default() })).collect();
         let state = Mutex::new(State { entries, ..State::default() });
-        NamespaceSet { state, edited: AtomicBool::new(true), generation: AtomicU64::new(0), status, shared }
+        NamespaceSet {
+            state,
+            edited: AtomicBool::new(true),
+            has_rounds: AtomicBool::new(false),
+            generation: AtomicU64::new(0),
+            status,
+            shared,
+        }
     }
 
     fn edit<R>(&self, edit: impl FnOnce(&mut BTreeMap<String, Entry>) -> R) -> R {
@@ -196,6 +211,39 @@ impl NamespaceSet {
             entry.status = status;
         }
         self.changed();
+    }
+
+    /// Asks one namespace to catch up.
+    pub(super) fn request_catch_up(&self, namespace: &str, round: Round) {
+        let mut state = self.state.lock();
+        let Some(entry) = state.entries.get_mut(namespace).filter(|entry| entry.requested < round.0) else { return };
+        // The same read covers every round up to now.
+        let latest = Round::now().0;
+        entry.requested = latest;
+        state.rounds.insert(namespace.into(), latest);
+        drop(state);
+        self.has_rounds.store(true, Ordering::SeqCst);
+        self.shared.wake.notify();
+    }
+
+    pub(super) fn has_caught_up(&self, namespace: &str, round: Round) -> bool {
+        self.state.lock().entries.get(namespace).is_some_and(|entry| entry.confirmed >= round.0)
+    }
+
+    /// For the driver: the rounds that single namespaces were asked for.
+    pub(super) fn take_rounds(&self) -> BTreeMap<String, u64> {
+        if !self.has_rounds.swap(false, Ordering::SeqCst) {
+            return BTreeMap::new();
+        }
+        std::mem::take(&mut self.state.lock().rounds)
+    }
+
+    /// For the driver: a namespace has completed a round.
+    pub(super) fn confirm(&self, namespace: &str, round: u64) {
+        if let Some(entry) = self.state.lock().entries.get_mut(namespace) {
+            entry.confirmed = round;
+        }
+        self.status.freshness.notify();
     }
 
     fn changed(&self) {

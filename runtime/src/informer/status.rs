@@ -60,6 +60,10 @@ impl Default for SharedHealth {
 }
 
 impl SharedHealth {
+    pub(super) fn degraded_since(&self) -> Option<Time> {
+        Some(self.degraded_since.load(Ordering::Relaxed)).filter(|nanos| *nanos != NEVER).map(Time::from_nanos)
+    }
+
     pub(crate) fn set(&self, health: Health) {
         let Health { last_contact, last_event, degraded_since, .. } = health;
         for (cell, time) in

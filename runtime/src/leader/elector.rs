@@ -16,6 +16,9 @@ use informer_core::{DynamicObject, Key};
 use std::mem;
 use std::time::{Duration, Instant};
 
+/// A dry run delays the election's next request, so it gets no longer than a renewal does by default.
+const DRY_RUN_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// A candidate for one Lease. A process can have several, and they can share one watch.
 pub struct Elector {
     key: Key,
@@ -36,9 +39,32 @@ struct State {
     election: Election,
     lease: Lease,
     has_led: bool,
-    is_writing: bool,
+    in_flight: CallKind,
+    /// After a loss, the request loop waits for [`Input::Rejoin`] instead of ending.
+    rejoins: bool,
+    permission: Permission,
     /// The last error, and whether it was a write's. A successful read does not clear the error of a write.
     error: Option<(String, bool)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CallKind {
+    Read,
+    Create,
+    Update,
+    DryRun,
+}
+
+/// Whether the candidate has shown that it may update its Lease. A standby would otherwise find out only at a takeover.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Permission {
+    /// No dry run is wanted.
+    NotChecked,
+    /// A dry run follows the next response with a Lease.
+    Unknown,
+    DryRunDue,
+    /// It stays so. A server that restarts responds with 403 for a moment, and that must not take Pods out of their Service.
+    Shown,
 }
 
 /// What the request loop does next.
@@ -58,7 +84,7 @@ impl Elector {
             return Err("the client is offline".into());
         }
         let election = Election::new(&identity, timing, random_seed());
-        Ok(Elector::of(key, identity, election, factory))
+        Ok(Elector::of(key, identity, election, factory).checking_permission().rejoining(factory.rejoins))
     }
 
     /// Like [`new`](Self::new), for a prepared election whose times are those of the factory's clock.
@@ -73,7 +99,9 @@ impl Elector {
                 election,
                 lease: Lease::default(),
                 has_led: false,
-                is_writing: false,
+                in_flight: CallKind::Read,
+                rejoins: false,
+                permission: Permission::NotChecked,
                 error: None,
             }),
             wake: Signal::new(),
@@ -83,6 +111,18 @@ impl Elector {
 
     pub(crate) fn with_label(self, key: &'static str, value: &str) -> Self {
         Elector { label: Some((key, value.into())), ..self }
+    }
+
+    /// Sends dry runs until [`can_take_part`](Self::can_take_part) is true.
+    pub(crate) fn checking_permission(self) -> Self {
+        self.state.lock().permission = Permission::Unknown;
+        self
+    }
+
+    /// Sets whether the caller passes [`Input::Rejoin`] after a loss. It then has to end the election with another input.
+    pub(crate) fn rejoining(self, rejoins: bool) -> Self {
+        self.state.lock().rejoins = rejoins;
+        self
     }
 
     /// Replaces the durations. The election must not have started.
@@ -134,10 +174,21 @@ impl Elector {
                 {
                     lease["metadata"]["labels"][*key] = value.as_str().into();
                 }
-                state.is_writing = !matches!(call, LeaseCall::Get);
+                state.in_flight = match call {
+                    LeaseCall::Get => CallKind::Read,
+                    LeaseCall::Create(_) => CallKind::Create,
+                    LeaseCall::Update(_) => CallKind::Update,
+                    LeaseCall::DryRun(_) => CallKind::DryRun,
+                };
                 Some(ElectorStep::Call(call, timeout))
             }
+            Output::Wait(_) if state.permission == Permission::DryRunDue => {
+                state.permission = Permission::Unknown;
+                state.in_flight = CallKind::DryRun;
+                Some(ElectorStep::Call(state.lease.dry_run(), DRY_RUN_TIMEOUT))
+            }
             Output::Wait(until) => Some(ElectorStep::Wait(seen, until.and_then(|until| self.clock.instant(until)))),
+            Output::Ended(_) if state.rejoins => Some(ElectorStep::Wait(seen, None)),
             Output::Ended(_) => None,
         }
     }
@@ -145,7 +196,9 @@ impl Elector {
     /// Takes the result of the last call.
     pub fn finish(&self, result: Result<DynamicObject, Error>) {
         let mut state = self.state.lock();
+        let kind = state.in_flight;
         let response = match result.map(|object| object.parse::<Lease>()) {
+            Ok(Ok(lease)) if kind == CallKind::DryRun => Ok(Response::Lease(lease.record())),
             Ok(Ok(lease)) => {
                 state.lease = lease;
                 Ok(Response::Lease(state.lease.record()))
@@ -155,16 +208,23 @@ impl Elector {
             Err(error) if error.is_conflict() => Ok(Response::Conflict),
             Err(error) => Err(error.to_string()),
         };
-        let is_write = state.is_writing;
+        let is_write = kind != CallKind::Read;
         match &response {
             Ok(_) => _ = state.error.take_if(|(_, of_write)| is_write || !*of_write),
             Err(error) => state.error = Some((error.clone(), is_write)),
         }
+        let has_shown_permission = state.permission.record(kind, response.as_ref().ok());
         drop(state);
-        self.handle(Input::Response(response.unwrap_or_else(|error| {
+        let response = response.unwrap_or_else(|error| {
             self.report(&ElectionEvent::RequestFailed(error));
             Response::Failed
-        })));
+        });
+        if kind != CallKind::DryRun {
+            self.handle(Input::Response(response));
+        }
+        if has_shown_permission {
+            self.changed.notify();
+        }
     }
 
     /// Describes an informer of this Lease alone. A factory-wide selector or transform could hide it.
@@ -198,6 +258,11 @@ impl Elector {
         election.ended().map_or_else(|| Ok(election.leading_until().and_then(|until| self.clock.at(until))), Err)
     }
 
+    /// True once the server has accepted an update of the Lease, or a dry run of one.
+    pub(crate) fn can_take_part(&self) -> bool {
+        self.state.lock().permission == Permission::Shown
+    }
+
     pub(crate) fn holder(&self) -> Option<String> {
         self.state.lock().election.holder().map(String::from)
     }
@@ -209,15 +274,14 @@ impl Elector {
     pub(crate) fn handle(&self, input: Input<'_>) {
         let is_tick = input == Input::Tick;
         let mut state = self.state.lock();
-        let State { election, has_led, error, .. } = &mut *state;
-        if election.ended().is_some() {
-            return;
-        }
+        let State { election, has_led, error, rejoins, .. } = &mut *state;
+        *rejoins &= !matches!(input, Input::Release | Input::Abandon);
+        let had_ended = election.ended().is_some();
         let previous = election.holder().map(String::from);
         election.handle(self.clock.now(), input);
-        let ended = election.ended();
+        let ended = election.ended().filter(|_| !had_ended);
         let event = if let Some(end) = ended {
-            has_led.then_some(ElectionEvent::StoppedLeading(end))
+            mem::take(has_led).then_some(ElectionEvent::StoppedLeading(end))
         } else if election.leading_until().is_some() {
             (!mem::replace(has_led, true)).then_some(ElectionEvent::StartedLeading)
         } else if election.holder() != previous.as_deref() {
@@ -240,5 +304,21 @@ impl Elector {
 
     fn report(&self, event: &ElectionEvent) {
         tell(self.observer.as_ref(), &Observed::Election { lease: self.key.borrowed(), event });
+    }
+}
+
+impl Permission {
+    /// Takes the response to a call, or `None` if it has failed. Returns true if that has shown the permission.
+    fn record(&mut self, kind: CallKind, response: Option<&Response>) -> bool {
+        if matches!(self, Permission::NotChecked | Permission::Shown) {
+            return false;
+        }
+        // The server checks the permission before it looks for a conflict.
+        *self = match (kind, response) {
+            (CallKind::Update | CallKind::DryRun, Some(Response::Lease(_) | Response::Conflict)) => Permission::Shown,
+            (CallKind::Read | CallKind::Create, Some(Response::Lease(_))) => Permission::DryRunDue,
+            _ => Permission::Unknown,
+        };
+        *self == Permission::Shown
     }
 }

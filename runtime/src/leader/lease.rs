@@ -20,6 +20,8 @@ pub enum LeaseCall {
     Create(Value),
     /// `Api::update`.
     Update(Value),
+    /// `Api::update` as a dry run, which shows that this replica would be allowed to take over.
+    DryRun(Value),
 }
 
 /// A Lease. Fields that the election does not use are written back unchanged.
@@ -66,6 +68,15 @@ impl Lease {
         }
     }
 
+    /// Builds a dry run that changes nothing.
+    pub(super) fn dry_run(&self) -> LeaseCall {
+        LeaseCall::DryRun(self.to_json())
+    }
+
+    fn to_json(&self) -> Value {
+        json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": self.metadata, "spec": self.spec})
+    }
+
     fn body(self, name: &str, record: Record, unix_now: Duration) -> Value {
         let Lease { mut metadata, mut spec } = self;
         let mut now = micro_time(unix_now);
@@ -82,7 +93,7 @@ impl Lease {
         spec.lease_duration_seconds = Some(record.duration.as_secs());
         spec.renew_time = Some(now);
         metadata.name = name.into();
-        json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec})
+        Lease { metadata, spec }.to_json()
     }
 }
 

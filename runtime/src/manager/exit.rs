@@ -42,7 +42,8 @@ pub enum ManagerError {
     NotSynced(Error),
     /// The informer of this collection panicked, so its cache is no longer updated.
     InformerDied(String),
-    /// This replica was the leader and lost its Lease. Running reconciles were cancelled.
+    /// This replica was the leader and lost its Lease. Running reconciles were cancelled. With
+    /// [`standby_on_lease_loss`](super::ManagerOptions::standby_on_lease_loss), they or a leader task did not end in time.
     #[non_exhaustive]
     LeaseLost {
         /// The Lease.

@@ -50,7 +50,8 @@ impl ManagerHandle {
         self.elector()?.holder()
     }
 
-    /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too.
+    /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too. With leader
+    /// election or shards, the server must also have shown that this replica may update its Leases.
     ///
     /// It also runs the readiness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_ready(&self) -> bool {
@@ -71,7 +72,14 @@ impl ManagerHandle {
 
     /// Readiness without the user's checks.
     pub(super) fn is_serving(&self) -> bool {
-        self.has_synced() && self.stop_reason().is_none() && !self.has_failed()
+        self.has_synced() && self.can_take_part() && self.stop_reason().is_none() && !self.has_failed()
+    }
+
+    /// False until the replica has shown that it could work, so that a rolling update does not replace one that does.
+    pub(super) fn can_take_part(&self) -> bool {
+        self.0.hooks.is_planning()
+            || (self.elector().is_none_or(|elector| elector.can_take_part())
+                && self.0.shard_statuses.lock().iter().all(|shard| shard.can_take_part))
     }
 
     pub(super) fn has_synced(&self) -> bool {
@@ -105,8 +113,9 @@ impl ManagerHandle {
         self.0.stop.get().copied().or_else(|| self.factory().is_stopping().then_some(StopReason::Requested))
     }
 
+    /// The loss of the Lease, if that ends the manager.
     pub(super) fn lease_lost(&self) -> Option<ManagerError> {
-        ManagerError::if_lease_lost(self.elector()?)
+        ManagerError::if_lease_lost(self.elector().filter(|_| !self.factory().rejoins)?)
     }
 
     pub(super) fn informer_died(&self) -> Option<ManagerError> {

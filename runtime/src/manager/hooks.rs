@@ -39,7 +39,11 @@ impl Hooks {
 
     /// The user's factory options, extended to record metrics.
     pub fn factory_options(&self, options: &ManagerOptions) -> FactoryOptions {
-        let factory = FactoryOptions { needs_fresh_caches: options.waits_for_fresh_caches, ..options.factory.clone() };
+        let factory = FactoryOptions {
+            needs_fresh_caches: options.waits_for_fresh_caches,
+            rejoins: options.rejoins,
+            ..options.factory.clone()
+        };
         #[cfg(feature = "http-server")]
         let factory = FactoryOptions { records_runs: options.http.status_page, ..factory };
         #[cfg(feature = "metrics")]

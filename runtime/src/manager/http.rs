@@ -37,6 +37,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let (scrapes, pages) = (Arc::new(()), Arc::new(()));
     let route = move |path: &str| match path.trim_end_matches('/') {
         "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
+        "/readyz" if handle.has_synced() && !handle.can_take_part() => {
+            probe(false, "this replica has not shown that it may update its Leases; see the log", &handle.0.readiness)
+        }
         "/readyz" => {
             probe(handle.is_serving(), "the caches have not synced, or the manager is stopping", &handle.0.readiness)
         }

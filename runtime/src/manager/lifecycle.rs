@@ -4,10 +4,13 @@
 //! New ─► Starting ─► Syncing ─► Running ─► Stopping, in the stages of `shutdown`
 //!           └───────────┴─────────────────────▲
 //! ```
+//!
+//! While it is running, a replica can become the leader and a standby many times; see `term`.
 
 pub(crate) mod exploration;
 mod plan;
 mod shutdown;
+mod term;
 
 use super::checks::Checks;
 use super::exit::{ManagerError, StopReason};
@@ -15,20 +18,21 @@ use super::handle::{ManagerHandle, Shared};
 use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
-use super::task::{BoxError, RunWhen, Task, TaskBody};
-use crate::controller::Barrier;
+use super::task::{BoxError, RunWhen, Task, TaskBody, TaskFactory};
+use crate::controller::start_without_failing_informers;
 use crate::error::Error;
 use crate::factory::FactoryOptions;
 use crate::informer::{InformerSpec, Round};
 use crate::leader::Elector;
 use crate::leader::host::Host;
-use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
+use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding, SyncLimits};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
 use plan::Planning;
 use shutdown::Shutdown;
 use std::mem;
 use std::time::{Duration, Instant};
+use term::Term;
 
 /// How often to check whether work has ended or caches have caught up. Each factory and controller has its own signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -41,14 +45,14 @@ pub struct ManagerCore {
     phase: Phase,
     /// When `run` was called.
     started: Round,
-    /// Present once this replica leads.
-    barrier: Option<Barrier>,
+    term: Term,
     groups: Vec<ShardGroup>,
     planning: Option<Planning>,
     factory_options: FactoryOptions,
     result: Result<StopReason, ManagerError>,
     sync_timeout: Duration,
     shutdown_timeout: Duration,
+    starts_independently: bool,
     handle_signals: bool,
     signals: Option<Subscription>,
     #[cfg(feature = "http-server")]
@@ -112,13 +116,14 @@ impl ManagerCore {
             host: None,
             phase: Phase::New,
             started: Round::now(),
-            barrier: None,
+            term: Term::Standby,
             groups: Vec::new(),
             planning: None,
             factory_options,
             result: Ok(StopReason::Requested),
             sync_timeout: options.sync_timeout,
             shutdown_timeout: options.shutdown_timeout,
+            starts_independently: options.starts_independently,
             handle_signals: options.handle_signals,
             signals: None,
         })
@@ -131,8 +136,17 @@ impl ManagerCore {
 
     /// Implements `Manager::add_task`.
     pub fn add_task(&self, name: String, when: RunWhen, body: TaskBody) {
-        let task = Task::new(name, when, Arc::clone(&self.handle.0.hooks), Arc::clone(self.handle.factory().changed()));
-        self.handle.0.tasks.add(task, body);
+        self.handle.0.tasks.add(self.new_task(name, when), body);
+    }
+
+    /// Implements `Manager::add_leader_task`.
+    pub fn add_leader_task(&self, name: String, factory: TaskFactory) {
+        let body = factory();
+        self.handle.0.tasks.add(self.new_task(name, RunWhen::Leader).repeated(factory), body);
+    }
+
+    fn new_task(&self, name: String, when: RunWhen) -> Task {
+        Task::new(name, when, Arc::clone(&self.handle.0.hooks), Arc::clone(self.handle.factory().changed()))
     }
 
     /// Implements `Manager::add_readiness_check`.
@@ -232,7 +246,8 @@ impl ManagerCore {
     /// A replica must not keep a shard that it cannot run. Returns true if the manager has begun to stop.
     fn supervise_shards(&mut self, now: Instant) -> bool {
         let time = self.handle.factory().clock().now();
-        match self.groups.iter_mut().find_map(|group| group.supervise(time, self.sync_timeout)) {
+        let limits = SyncLimits { timeout: self.sync_timeout, holds_controllers: self.starts_independently };
+        match self.groups.iter_mut().find_map(|group| group.supervise(time, limits)) {
             None => return false,
             Some(ShardFailure::Informer(one)) if one.dead => {
                 self.begin_drain(now, Err(ManagerError::InformerDied(one.subject)))
@@ -256,6 +271,9 @@ impl ManagerCore {
         }
         if self.stop_if_due(now) {
             return None;
+        }
+        if let Err(error) = self.check_leader_tasks() {
+            return self.begin_drain(now, Err(error));
         }
         let tasks = &self.handle.0.tasks;
         if !self.groups.is_empty() && self.handle.elector().is_none() && tasks.of(RunWhen::Leader).next().is_some() {
@@ -289,7 +307,11 @@ impl ManagerCore {
             return None;
         }
         let lagging = self.handle.factory().lagging();
-        if lagging.is_empty() {
+        let may_skip = self.starts_independently && self.planning.is_none();
+        let has_shards = !self.groups.is_empty();
+        let skip =
+            || start_without_failing_informers(self.handle.factory(), has_shards, self.started, self.sync_timeout);
+        if lagging.is_empty() || (may_skip && skip()) {
             self.handle.0.hooks.synced.store(true, Ordering::Release);
             self.start_tasks(RunWhen::AfterSync, now);
             self.phase = Phase::Running;
@@ -302,6 +324,9 @@ impl ManagerCore {
                 );
             }
             self.begin_drain(now, Err(ManagerError::NotSynced(Error::NotSynced(lagging))))
+        } else if may_skip {
+            // Nothing signals that an informer has now been failing for long enough.
+            Some(ManagerStep::Wait(seen, Some(until.min(now + 10 * POLL_INTERVAL))))
         } else {
             Some(ManagerStep::Wait(seen, Some(until)))
         }
@@ -311,22 +336,11 @@ impl ManagerCore {
         if self.stop_if_due(now) || self.supervise_shards(now) {
             return None;
         }
-        let factory = self.handle.factory();
-        if self.barrier.is_none() && self.handle.is_leader() {
-            let round = if self.handle.elector().is_some() { Round::now() } else { self.started };
-            self.barrier = Some(Barrier::new(factory, round));
-            factory.controllers().iter().for_each(|controller| controller.signal().notify());
-        }
-        if let Some(Err(behind)) = self.barrier.as_mut().map(|barrier| barrier.poll(factory, self.sync_timeout)) {
-            return self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
-        }
-        let is_prepared = factory.is_fresh() && self.handle.0.tasks.starting_until(now).is_none();
-        if self.barrier.is_some() && is_prepared {
-            self.start_tasks(RunWhen::Leader, now);
-        }
-        if (self.barrier.is_some() && !is_prepared) || self.groups.iter().any(ShardGroup::needs_polling) {
+        let is_settled = self.advance_term(now)?;
+        if !is_settled || self.groups.iter().any(ShardGroup::needs_polling) {
             return Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
         }
+        // A loss that this check finds notifies the signal, so the wait returns at once.
         Some(ManagerStep::Wait(seen, self.handle.elector().and_then(|elector| elector.check().ok()?)))
     }
 

@@ -89,6 +89,9 @@ fn controllers(out: &mut DescriptorEncoder, statuses: &[(&str, ControllerStatus)
     table.max("informer_controller_paused", "1 on a standby, and until the caches have caught up.", |c| {
         f64::from(c.paused.is_some())
     })?;
+    table.sum("informer_controller_unsynced_sources", "Sources that keep the controller from starting.", |c| {
+        c.unsynced_sources.len() as f64
+    })?;
     table.sum("controller_runtime_max_concurrent_reconciles", "Workers.", |c| c.workers as f64)?;
     table.sum("controller_runtime_active_workers", "Running reconciles.", |c| c.active as f64)
 }

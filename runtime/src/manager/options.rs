@@ -16,6 +16,8 @@ pub struct ManagerOptions {
     pub(super) shutdown_timeout: Duration,
     pub(super) handle_signals: bool,
     pub(super) waits_for_fresh_caches: bool,
+    pub(super) rejoins: bool,
+    pub(super) starts_independently: bool,
     #[cfg(feature = "http-server")]
     pub(super) http: HttpOptions,
 }
@@ -38,6 +40,8 @@ impl ManagerOptions {
             shutdown_timeout: Duration::from_secs(30),
             handle_signals: true,
             waits_for_fresh_caches: true,
+            rejoins: false,
+            starts_independently: false,
             #[cfg(feature = "http-server")]
             http: HttpOptions::default(),
         }
@@ -46,6 +50,30 @@ impl ManagerOptions {
     /// Runs the controllers only while this replica holds a Lease.
     pub fn leader_election(mut self, election: LeaderElection) -> Self {
         self.election = Some(election);
+        self
+    }
+
+    /// Continues as a standby after losing a Lease, for example during an outage of the API server. By default `run` fails.
+    ///
+    /// The replica refuses writes, cancels its reconciles and leader tasks, and keeps its caches. When it leads again, it catches
+    /// up, starts its leader tasks anew and reconciles every key. A shard that loses its Lease keeps its cache too. If the cancelled
+    /// work does not end within the [shutdown timeout](Self::shutdown_timeout), `run` still fails.
+    ///
+    /// Leader tasks must be added with `Manager::add_leader_task`. Another replica may have led in between, so do not keep state
+    /// in memory that only a leader keeps current.
+    #[doc(alias = "rejoin", alias = "outage")]
+    pub fn standby_on_lease_loss(mut self) -> Self {
+        self.rejoins = true;
+        self
+    }
+
+    /// Runs the controllers whose own sources have synced, while others lack a CRD or a permission. By default `run` waits for
+    /// all informers, and fails after the [sync timeout](Self::sync_timeout).
+    ///
+    /// A controller that has to wait is named in the log, the metrics and the status page, and starts by itself. The replica
+    /// becomes ready and starts its tasks without it, so a task has to check `has_synced` before it reads a cache.
+    pub fn independent_controllers(mut self) -> Self {
+        self.starts_independently = true;
         self
     }
 
@@ -71,7 +99,8 @@ impl ManagerOptions {
         self
     }
 
-    /// Sets how long a shutdown waits for running reconciles and tasks before it cancels them. The default is 30 s.
+    /// Sets how long a shutdown waits for running reconciles and tasks before it cancels them. The default is 30 s. It also limits
+    /// how long a replica that [continues as a standby](Self::standby_on_lease_loss) waits for its cancelled work.
     #[doc(alias = "GracefulShutdownTimeout")]
     pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
         self.shutdown_timeout = timeout;

@@ -1,5 +1,6 @@
 //! [`Task`]: one of the user's own tasks, from its start to its result.
 
+use super::exit::with_sources;
 use super::hooks::Hooks;
 use crate::api::{RequestReport, RequestScope, with_scope};
 use crate::guard;
@@ -7,6 +8,7 @@ use crate::leader::host::{Host, Job};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Signal, deadline};
 use crate::transport::send_gate::WriteFence;
+use informer_core::Escaped;
 use std::fmt;
 use std::future::poll_fn;
 use std::task::Poll;
@@ -18,6 +20,9 @@ pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 /// Creates the future of a task. It calls no user code before the first poll.
 pub type TaskBody = Box<dyn FnOnce(Arc<Task>) -> Job<'static, Result<(), BoxError>> + Send>;
 
+/// Creates the body of a leader task for each term.
+pub type TaskFactory = std::sync::Arc<dyn Fn() -> TaskBody + Send + Sync>;
+
 /// When a manager starts a task. Tasks stop in the reverse order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -28,7 +33,8 @@ pub enum RunWhen {
     /// On every replica, once the caches have synced. It stops after the controllers and before the informers.
     AfterSync,
     /// On the leader, once the caches contain the previous leader's writes. It starts and stops with the controllers,
-    /// and is cancelled if the Lease is lost. Without leader election it runs on every replica, even with shards.
+    /// and is cancelled if the Lease is lost. Without leader election it runs on every replica, even with shards. It runs once;
+    /// `Manager::add_leader_task` adds one that runs in every term.
     Leader,
 }
 
@@ -47,6 +53,9 @@ pub(super) enum State {
 pub struct Task {
     pub(super) name: String,
     pub(super) when: RunWhen,
+    /// Set until the shutdown if the task starts anew in each term.
+    factory: Mutex<Option<TaskFactory>>,
+    pub(super) is_repeated: bool,
     hooks: Arc<Hooks>,
     state: Mutex<State>,
     /// Set before the state becomes `Failed`.
@@ -64,6 +73,8 @@ impl Task {
         Task {
             name,
             when,
+            factory: Mutex::default(),
+            is_repeated: false,
             hooks,
             state: Mutex::new(State::NotStarted),
             failure: Mutex::default(),
@@ -72,6 +83,22 @@ impl Task {
             wake: Signal::new(),
             changed,
         }
+    }
+
+    pub(super) fn repeated(self, factory: TaskFactory) -> Self {
+        Task { factory: Mutex::new(Some(factory)), is_repeated: true, ..self }
+    }
+
+    pub(super) fn take_factory(&self) -> Option<TaskFactory> {
+        self.factory.lock().take()
+    }
+
+    /// The same task for the next term, with its body. The contexts of this one stay cancelled.
+    pub(super) fn successor(&self) -> Option<(Task, TaskBody)> {
+        let factory = self.take_factory()?;
+        let body = factory();
+        let task = Task::new(self.name.clone(), self.when, Arc::clone(&self.hooks), Arc::clone(&self.changed));
+        Some((task.repeated(factory), body))
     }
 
     /// Implements `TaskContext::is_stopping`.
@@ -164,6 +191,14 @@ impl RequestScope for Task {
         !self.is_cancelled()
     }
 
+    fn can_end(&self) -> bool {
+        self.is_repeated
+    }
+
+    fn has_ended(&self) -> bool {
+        self.cancelled.load(Ordering::Acquire)
+    }
+
     fn report(&self, _: &RequestReport) {}
 }
 
@@ -207,6 +242,14 @@ impl Drop for Run {
         let task = &self.task;
         let (state, failure) = match self.result.take() {
             Some(Ok(())) => (State::Finished, None),
+            // Its requests fail once the Lease is lost, which is no reason to stop the manager.
+            Some(Err(error)) if task.is_repeated && task.is_cancelled() => {
+                _ = guard::call(move || {
+                    let cause = with_sources(&*error);
+                    tracing::info!("the cancelled task \"{}\" ended: {}", Escaped(&task.name), Escaped(&cause));
+                });
+                (State::Cancelled, None)
+            }
             Some(Err(error)) => (State::Failed, Some(error)),
             None if task.is_cancelled() => (State::Cancelled, None),
             None => (State::Failed, Some("its async runtime shut down".into())),

@@ -46,6 +46,18 @@ impl Tasks {
         due.into_iter().for_each(|(task, body)| task.spawn(body, host, now));
     }
 
+    /// Replaces the leader tasks, which have ended or never started, with new ones for the next term.
+    pub(super) fn renew_leader_tasks(&self) {
+        let outdated: Vec<_> = self.unstarted.lock().extract_if(.., |(task, _)| task.is_repeated).collect();
+        guard::drop_each(outdated.into_iter());
+        for task in self.all.lock().iter_mut() {
+            if let Some((successor, body)) = task.successor() {
+                *task = Arc::new(successor);
+                self.unstarted.lock().push((Arc::clone(task), body));
+            }
+        }
+    }
+
     /// While a task is starting, returns how long the next phase waits for it.
     pub(super) fn starting_until(&self, now: Instant) -> Option<Instant> {
         self.all().iter().find_map(|task| match task.state() {
@@ -58,6 +70,8 @@ impl Tasks {
     pub(super) fn drop_unstarted(&self) {
         let unstarted = mem::take(&mut *self.unstarted.lock());
         guard::drop_each(unstarted.into_iter());
+        // A closure may hold a handle of the manager, which would keep both alive.
+        guard::drop_each(self.all().iter().filter_map(|task| task.take_factory()));
     }
 
     /// Logs the failures since the last call, and returns the first.

@@ -198,6 +198,16 @@ pub enum Observed<'a> {
         /// The condition's message, such as `v1 -> v2`.
         revisions: &'a str,
     },
+    /// Every worker of a controller has a slow reconcile, and other keys wait. Reported with [`SlowReconcile`](Self::SlowReconcile).
+    #[non_exhaustive]
+    WorkersBusy {
+        /// The controller's name.
+        controller: &'a str,
+        /// Its limit.
+        workers: usize,
+        /// The keys that wait for a worker.
+        waiting: usize,
+    },
 }
 
 /// The notification that a handler or its filter was processing, before the filter turned it into an addition or
@@ -257,6 +267,7 @@ impl Observed<'_> {
             | Observed::FactoryDropped { .. }
             | Observed::CachesBehind { .. }
             | Observed::SlowReconcile { .. }
+            | Observed::WorkersBusy { .. }
             | Observed::ChildRewritten { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
@@ -347,6 +358,11 @@ impl Observed<'_> {
             Observed::SlowReconcile { controller, key, age } => {
                 write!(f, "controller of {controller}: the reconcile of {key} has been running for {} s", age.as_secs())
             }
+            Observed::WorkersBusy { controller, workers, waiting } => write!(
+                f,
+                "controller of {controller}: {waiting} keys wait, because all {workers} workers have a slow reconcile; \
+                 raise workers(), or set reconcile_deadline()"
+            ),
             Observed::ChildRewritten { controller, key, kind, child, rival } => {
                 let cause = rival.unwrap_or("its desired state differs in each reconcile");
                 write!(f, "controller of {controller}: {key} keeps rewriting {kind} {child}; {cause}")

@@ -49,6 +49,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::ReadBeforeStart { .. }
         | Observed::FactoryDropped { .. }
         | Observed::CachesBehind { .. }
+        | Observed::WorkersBusy { .. }
         | Observed::SlowReconcile { .. }
         | Observed::ChildRewritten { .. }
         | Observed::OwnerScope(_)

@@ -3,7 +3,7 @@
 use super::host::{ManagedFactory, ShardHost};
 use super::options::Sharding;
 use super::poller::{GROUP_LABEL, LeasePoller};
-use super::slot::{Phase, ShardFailure, Slot};
+use super::slot::{Phase, ShardFailure, Slot, SyncLimits};
 use crate::clock::random_seed;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
@@ -29,6 +29,8 @@ pub(crate) struct ShardStatus {
     pub(crate) holder: Option<String>,
     pub(crate) state: &'static str,
     pub(crate) is_running: bool,
+    /// The server has shown that this replica may list and update the group's Leases.
+    pub(crate) can_take_part: bool,
     /// If another replica holds the shard and keeps it: when the list that showed this was sent.
     pub(crate) elsewhere_at: Option<Time>,
     /// The last failed request that keeps this replica from holding the shard.
@@ -44,6 +46,8 @@ pub(crate) struct ShardGroup {
     member: Option<Arc<Elector>>,
     /// The member Lease has been acquired.
     has_joined: bool,
+    /// Stays true through later outages.
+    can_take_part: bool,
     /// The last list that the candidates were told of.
     listed_at: Time,
 }
@@ -74,6 +78,7 @@ impl ShardGroup {
             slots: BTreeMap::new(),
             member: None,
             has_joined: false,
+            can_take_part: false,
             listed_at: Time::ZERO,
         })
     }
@@ -90,6 +95,8 @@ impl ShardGroup {
         let is_new_list = mem::replace(&mut self.listed_at, assignment.listed_at()) != assignment.listed_at();
         let assigned: Vec<_> = self.shards.iter().copied().filter(|shard| assignment.is_assigned(*shard)).collect();
         drop(assignment);
+        self.can_take_part |=
+            self.listed_at > Time::ZERO && self.member.as_ref().is_some_and(|member| member.can_take_part());
 
         self.slots.retain(|_, slot| {
             if !assigned.contains(&slot.shard) {
@@ -100,7 +107,8 @@ impl ShardGroup {
         for shard in assigned {
             let Some(slot) = self.slots.get_mut(&shard.index()) else {
                 let lease = self.poller.assignment.lock().shard_lease(shard);
-                self.slots.insert(shard.index(), Slot::new(shard, self.campaign(&lease, factory)));
+                let elector = self.campaign(self.candidate(&lease, factory).rejoining(factory.rejoins));
+                self.slots.insert(shard.index(), Slot::new(shard, elector, factory.rejoins));
                 continue;
             };
             if is_new_list && self.poller.assignment.lock().is_released(slot.elector.key().name()) {
@@ -128,15 +136,22 @@ impl ShardGroup {
             Some(Ok(_)) => {}
             None | Some(Err(_)) => {
                 let lease = self.poller.assignment.lock().member_lease(random_seed());
-                (self.member, self.has_joined) = (Some(self.campaign(&lease, factory)), false);
+                let candidate = self.candidate(&lease, factory);
+                self.member =
+                    Some(self.campaign(if self.can_take_part { candidate } else { candidate.checking_permission() }));
+                self.has_joined = false;
             }
         }
     }
 
-    fn campaign(&self, lease: &str, factory: &FactoryCore) -> Arc<Elector> {
+    fn candidate(&self, lease: &str, factory: &FactoryCore) -> Elector {
         let election = self.poller.assignment.lock().election(lease, self.poller.timing, random_seed());
         let elector = Elector::of(Key::new(self.key().namespace(), lease), self.identity.clone(), election, factory);
-        let elector = Arc::new(elector.with_label(GROUP_LABEL, self.key().name()));
+        elector.with_label(GROUP_LABEL, self.key().name())
+    }
+
+    fn campaign(&self, candidate: Elector) -> Arc<Elector> {
+        let elector = Arc::new(candidate);
         self.host.spawn_election(Arc::clone(&elector));
         elector
     }
@@ -167,7 +182,7 @@ impl ShardGroup {
 
     /// True while a shard waits for its caches or for its work to end, which nothing signals.
     pub(crate) fn needs_polling(&self) -> bool {
-        self.slots.values().any(|slot| slot.is_leaving() || slot.is_catching_up())
+        self.slots.values().any(|slot| slot.needs_polling())
     }
 
     /// The factories of the shards that may still have work running.
@@ -176,8 +191,8 @@ impl ShardGroup {
     }
 
     /// Supervises every shard, and returns the first failure.
-    pub(crate) fn supervise(&mut self, now: Time, sync_timeout: Duration) -> Option<ShardFailure> {
-        self.slots.values_mut().find_map(|slot| slot.supervise(now, sync_timeout))
+    pub(crate) fn supervise(&mut self, now: Time, limits: SyncLimits) -> Option<ShardFailure> {
+        self.slots.values_mut().find_map(|slot| slot.supervise(now, limits))
     }
 
     pub(crate) fn statuses(&self) -> impl Iterator<Item = ShardStatus> {
@@ -191,14 +206,23 @@ impl ShardGroup {
                 Some(Phase::Running { .. }) if slot.is_some_and(Slot::is_catching_up) => ("catching up", false),
                 Some(Phase::Running { .. }) => ("running", true),
                 Some(Phase::Draining { .. }) => ("handing over", false),
-                Some(Phase::Aborting { .. }) => ("waiting for cancelled reconciles", false),
+                Some(Phase::Aborting { .. } | Phase::EndingTerm { .. }) => ("waiting for cancelled reconciles", false),
             };
             let error = slot.and_then(|slot| slot.elector.last_error()).or_else(|| group_error.clone());
             let assignment = self.poller.assignment.lock();
             let holder = assignment.holder(&assignment.shard_lease(*shard)).map(String::from);
             let elsewhere_at = (slot.is_none() && holder.is_some() && self.has_joined).then_some(self.listed_at);
             let (group, index) = (self.key().clone(), shard.index());
-            ShardStatus { group, index, holder, state, is_running, elsewhere_at, error }
+            ShardStatus {
+                group,
+                index,
+                holder,
+                state,
+                is_running,
+                can_take_part: self.can_take_part,
+                elsewhere_at,
+                error,
+            }
         })
     }
 }

@@ -10,6 +10,7 @@ use crate::leader::Lease;
 use crate::leader::host::Host;
 use crate::observe::{ElectionEvent, Observed, Observer, tell};
 use crate::sync::{Arc, Mutex, Signal};
+use informer_core::__private::list_failed;
 use informer_core::leader::Timing;
 use informer_core::selector::LabelSelector;
 use informer_core::sharding::Assignment;
@@ -136,7 +137,10 @@ impl LeasePoller {
                 drop(assignment);
                 self.schedule.lock().departed = departed;
             }
-            Err(error) => self.report(error),
+            Err(error) => {
+                list_failed(&mut self.assignment.lock(), sent);
+                self.report(error);
+            }
         }
         self.changed.notify();
     }

@@ -6,7 +6,9 @@
 //!                            Lease lost, or shutdown timeout
 //! ```
 //!
-//! A thread cannot be cancelled, so `Aborting` has a deadline. After it, the whole manager fails.
+//! With `standby_on_lease_loss`, a lost Lease leads through `EndingTerm` back to `Campaigning`, and the shard keeps its cache.
+//!
+//! A thread cannot be cancelled, so `Aborting` and `EndingTerm` have a deadline. After it, the whole manager fails.
 
 use super::host::{ManagedFactory, ShardHost};
 use super::poller::LeasePoller;
@@ -33,6 +35,14 @@ pub(crate) enum ShardFailure {
     Stuck(Arc<Elector>),
 }
 
+/// What becomes of a shard whose caches do not sync.
+#[derive(Clone, Copy)]
+pub(crate) struct SyncLimits {
+    pub(crate) timeout: Duration,
+    /// A controller whose source does not sync waits, instead of failing the manager after the timeout.
+    pub(crate) holds_controllers: bool,
+}
+
 pub(super) struct Slot {
     pub(super) shard: Shard,
     pub(super) elector: Arc<Elector>,
@@ -40,7 +50,9 @@ pub(super) struct Slot {
     pub(super) factory: Option<Arc<dyn ManagedFactory>>,
     pub(super) phase: Phase,
     barrier: Option<Barrier>,
-    aborted: Arc<AtomicBool>,
+    /// The shard may work while its Lease is held.
+    is_open: Arc<AtomicBool>,
+    rejoins: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -48,20 +60,22 @@ pub(super) enum Phase {
     Campaigning,
     Acquired { at: Time },
     Running { since: Time },
+    EndingTerm { until: Time },
     Draining { until: Time },
     Aborting { until: Time },
     Ended,
 }
 
 impl Slot {
-    pub(super) fn new(shard: Shard, elector: Arc<Elector>) -> Self {
+    pub(super) fn new(shard: Shard, elector: Arc<Elector>, rejoins: bool) -> Self {
         Slot {
             shard,
             elector,
             factory: None,
             phase: Phase::Campaigning,
             barrier: None,
-            aborted: Arc::new(AtomicBool::new(false)),
+            is_open: Arc::new(AtomicBool::new(false)),
+            rejoins,
         }
     }
 
@@ -76,27 +90,35 @@ impl Slot {
             self.phase = Phase::Acquired { at: now() };
             poller.list_now();
         } else if matches!(self.phase, Phase::Acquired { at } if may_start(at)) {
-            let (elector, aborted) = (Arc::clone(&self.elector), Arc::clone(&self.aborted));
-            let is_held = move || !aborted.load(Ordering::Acquire) && elector.is_leader();
+            let elector = Arc::clone(&self.elector);
+            let is_open = Arc::clone(&self.is_open);
+            let is_held = move || is_open.load(Ordering::Acquire) && elector.is_leader();
             // Taken first, so that the shard's own first list counts.
             let round = Round::now();
-            let factory = host.start_shard(self.shard, Arc::new(is_held));
-            (self.barrier, self.factory) = (Some(Barrier::new(factory.core(), round)), Some(factory));
+            self.is_open.store(true, Ordering::Release);
+            let factory = self.factory.get_or_insert_with(|| host.start_shard(self.shard, Arc::new(is_held))).core();
+            self.barrier = Some(Barrier::new(factory, round));
+            for controller in factory.controllers() {
+                controller.signal().notify();
+            }
             self.phase = Phase::Running { since: now() };
         }
     }
 
     /// Releases the shard's controllers once the caches have caught up, and checks the deadlines.
-    pub(super) fn supervise(&mut self, now: Time, sync_timeout: Duration) -> Option<ShardFailure> {
+    pub(super) fn supervise(&mut self, now: Time, limits: SyncLimits) -> Option<ShardFailure> {
         let factory = self.factory.as_ref()?.core();
         match self.phase {
             Phase::Running { since } => {
+                let is_late = !limits.holds_controllers && now.since(since) >= limits.timeout;
                 let mut lagging = factory.lagging().into_iter().chain(unsynced_source(factory));
-                let failed = lagging.find(|one| one.dead || now.since(since) >= sync_timeout);
-                let behind = self.barrier.as_mut()?.poll(factory, sync_timeout).err();
+                let failed = lagging.find(|one| one.dead || is_late);
+                let behind = self.barrier.as_mut()?.poll(factory, limits.timeout).err();
                 failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
             }
-            Phase::Aborting { until } => (now >= until).then(|| ShardFailure::Stuck(Arc::clone(&self.elector))),
+            Phase::Aborting { until } | Phase::EndingTerm { until } => {
+                (now >= until).then(|| ShardFailure::Stuck(Arc::clone(&self.elector)))
+            }
             Phase::Campaigning | Phase::Acquired { .. } | Phase::Draining { .. } | Phase::Ended => None,
         }
     }
@@ -106,10 +128,23 @@ impl Slot {
         factory.is_some_and(|factory| !factory.is_fresh() || unsynced_source(factory).is_some())
     }
 
+    /// True while it waits for something that sends no signal.
+    pub(super) fn needs_polling(&self) -> bool {
+        match self.phase {
+            Phase::Running { .. } => self.is_catching_up(),
+            Phase::EndingTerm { .. } | Phase::Draining { .. } | Phase::Aborting { .. } => true,
+            Phase::Campaigning | Phase::Acquired { .. } | Phase::Ended => false,
+        }
+    }
+
     /// Begins to hand the shard over. Running reconciles get `timeout` to finish.
     pub(super) fn leave(&mut self, now: Time, timeout: Duration) {
-        if matches!(self.phase, Phase::Campaigning | Phase::Acquired { .. } | Phase::Running { .. }) {
-            self.phase = Phase::Draining { until: now + timeout };
+        match self.phase {
+            Phase::Campaigning | Phase::Acquired { .. } | Phase::Running { .. } => {
+                self.phase = Phase::Draining { until: now + timeout };
+            }
+            Phase::EndingTerm { until } => self.abort(until.max(now + ABORT_TIMEOUT)),
+            Phase::Draining { .. } | Phase::Aborting { .. } | Phase::Ended => {}
         }
     }
 
@@ -119,20 +154,49 @@ impl Slot {
             return;
         }
         self.phase = Phase::Aborting { until };
-        self.aborted.store(true, Ordering::Release);
+        self.is_open.store(false, Ordering::Release);
         if let Some(factory) = &self.factory {
             factory.core().abort();
             factory.request_stop();
         }
     }
 
-    pub(super) fn is_leaving(&self) -> bool {
+    /// Cancels the reconciles of a lost Lease, and competes for it again once they have returned.
+    fn end_term(&mut self, now: Time, timeout: Duration) {
+        let factory = self.factory.as_ref().map(|factory| factory.core());
+        if !matches!(self.phase, Phase::EndingTerm { .. }) {
+            self.is_open.store(false, Ordering::Release);
+            self.phase = Phase::EndingTerm { until: now + timeout.max(ABORT_TIMEOUT) };
+            if let Some(factory) = factory {
+                factory.end_term();
+            }
+        }
+        if let Some(factory) = factory {
+            if factory.running_reconcile().is_some() {
+                return;
+            }
+            factory.prepare_next_term();
+        }
+        self.phase = Phase::Campaigning;
+        self.elector.handle(Input::Rejoin);
+    }
+
+    fn is_leaving(&self) -> bool {
         matches!(self.phase, Phase::Draining { .. } | Phase::Aborting { .. })
     }
 
     /// Reacts to a lost Lease and continues a handover. Returns true once both the work and the election have ended.
     pub(super) fn poll_end(&mut self, now: Time, timeout: Duration) -> bool {
-        if self.elector.check().is_err() {
+        let has_ended = self.elector.check().is_err();
+        if has_ended && self.rejoins && !self.is_leaving() && self.phase != Phase::Ended {
+            self.end_term(now, timeout);
+        } else if has_ended {
+            if let Some(factory) =
+                self.factory.as_ref().filter(|_| self.rejoins && !matches!(self.phase, Phase::Aborting { .. }))
+            {
+                // This interrupts the API calls of its threads.
+                factory.core().end_term();
+            }
             let until = if let Phase::Draining { until } = self.phase { until } else { now + timeout };
             self.abort(until.max(now + ABORT_TIMEOUT));
         }
@@ -167,5 +231,5 @@ impl Slot {
 
 /// Sources other than the shard's own informer belong to the manager's factory, or to any other.
 fn unsynced_source(factory: &FactoryCore) -> Option<Lagging> {
-    factory.controllers().iter().find_map(|controller| controller.unsynced_source())
+    factory.controllers().iter().flat_map(|controller| controller.unsynced_sources()).next()
 }

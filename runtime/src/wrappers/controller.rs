@@ -229,7 +229,10 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Sets how many reconciles can run at once, each for a different key. The default is 4 and the minimum 1.
+                /// Sets how many reconciles can run at once, each for a different key. The default is 4, and `usize::MAX` means no
+                /// limit. Zero counts as 1 and logs a warning.
+                ///
+                /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
                 #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]
                 #[must_use]
                 pub fn workers(mut self, workers: usize) -> Self {

@@ -120,7 +120,8 @@ macro_rules! manager {
             /// # Errors
             ///
             /// If the caches do not sync or catch up, the Lease is lost, a task fails, an informer panics or the shutdown times
-            /// out. Exit the process then: a reconciler that ignores cancellation may still be running.
+            /// out. Exit the process then: a reconciler that ignores cancellation may still be running. With
+            /// [`standby_on_lease_loss`](ManagerOptions::standby_on_lease_loss), a lost Lease is an error only if its work does not end.
             ///
             /// # Panics
             ///
@@ -208,6 +209,7 @@ macro_rules! manager {
                         LeaseCall::Get => self.leases(timeout).get(key)$(.$await)?,
                         LeaseCall::Create(lease) => self.leases(timeout).create(key.namespace(), &lease)$(.$await)?,
                         LeaseCall::Update(lease) => self.leases(timeout).update(key, &lease)$(.$await)?,
+                        LeaseCall::DryRun(lease) => self.leases(timeout).dry_run().update(key, &lease)$(.$await)?,
                     }
                 })
             }

@@ -11,11 +11,11 @@ macro_rules! __manager_tasks {
             ///
             /// ```no_run
             #[doc = $crate::doc_use!("Manager, RunWhen")]
-            /// # async fn back_up() -> std::io::Result<()> { Ok(()) }
+            /// # async fn write_report() -> std::io::Result<()> { Ok(()) }
             /// # fn example(manager: Manager) {
-            /// manager.add_task("backup", RunWhen::Leader, |cx| async move {
+            /// manager.add_task("report", RunWhen::AfterSync, |cx| async move {
             ///     while !cx.stopped_within(std::time::Duration::from_secs(3_600)).await {
-            ///         back_up().await?;
+            ///         write_report().await?;
             ///     }
             ///     Ok(())
             /// });
@@ -26,7 +26,21 @@ macro_rules! __manager_tasks {
                 F: FnOnce(TaskContext) -> Fut + Send + 'static,
                 Fut: Future<Output = Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
             {
-                self.add_task_body(name.into(), when, |cx| Box::pin(async move { task(cx).await }));
+                let body = self.task_starter().body(|cx| Box::pin(async move { task(cx).await }));
+                self.core.add_task(name.into(), when, body);
+            }
+            pub fn add_leader_task<F, Fut>(&self, name: impl Into<String>, task: F)
+            where
+                F: Fn(TaskContext) -> Fut + Send + Sync + 'static,
+                Fut: Future<Output = Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
+            {
+                let task = Arc::new(task);
+                let starter = self.task_starter();
+                let factory = move || {
+                    let task = Arc::clone(&task);
+                    starter.clone().body(|cx| Box::pin(async move { task(cx).await }))
+                };
+                self.core.add_leader_task(name.into(), std::sync::Arc::new(factory));
             }
         }
 
@@ -49,11 +63,11 @@ macro_rules! __manager_tasks {
             ///
             /// ```no_run
             #[doc = $crate::doc_use!("Manager, RunWhen")]
-            /// # fn back_up() -> std::io::Result<()> { Ok(()) }
+            /// # fn write_report() -> std::io::Result<()> { Ok(()) }
             /// # fn example(manager: Manager) {
-            /// manager.add_task("backup", RunWhen::Leader, |cx| {
+            /// manager.add_task("report", RunWhen::AfterSync, |cx| {
             ///     while !cx.stopped_within(std::time::Duration::from_secs(3_600)) {
-            ///         back_up()?;
+            ///         write_report()?;
             ///     }
             ///     Ok(())
             /// });
@@ -63,12 +77,30 @@ macro_rules! __manager_tasks {
             where
                 F: FnOnce(TaskContext) -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
             {
-                self.add_task_body(name.into(), when, |cx| {
+                self.core.add_task(name.into(), when, self.task_starter().blocking_body(task));
+            }
+            pub fn add_leader_task<F>(&self, name: impl Into<String>, task: F)
+            where
+                F: Fn(TaskContext) -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + Sync + 'static,
+            {
+                let task = Arc::new(task);
+                let starter = self.task_starter();
+                let factory = move || {
+                    let task = Arc::clone(&task);
+                    starter.clone().blocking_body(move |cx| task(cx))
+                };
+                self.core.add_leader_task(name.into(), std::sync::Arc::new(factory));
+            }
+        }
+
+        impl TaskStarter {
+            fn blocking_body(self, task: impl FnOnce(TaskContext) -> TaskResult + Send + 'static) -> TaskBody {
+                self.body(|cx| {
                     Box::pin(async move {
                         cx.task.mark_running();
                         task(cx)
                     })
-                });
+                })
             }
         }
 
@@ -83,9 +115,11 @@ macro_rules! __manager_tasks {
             Instant::now()
         }
     };
-    (@define $($async:ident $await:ident)?; $add_task:item) => {
+    (@define $($async:ident $await:ident)?; $add_task:item $add_leader_task:item) => {
         use crate::RunWhen;
-        use $crate::__private::Task;
+        use $crate::__private::{Task, TaskBody};
+
+        type TaskResult = Result<(), Box<dyn std::error::Error + Send + Sync>>;
 
         impl Manager {
             /// Adds a task of your own, such as a server or a periodic job, which [`run`](Self::run) starts and stops.
@@ -96,6 +130,15 @@ macro_rules! __manager_tasks {
             ///
             #[doc(alias = "Runnable", alias = "Add")]
             $add_task
+
+            /// Adds a [leader task](RunWhen::Leader) that starts anew each time this replica acquires the Lease, as
+            /// [`standby_on_lease_loss`](ManagerOptions::standby_on_lease_loss) requires. Otherwise it is like
+            /// [`add_task`](Self::add_task).
+            ///
+            /// An error that it returns after it was cancelled is only logged. An earlier one stops the manager, so a task that
+            /// is to outlast an outage has to handle the errors of its API calls.
+            #[doc(alias = "OnStartedLeading")]
+            $add_leader_task
 
             /// Makes `/readyz` and [`ManagerHandle::is_ready`] fail while `check` returns an error.
             ///
@@ -124,15 +167,22 @@ macro_rules! __manager_tasks {
                 self.core.add_liveness_check(name.into(), check);
             }
 
-            fn add_task_body(
-                &self,
-                name: String,
-                when: RunWhen,
-                body: impl FnOnce(TaskContext) -> Job<'static, Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
-            ) {
-                let (client, host) = (self.unfenced.clone(), Arc::clone(&self.host));
-                let start = move |task: Arc<Task>| body(TaskContext { client: client.with_write_fence(task.write_fence()), task, host });
-                self.core.add_task(name, when, Box::new(start));
+            fn task_starter(&self) -> TaskStarter {
+                TaskStarter { client: self.unfenced.clone(), host: Arc::clone(&self.host) }
+            }
+        }
+
+        /// What a task's context is made of.
+        #[derive(Clone)]
+        struct TaskStarter {
+            client: Client,
+            host: Arc<dyn Host>,
+        }
+
+        impl TaskStarter {
+            fn body(self, run: impl FnOnce(TaskContext) -> Job<'static, TaskResult> + Send + 'static) -> TaskBody {
+                let TaskStarter { client, host } = self;
+                Box::new(move |task: Arc<Task>| run(TaskContext { client: client.with_write_fence(task.write_fence()), task, host }))
             }
         }
 

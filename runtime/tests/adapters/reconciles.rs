@@ -5,6 +5,8 @@
 mod declarative;
 #[path = "reconciles/freshness.rs"]
 mod freshness;
+#[path = "reconciles/outages.rs"]
+mod outages;
 #[path = "reconciles/plan.rs"]
 mod plan;
 #[path = "reconciles/rollouts.rs"]
@@ -15,6 +17,8 @@ mod sources;
 pub(super) mod tasks;
 #[path = "reconciles/wait_until.rs"]
 mod wait_until;
+#[path = "reconciles/workers.rs"]
+mod workers;
 
 use super::adapter::prelude::*;
 use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};

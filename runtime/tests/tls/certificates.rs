@@ -129,3 +129,33 @@ fn provider_without_sha512_names_the_feature() {
     let error = explain(&connect(&config, server(built_in(), &pem, &ca)).unwrap_err());
     assert!(error.contains("extra-ecdsa"), "{error}");
 }
+
+#[test]
+fn ca_with_a_large_path_length_or_an_unusual_extended_key_usage_is_accepted() {
+    const BASIC_CONSTRAINTS: &[u64] = &[2, 5, 29, 19];
+    const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
+    let server_auth = [0x06, 8, 0x2b, 6, 1, 5, 5, 7, 3, 1];
+    // 2.25 and a UUID.
+    let uuid = [&[0x06, 20, 0x69, 0x83][..], &[0xff; 17], &[0x7f]].concat();
+    let sequence = |parts: &[&[u8]]| [&[0x30, parts.concat().len() as u8][..], &parts.concat()].concat();
+    let is_ca = [0x01, 1, 0xff];
+    let cases = [
+        (BASIC_CONSTRAINTS, sequence(&[&is_ca, &[0x02, 2, 1, 0]]), "hello"),
+        (BASIC_CONSTRAINTS, sequence(&[&is_ca, &[0x02, 4, 0x7f, 0xff, 0xff, 0xff]]), "hello"),
+        (EXTENDED_KEY_USAGE, sequence(&[&uuid, &server_auth]), "hello"),
+        (EXTENDED_KEY_USAGE, sequence(&[&[0x06, 1, 0x2a], &server_auth]), "hello"),
+        (EXTENDED_KEY_USAGE, sequence(&[&uuid]), "serverAuth"),
+    ];
+    for (id, value, want) in cases {
+        let mut params = CertificateParams::new(["root".into()]).unwrap();
+        if id != BASIC_CONSTRAINTS {
+            params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        }
+        params.custom_extensions.push(rcgen::CustomExtension::from_oid_content(id, value.clone()));
+        let key = KeyPair::generate().unwrap();
+        let ca = Authority { pem: params.self_signed(&key).unwrap().pem(), issuer: Issuer::new(params, key) };
+        let leaf = ca.issue(&["127.0.0.1"], |_| ());
+        let (Ok(said) | Err(said)) = Server::start(&leaf, None).try_with(&trusting(&ca.pem));
+        assert!(said.contains(want), "{value:x?}: {said}");
+    }
+}

@@ -26,6 +26,13 @@ use alloc::vec::Vec;
 use core::{fmt, mem};
 use writes::OwnWrites;
 
+/// Up to this many keys that wait for their writes are checked after every change of a cache.
+const EAGER_CHECKS: usize = 32;
+
+/// Each further key delays the next check by this much. Checking a key takes about a microsecond under the controller's lock,
+/// so that bounds the share of time for which the lock is held. An event that enqueues a key checks it at once.
+const CHECK_DELAY_PER_KEY: Duration = Duration::from_micros(50);
+
 /// Why an enqueued key is not reconciled yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HoldReason {
@@ -132,14 +139,23 @@ pub struct Admission<W> {
     held: BTreeMap<HoldReason, BTreeMap<Key, u16>>,
     to_recheck: BTreeSet<HoldReason>,
     writes: OwnWrites<W>,
+    /// A cache has changed, or a write has timed out, since the keys that wait for their writes were checked.
+    has_unchecked_change: bool,
+    next_write_check: Time,
     events: Vec<(Key, KeyEvent)>,
 }
 
 impl<W> Admission<W> {
     /// A cache that lacks a write after `write_timeout` is asked to catch up.
     pub fn new(write_timeout: Duration) -> Self {
-        let (held, to_recheck, events) = Default::default();
-        Admission { held, to_recheck, writes: OwnWrites::new(write_timeout), events }
+        Admission {
+            held: BTreeMap::new(),
+            to_recheck: BTreeSet::new(),
+            writes: OwnWrites::new(write_timeout),
+            has_unchecked_change: false,
+            next_write_check: Time::ZERO,
+            events: Vec::new(),
+        }
     }
 
     /// Returns the next run of `controller`, after releasing, holding and dropping keys as necessary.
@@ -157,6 +173,12 @@ impl<W> Admission<W> {
             return None;
         }
         if self.writes.tick(now, caches) {
+            self.cache_changed();
+        }
+        if self.has_unchecked_change && now >= self.next_write_check {
+            self.has_unchecked_change = false;
+            let further_keys = self.held(HoldReason::OwnWrites).len().saturating_sub(EAGER_CHECKS);
+            self.next_write_check = now + CHECK_DELAY_PER_KEY * u32::try_from(further_keys).unwrap_or(u32::MAX);
             self.recheck(HoldReason::OwnWrites);
         }
         let known_events = self.events.len();
@@ -223,6 +245,18 @@ impl<W> Admission<W> {
         any
     }
 
+    /// A cache has changed, so it may have received a write. Unlike [`recheck`](Self::recheck), this is paced.
+    pub fn cache_changed(&mut self) {
+        if self.held(HoldReason::OwnWrites).len() > 0 {
+            self.has_unchecked_change = true;
+        }
+    }
+
+    /// True if the check after a [change](Self::cache_changed) is still to come.
+    pub fn has_unchecked_change(&self) -> bool {
+        self.has_unchecked_change
+    }
+
     /// Like [`recheck`](Self::recheck), for one key.
     pub fn recheck_key(&mut self, now: Time, controller: &mut Controller, key: &Key, reason: HoldReason) -> bool {
         let trigger = self.held.get_mut(&reason).and_then(|keys| keys.remove(key));
@@ -247,7 +281,11 @@ impl<W> Admission<W> {
 
     /// When to call [`next`](Self::next) again, if the controller is not paused.
     pub fn deadline(&self) -> Option<Time> {
-        if self.to_recheck.is_empty() { self.writes.deadline() } else { Some(Time::ZERO) }
+        if !self.to_recheck.is_empty() {
+            return Some(Time::ZERO);
+        }
+        let check = self.has_unchecked_change.then_some(self.next_write_check);
+        self.writes.deadline().into_iter().chain(check).min()
     }
 
     /// The keys that are held on their own for `reason`, with their triggers.

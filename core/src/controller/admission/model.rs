@@ -3,7 +3,7 @@
 use super::*;
 use crate::controller::{ControllerConfig, Verdict};
 use crate::rng::Rng;
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const OPEN: Conditions = Conditions { synced: true, leading: true, fresh: true };
@@ -19,6 +19,7 @@ struct World {
     missing: BTreeMap<u64, Key>,
     in_flight: Vec<Key>,
     asked: RefCell<BTreeSet<u64>>,
+    checks: Cell<u64>,
 }
 
 impl Caches for World {
@@ -37,6 +38,7 @@ impl Caches for World {
         self.undecodable.contains(key)
     }
     fn contains(&self, write: &u64) -> bool {
+        self.checks.set(self.checks.get() + 1);
         !self.missing.contains_key(write)
     }
     fn catch_up(&self, write: &mut u64) {
@@ -254,4 +256,29 @@ fn forgotten_writes_hold_no_key_but_those_in_flight_do() {
     model.admission.forget_writes();
     let mut next = || model.admission.next(model.now, &mut model.controller, OPEN, &mut model.world);
     assert_eq!([next(), next()].map(|run| run.map(|run| run.key().clone())), [Some(ended), None]);
+}
+
+#[test]
+fn cache_changes_check_many_held_keys_at_a_bounded_rate() {
+    let mut model = Model::new(1);
+    let keys = 2_032;
+    for id in 0..keys {
+        let key = Key::new("ns", &alloc::format!("{id}"));
+        model.start_write(key.clone());
+        model.end_write(id, Evidence::Event);
+        model.enqueue(key);
+    }
+    let next = |model: &mut Model| model.admission.next(model.now, &mut model.controller, OPEN, &mut model.world);
+    assert!(next(&mut model).is_none());
+    model.world.checks.set(0);
+    for _ in 0..1_000 {
+        model.now = model.now + Duration::from_millis(1);
+        model.admission.cache_changed();
+        assert!(next(&mut model).is_none());
+    }
+    assert_eq!(model.world.checks.get(), 10 * keys);
+
+    model.world.missing.remove(&7);
+    model.now = model.admission.deadline().unwrap();
+    assert_eq!(next(&mut model).unwrap().key().name(), "7", "the last change is not lost");
 }

@@ -49,6 +49,8 @@ pub(super) struct Member<T> {
     forbidden: bool,
     /// The last round of catching up that did not wait for this namespace.
     skipped: u64,
+    /// The last round that [`take_confirmation`](Self::take_confirmation) returned.
+    confirmed: u64,
     reported: NamespaceStatus,
 }
 
@@ -63,6 +65,7 @@ impl<T> Member<T> {
             failure: None,
             forbidden: false,
             skipped: 0,
+            confirmed: 0,
             reported,
         }
     }
@@ -94,12 +97,22 @@ impl<T> Member<T> {
         })
     }
 
+    /// Returns the round that this namespace has caught up with, if that has changed.
+    pub(super) fn take_confirmation(&mut self) -> Option<u64> {
+        let round = self.machine.caught_up();
+        (core::mem::replace(&mut self.confirmed, round) != round).then_some(round)
+    }
+
     /// Returns the round that the informer may confirm as far as this namespace is concerned.
     pub(super) fn catch_up_or_skip(&mut self, now: Time, requested: u64) -> u64 {
         if self.forbidden || (!self.machine.has_synced() && !self.delays_sync(now)) {
             self.skipped = requested;
         }
         self.machine.caught_up().max(self.skipped)
+    }
+
+    pub(super) fn is_forbidden(&self) -> bool {
+        self.forbidden
     }
 
     pub(super) fn is_listed(&self) -> bool {

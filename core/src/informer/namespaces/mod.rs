@@ -7,10 +7,12 @@
 //! ```
 
 mod member;
+pub(crate) mod plumbing;
 
 pub use member::NamespaceStatus;
 
 use super::{HandlerId, Informer, InformerConfig, Input, Notice, Output};
+use crate::reflector::awaiting_install::DiscoveryCache;
 use crate::reflector::{Health, Phase};
 use crate::store::Commit;
 use crate::time::{Deadline, Duration, Time};
@@ -52,6 +54,11 @@ pub struct MultiNamespace<T> {
     /// The highest `Input::CatchUp`, and the highest that is complete.
     requested: u64,
     caught_up: u64,
+    /// The highest round of the informer or of any namespace. The first list of a new namespace confirms it.
+    latest_round: u64,
+    /// The rounds that namespaces have completed since the driver last asked.
+    confirmations: VecDeque<(Arc<str>, u64)>,
+    discovery: Option<Arc<dyn DiscoveryCache>>,
     /// `Notice::NotInstalled` was reported, and `Notice::Installed` not since.
     is_absent: bool,
     changes: VecDeque<(Arc<str>, NamespaceStatus)>,
@@ -74,6 +81,9 @@ impl<T> MultiNamespace<T> {
             phase: Phase::Idle,
             requested: 0,
             caught_up: 0,
+            latest_round: 0,
+            confirmations: VecDeque::new(),
+            discovery: None,
             is_absent: false,
             changes: VecDeque::new(),
         }
@@ -103,7 +113,10 @@ impl<T> MultiNamespace<T> {
         }
         machine.handle(now, Input::AddHandler { id: BACKPRESSURE, resync: None });
         machine.handle(now, Input::Backlog { id: BACKPRESSURE, full: self.is_held_up() });
-        machine.handle(now, Input::CatchUp(self.requested));
+        machine.handle(now, Input::CatchUp(self.latest_round));
+        if let Some(cache) = &self.discovery {
+            machine.reflector.share_discovery(Arc::clone(cache));
+        }
         if self.started {
             machine.handle(now, Input::Start);
         }
@@ -128,6 +141,11 @@ impl<T> MultiNamespace<T> {
             Input::Refresh => self.broadcast(now, || Input::Refresh),
             Input::CatchUp(round) => {
                 self.requested = self.requested.max(round);
+                self.latest_round = self.latest_round.max(round);
+                let siblings = self.members.len().saturating_sub(1);
+                for member in self.members.values_mut() {
+                    member.machine.reflector.share_relist_limit(siblings);
+                }
                 self.broadcast(now, || Input::CatchUp(round));
             }
             Input::WallClock(unix) => {
@@ -259,6 +277,8 @@ impl<T> MultiNamespace<T> {
                 member.clear_past_failures();
                 self.active.remove(&id);
                 member.deadline = deadline;
+                self.confirmations
+                    .extend(member.take_confirmation().map(|round| (Arc::clone(&member.namespace), round)));
                 self.changes.extend(member.take_change().map(|status| (Arc::clone(&member.namespace), status)));
                 None
             }

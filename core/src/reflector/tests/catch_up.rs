@@ -5,6 +5,7 @@ use crate::informer::Input;
 use crate::reflector::ListStrategy;
 
 const CONSISTENT_LIST: &str = "/api/v1/pods?limit=500";
+const PROBE: &str = "/api/v1/pods?limit=1";
 
 /// A cache at version 5 that counts as large, and has sent the probe of round 1.
 fn probing() -> World {
@@ -94,8 +95,13 @@ fn catch_up_falls_back_to_a_consistent_list() {
     expired.body(&error_event(410, "Expired"));
     expired.back_off(800);
     let [mut failed, mut opaque, mut restored] = [(); 3].map(|()| probing());
-    failed.answer(500, &status(500, "InternalError"));
-    failed.back_off(800);
+    for step in [800, 1_600, 3_200] {
+        failed.answer(500, &status(500, "InternalError"));
+        failed.back_off(step);
+        if step < 3_200 {
+            assert_eq!(failed.request(), PROBE);
+        }
+    }
     opaque.answer(200, &list("opaque", &[]));
     restored.answer(200, &list("3", &[]));
     for mut world in [ended, stalled, expired, failed, opaque, restored] {
@@ -117,4 +123,46 @@ fn catch_up_skips_one_backoff_however_often_it_is_requested() {
     world.back_off(800);
     world.answer(200, &list("9", &[]));
     assert_eq!(world.informer.caught_up(), 2);
+}
+
+#[test]
+fn catch_up_never_answers_overload_with_a_list() {
+    for code in [429, 503] {
+        let mut world = probing();
+        for _ in 0..10 {
+            world.answer(code, &status(code, "Busy"));
+            world.wake();
+            assert_eq!(world.request(), PROBE);
+        }
+        world.answer(200, &list("9", &[]));
+        for _ in 0..4 {
+            world.answer(code, &status(code, "Busy"));
+            world.wake();
+            assert!(world.request().ends_with("resourceVersion=5&timeoutSeconds=3"));
+        }
+        world.head(200);
+        world.body(&bookmark("9"));
+        assert_eq!((world.informer.caught_up(), world.informer.stats().lists), (1, 1));
+    }
+}
+
+#[test]
+fn catch_up_is_paced_and_stops_listing_when_it_is_repeated() {
+    let mut world = World::watching();
+    let mut lists = 0;
+    for round in 1..=20 {
+        world.input(Input::CatchUp(round));
+        if !world.has_sent() {
+            assert!(round > 3);
+            assert_eq!(world.wake().as_millis(), 800);
+        }
+        lists += u64::from(world.request() == CONSISTENT_LIST);
+        world.answer(200, &list("9", &[]));
+        assert_eq!((world.informer.caught_up(), world.watch_version()), (round, "9".into()));
+        world.head(200);
+    }
+    assert_eq!(lists, 3);
+    world.pass(60_000);
+    world.input(Input::CatchUp(21));
+    assert_eq!(world.request(), CONSISTENT_LIST, "the budget is back");
 }

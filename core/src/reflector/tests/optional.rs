@@ -1,14 +1,17 @@
 //! Optional resources: what proves that one is not installed, and what happens to the cache.
 
 use super::harness::{World, config, end_marker, event, list, status};
+use crate::__private::{DiscoveryCache, MachineExt};
 use crate::informer::{InformerConfig, Input, MultiNamespace, Notice, Output};
 use crate::object::{DynamicObject, Resource};
 use crate::reflector::{End, ListStrategy, Phase};
 use crate::store::Store;
 use crate::time::{Duration, Time};
 use crate::wire::Head;
+use std::collections::BTreeMap;
 use std::format;
 use std::string::{String, ToString};
+use std::sync::{Arc, Mutex};
 use std::vec::Vec;
 
 const LIST: &str = "/apis/example.com/v1/widgets";
@@ -87,8 +90,10 @@ fn optional_resource_syncs_while_absent_and_is_listed_when_it_appears() {
         assert_eq!((world.phase(), world.changes()), (Phase::Polling, ["NotInstalled", "Synced"].into()));
         let proven = world.now;
         loop {
-            assert!((3_000..3_750).contains(&world.wake().as_millis()));
-            if world.now.since(proven) >= Duration::from_secs(60) {
+            let expected =
+                if world.now.since(proven) < Duration::from_secs(60) { 3_000..3_750 } else { 23_000..28_750 };
+            assert!(expected.contains(&world.wake().as_millis()));
+            if world.now.since(proven) >= Duration::from_secs(600) {
                 break;
             }
             world.respond(LIST, 404, PAGE);
@@ -269,4 +274,56 @@ fn optional_resource_is_polled_in_one_of_many_namespaces() {
     assert!((8..=10).contains(&run_until(40, false)));
     assert_eq!(run_until(44, true), 40, "a list and a watch for each namespace");
     assert_eq!(notices, [Notice::NotInstalled, Notice::Synced, Notice::Installed]);
+}
+
+type Document = (Arc<[u8]>, Time);
+
+#[derive(Default)]
+struct Documents(Mutex<BTreeMap<String, Document>>);
+
+impl DiscoveryCache for Documents {
+    fn get(&self, path: &str) -> Option<Document> {
+        self.0.lock().unwrap().get(path).cloned()
+    }
+
+    fn put(&self, path: &str, document: &[u8], requested_at: Time) {
+        self.0.lock().unwrap().insert(path.into(), (document.into(), requested_at));
+    }
+}
+
+#[test]
+fn five_absent_resources_share_their_requests_and_notice_an_install_within_30s() {
+    for (group_exists, install_at) in [(false, 4_000), (false, 4_011), (true, 4_000), (true, 4_011)] {
+        let documents = Arc::new(Documents::default());
+        let mut worlds = [1, 2, 3, 4, 5].map(|seed| {
+            let mut world = World::with(optional(ListStrategy::Paged), seed);
+            world.informer.share_discovery(documents.clone());
+            world.input(Input::Start);
+            world
+        });
+        let mut requests_at_rest = 0;
+        for tenth in 0..(install_at + 30) * 10 {
+            let second = tenth / 10;
+            let is_installed = second >= install_at;
+            for world in &mut worlds {
+                while world.has_sent() && !world.changes().contains(&"Installed") {
+                    let has_group = group_exists || is_installed;
+                    let (code, body) = match &*world.sent().path {
+                        "/apis" => (200, groups(if has_group { &["v1"] } else { &[] })),
+                        V1 if is_installed => (200, resources("widgets", "Widget")),
+                        V1 if has_group => (200, resources("gadgets", "Gadget")),
+                        LIST if is_installed => (200, list("5", &[])),
+                        _ => (404, PAGE.into()),
+                    };
+                    requests_at_rest += u32::from((400..4_000).contains(&second));
+                    world.answer(code, &body);
+                }
+                world.pass(100);
+            }
+        }
+        assert!(requests_at_rest <= 360, "{requests_at_rest} requests in an hour");
+        for world in &worlds {
+            assert_eq!((world.changes(), world.failures.len()), (["NotInstalled", "Synced", "Installed"].into(), 0));
+        }
+    }
 }

@@ -196,7 +196,13 @@ fn stall(controller: &ControllerCore, status: &ControllerStatus) -> Option<Strin
 }
 
 fn inactive_state(controller: &ControllerCore, status: &ControllerStatus) -> Option<String> {
-    if controller.is_stopping() { Some("stopped".into()) } else { status.paused.clone() }
+    if controller.is_stopping() {
+        Some("stopped".into())
+    } else if status.unsynced_sources.is_empty() {
+        status.paused.clone()
+    } else {
+        Some(format!("waiting for informers: {}", status.unsynced_sources.join("; ")))
+    }
 }
 
 fn shard_row(shard: ShardStatus) -> [String; 5] {
@@ -233,7 +239,11 @@ fn controller_row(controller: &ControllerCore, status: &ControllerStatus) -> [St
         inactive_state(controller, status).unwrap_or_else(|| "running".into()),
         status.depth.to_string(),
         status.delayed.to_string(),
-        format!("{} of {}", status.active, status.workers),
+        if status.workers == usize::MAX {
+            status.active.to_string()
+        } else {
+            format!("{} of {}", status.active, status.workers)
+        },
         if status.active > 0 { seconds(status.longest_running) } else { String::new() },
         status.counts.reconciles.to_string(),
         errors(&status.counts).to_string(),

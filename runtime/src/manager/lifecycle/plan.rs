@@ -97,7 +97,8 @@ impl Planning {
             barrier.poll(factory, timeout).map_err(ManagerError::CachesBehind)?;
             controllers.extend(factory.controllers());
         }
-        if is_late && let Some(source) = controllers.iter().find_map(|controller| controller.unsynced_source()) {
+        if is_late && let Some(source) = controllers.iter().flat_map(|controller| controller.unsynced_sources()).next()
+        {
             return Err(ManagerError::NotSynced(Error::NotSynced(vec![source])));
         }
 

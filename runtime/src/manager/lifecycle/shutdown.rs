@@ -74,6 +74,7 @@ impl ManagerCore {
 
     pub(super) fn shut_down(&mut self, shutdown: Shutdown, seen: u64, now: Instant) -> Option<ManagerStep> {
         let Shutdown { stage, until, is_aborted, .. } = shutdown;
+        self.end_term_if_lost(now);
         let tasks = Arc::clone(&self.handle.0.tasks);
         let failure = tasks.take_failure();
         let holds_lease = !is_aborted && !matches!(stage, Stage::Releasing | Stage::BeforeSyncTasks);

@@ -12,7 +12,7 @@ impl Cluster {
         self.inject(Fault::fail(403).method("GET").resource("configmaps").always());
     }
 
-    fn relists(&self) -> u64 {
+    pub(super) fn relists(&self) -> u64 {
         self.factory.health().informers.iter().map(|informer| informer.lists - 1).sum()
     }
 
@@ -84,8 +84,9 @@ fn new_lease_holder_waits_for_a_cache_that_it_reads_through_a_lister() {
             cluster.inject(Fault::fail(403).resource("leases").always());
             let options = if waits { candidate(sharded) } else { candidate(sharded).without_freshness_wait() };
             let (manager, seen) = cluster.manager(options, sharded);
+            let factory = manager.factory().clone();
             let (handle, run) = (manager.handle(), background!(wait!(manager.run())));
-            until(|| handle.is_ready());
+            until(|| factory.lagging().is_empty());
             cluster.hold_watches::<ConfigMap>();
             cluster.child("a", "");
             cluster.served.with(|server, _| server.clear_faults());
@@ -256,5 +257,38 @@ fn context_client_is_fenced_on_another_thread() {
         running.abort();
         assert!(!create(kept.unwrap()).join().unwrap());
         assert_eq!(cluster.served.with(|server, _| server.count(&ConfigMap::resource())), 1);
+    });
+}
+
+#[test]
+fn collection_delete_catches_up_only_its_namespace_and_only_if_it_deleted_something() {
+    with_cluster(|cluster| {
+        let names = (0..49).map(|number| format!("other-{number}")).chain(["ns".into()]);
+        let spec = InformerSpec::<ConfigMap>::new().strategy(ListStrategy::Paged);
+        let maps = cluster.factory.multi_namespace(spec, names).unwrap().0.lister();
+        let seen = Log::default();
+        let log = seen.clone();
+        let running = cluster.sites().read_own_writes(HOUR).start(move |_, cx| {
+            log.add(maps.len().to_string());
+            reconcile!({
+                let api = cx.client().api::<ConfigMap>();
+                wait!(api.delete_collection("ns", &ListOptions::default(), DeleteOptions::default()))?;
+                Ok(Outcome::done())
+            })
+        });
+        cluster.factory.start();
+        until(|| cluster.factory.lagging().is_empty());
+        let reconcile = |count| {
+            running.enqueue(Key::new("ns", "a"));
+            until(|| running.counts().done == count);
+        };
+        let lists = cluster.relists();
+        (1..=10).for_each(reconcile);
+        assert_eq!(cluster.relists(), lists);
+
+        cluster.hold_watches::<ConfigMap>();
+        cluster.child("a", "");
+        (11..=20).for_each(reconcile);
+        assert_eq!((cluster.relists(), seen.len()), (lists + 1, 20));
     });
 }

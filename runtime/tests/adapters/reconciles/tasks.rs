@@ -11,7 +11,7 @@ const PHASES: [(&str, RunWhen); 3] =
     [("leader", RunWhen::Leader), ("after", RunWhen::AfterSync), ("before", RunWhen::BeforeSync)];
 const RETRY: Duration = Duration::from_millis(50);
 
-type Run = JoinHandle<Result<StopReason, ManagerError>>;
+pub(super) type Run = JoinHandle<Result<StopReason, ManagerError>>;
 
 /// Logs a line when it is dropped.
 struct OnDrop(Log, String);
@@ -22,11 +22,11 @@ impl Drop for OnDrop {
     }
 }
 
-fn elected() -> ManagerOptions {
+pub(super) fn elected() -> ManagerOptions {
     ManagerOptions::new().leader_election(LeaderElection::new("lock").timing(HOUR, HOUR / 2, RETRY))
 }
 
-fn spawn_run(manager: Manager) -> (ManagerHandle, Run) {
+pub(super) fn spawn_run(manager: Manager) -> (ManagerHandle, Run) {
     (manager.handle(), background!(wait!(manager.run())))
 }
 
@@ -77,13 +77,13 @@ impl Cluster {
         (manager, log)
     }
 
-    fn lease_holder(&self) -> String {
+    pub(super) fn lease_holder(&self) -> String {
         let lease = self.served.with(|server, _| server.get(&LEASES, &Key::new("default", "lock"))).unwrap();
         let lease: Value = serde_json::from_str(lease.json()).unwrap();
         lease["spec"]["holderIdentity"].as_str().unwrap_or_default().into()
     }
 
-    fn steal_lease(&self) {
+    pub(super) fn steal_lease(&self) {
         let lease = json!({
             "metadata": {"namespace": "default", "name": "lock"},
             "spec": {"holderIdentity": "thief", "leaseDurationSeconds": 3_600},

@@ -1,0 +1,50 @@
+//! How many workers a controller has. A few are permanent, and the others exist only while they are needed.
+//!
+//! Below the limit, one worker is always free. It takes the next key and fires the timers, however many reconciles hang.
+
+use super::running::{ControllerCore, State};
+use informer_core::controller::ControllerConfig;
+
+impl ControllerCore {
+    /// How many workers to start with the controller.
+    pub fn permanent_workers(&self) -> usize {
+        self.workers.min(ControllerConfig::WORKERS)
+    }
+
+    /// Call it after taking a run. If it returns true, start another worker, or call [`worker_not_started`](Self::worker_not_started).
+    pub fn needs_worker(&self) -> bool {
+        if self.workers == self.permanent_workers() {
+            return false;
+        }
+        let mut state = self.state.lock();
+        let is_needed = self.free_workers(&state) == 0 && self.permanent_workers() + state.extra_workers < self.workers;
+        state.extra_workers += usize::from(is_needed);
+        is_needed
+    }
+
+    /// The worker that [was needed](Self::needs_worker) could not be started.
+    pub fn worker_not_started(&self) {
+        let mut state = self.state.lock();
+        state.extra_workers = state.extra_workers.saturating_sub(1);
+    }
+
+    /// Call it before waiting for work. If it returns true, the worker ends instead.
+    pub fn retires_worker(&self) -> bool {
+        if self.workers == self.permanent_workers() {
+            return false;
+        }
+        let mut state = self.state.lock();
+        if self.free_workers(&state) <= self.permanent_workers() {
+            return false;
+        }
+        state.extra_workers -= 1;
+        drop(state);
+        // This worker may be the only one that knows the next deadline.
+        self.signal.notify();
+        true
+    }
+
+    fn free_workers(&self, state: &State) -> usize {
+        (self.permanent_workers() + state.extra_workers).saturating_sub(state.running.len())
+    }
+}

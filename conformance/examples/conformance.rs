@@ -1,12 +1,11 @@
-//! Plays every scenario file on one runtime and says which hold.
+//! Runs the scenario files on one runtime and reports those that fail.
 //!
 //! ```text
 //! cargo run --release -p informer-conformance --example conformance -- --runtime tokio [--up-to MS] [FILE…]
 //! ```
 //!
-//! In virtual time all files are played; with `--runtime virtual-delta-fifo`, where the informer has the other queue,
-//! all that do not expect the order of the wire across objects. In real time those that run for at most 5 s of it
-//! (`--up-to`), many at once.
+//! In virtual time, all files run. `--runtime virtual-delta-fifo` skips those that expect wire order across objects.
+//! The real-time runtimes run the informer scenarios that last at most `--up-to` (default 5 s), many in parallel.
 
 use informer_conformance::play::{Runtime, run_file};
 use informer_conformance::scenario::ScenarioFile;
@@ -16,8 +15,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, fs, thread};
 
-/// Scenarios at once in real time: they mostly sleep.
-const AT_ONCE: usize = 16;
+/// Number of scenarios that run in parallel in real time. They mostly sleep.
+const REAL_TIME_PARALLELISM: usize = 16;
 
 fn main() -> ExitCode {
     match run() {
@@ -30,13 +29,15 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let (mut runtime, mut up_to, mut files) = (Runtime::Virtual, 5_000, Vec::new());
+    let mut runtime = Runtime::Virtual;
+    let mut up_to_ms = 5_000;
+    let mut files = Vec::new();
     let mut arguments = env::args().skip(1);
     while let Some(argument) = arguments.next() {
         let mut value = |name: &str| arguments.next().ok_or(format!("{name} needs a value"));
         match argument.as_str() {
             "--runtime" => runtime = value("--runtime")?.parse()?,
-            "--up-to" => up_to = value("--up-to")?.parse::<u64>()?,
+            "--up-to" => up_to_ms = value("--up-to")?.parse::<u64>()?,
             file => files.push(PathBuf::from(file)),
         }
     }
@@ -47,18 +48,19 @@ fn run() -> Result<ExitCode, Box<dyn std::error::Error>> {
         }
         files.sort();
     }
-    let all = files.len();
+    let total = files.len();
     if runtime.is_real_time() {
         files.retain(|file| match ScenarioFile::from_file(file) {
-            Ok(ScenarioFile::Informer(scenario)) => scenario.run_for_ms <= up_to,
+            Ok(ScenarioFile::Informer(scenario)) => scenario.run_for_ms <= up_to_ms,
             Ok(_) => false,
-            Err(_) => true, // played, so that its fault is reported
+            Err(_) => true, // keep it, so that running it reports the error
         });
     }
     files.retain(|file| file.file_stem().is_none_or(|name| runtime.is_bound_by(&name.to_string_lossy())));
-    let (next, failures) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let next = AtomicUsize::new(0);
+    let failures = Mutex::new(Vec::new());
     thread::scope(|scope| {
-        for _ in 0..if runtime.is_real_time() { AT_ONCE } else { 2 } {
+        for _ in 0..if runtime.is_real_time() { REAL_TIME_PARALLELISM } else { 2 } {
             scope.spawn(|| {
                 while let Some(file) = files.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let differences = match run_file(file, runtime) {
@@ -80,11 +82,12 @@ fn run() -> Result<ExitCode, Box<dyn std::error::Error>> {
             println!("    {difference}");
         }
     }
-    let (passed, failed) = (files.len() - failures.len(), failures.len());
+    let passed = files.len() - failures.len();
+    let failed = failures.len();
     println!(
         "{}: {passed} passed, {failed} failed, {} skipped for their length, kind or order",
         runtime.name(),
-        all - files.len()
+        total - files.len()
     );
     if files.is_empty() {
         return Err("no scenario was played".into());

@@ -1,4 +1,4 @@
-//! Scenarios on `informer-blocking`.
+//! Runs scenarios on `informer-blocking`.
 
 use crate::outcome::Outcome;
 use crate::real_time::{self, Adapter, Handler};
@@ -28,7 +28,7 @@ impl Adapter for Blocking {
     const NAME: &'static str = "blocking";
 
     fn new(config: Config, options: FactoryOptions, spec: InformerSpec<DynamicObject>) -> Self {
-        let client = Client::connect(config).expect("a plain URL needs nothing");
+        let client = Client::connect(config).expect("a plain URL is valid");
         let factory = Factory::with_options(client, options);
         let informer = factory.try_informer(spec).expect("the first informer of a factory");
         Blocking { informer, factory }
@@ -50,7 +50,7 @@ impl Adapter for Blocking {
         self.factory.hold(held);
     }
 
-    fn stop(&self, within: Duration) -> bool {
-        self.factory.stop(within).is_ok()
+    fn stop(&self, timeout: Duration) -> bool {
+        self.factory.stop(timeout).is_ok()
     }
 }

@@ -1,16 +1,16 @@
-//! What a scenario expects, and the differences between that and an outcome.
+//! A scenario's expectations, and their comparison with an outcome.
 //!
-//! How the words are read:
+//! The fields mean:
 //!
-//! - `requests` stand for the first requests, one to one; later ones are free (`requestCount` bounds them). The gap of
-//!   the first counts from time 0. A query or header value of `null` is one that is absent or empty.
-//! - `requestCount` counts all requests by verb; a streaming list is a watch.
-//! - `inOrder` and `perKey` are whole sequences. `perKey` looks at add, update and delete only, and a key that it does
-//!   not name must have none.
-//! - `errors` are found in this order, others may lie between; `[]` is no error at all.
-//! - A request that the script had no answer for always fails.
+//! - `requests` matches the first requests, in order. Later requests are limited only by `requestCount`. The gap of the
+//!   first request counts from time 0. A query or header value of `null` matches an absent or empty value.
+//! - `requestCount` counts all requests by verb. A streaming list is a watch.
+//! - `inOrder` and `perKey` are complete sequences. `perKey` considers only adds, updates and deletes, and a key that
+//!   it does not name must have none.
+//! - `errors` must occur in this order, with others allowed between them. `[]` means no errors.
+//! - A request that matches no entry of the script always fails the scenario.
 //!
-//! The rules that hold whatever a scenario expects are in [`invariants`](crate::invariants).
+//! The rules that apply to every scenario are in [`invariants`](crate::invariants).
 //!
 //! ```
 //! use informer_conformance::expect::compare;
@@ -33,10 +33,10 @@ use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-/// How much later than in virtual time a thing may happen on a real clock, in ms: the scheduling of a busy machine.
+/// Tolerance added to upper time bounds on a real clock, in ms, to allow for scheduling on a busy machine.
 pub const REAL_TIME_GRACE_MS: u64 = 250;
 
-/// What must be seen. Every part is optional.
+/// The expected outcome. Every field is optional.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
@@ -44,25 +44,25 @@ pub struct Expect {
     /// The first requests.
     #[serde(default)]
     pub requests: Vec<RequestMatcher>,
-    /// How many requests of each verb.
+    /// The number of requests of each verb.
     #[serde(default)]
     pub request_count: RequestCount,
-    /// What the handlers named here got.
+    /// The events that each named handler received.
     #[serde(default)]
     pub handlers: BTreeMap<String, HandlerExpect>,
     /// The store at the end.
     #[serde(default)]
     pub store: StoreExpect,
-    /// Where the machine is at the end.
+    /// The reflector's phase at the end.
     #[serde(default, deserialize_with = "present")]
     pub phase: Option<Phase>,
-    /// Bound from the `stop` command to the completed stop, in ms.
+    /// Maximum time from the `stop` command until the stop completes, in ms.
     #[serde(default, deserialize_with = "present")]
     pub stopped_within_ms: Option<u64>,
-    /// Errors in this order, with others between; an empty list means no error at all.
+    /// Errors that must occur in this order, with others allowed between them. An empty list means no errors.
     #[serde(default, deserialize_with = "present")]
     pub errors: Option<Vec<ErrorMatcher>>,
-    /// How many errors.
+    /// The number of errors.
     #[serde(default, deserialize_with = "present")]
     pub error_count: Option<Bounds>,
     /// What client-go does with the same script.
@@ -70,47 +70,47 @@ pub struct Expect {
     pub client_go: Option<ClientGo>,
 }
 
-/// How many requests of each verb.
+/// The expected number of requests of each verb.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestCount {
     /// Lists.
     #[serde(default, deserialize_with = "present")]
     pub list: Option<Bounds>,
-    /// Watches, streaming lists among them.
+    /// Watches, including streaming lists.
     #[serde(default, deserialize_with = "present")]
     pub watch: Option<Bounds>,
 }
 
-/// One request that must have been sent. What is left out is free.
+/// Matches one request. An omitted field matches anything.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RequestMatcher {
-    /// List or watch; either without it.
+    /// List or watch; `None` matches both.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub verb: Option<Verb>,
-    /// Query values; `None` = absent or empty.
+    /// Query values. `None` matches an absent or empty value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub query: BTreeMap<String, Option<String>>,
-    /// Header values, names in lower case; `None` = absent or empty.
+    /// Header values, by lower-case name. `None` matches an absent or empty value.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, Option<String>>,
-    /// True if no earlier request used its connection.
+    /// If true, no earlier request may have used the same connection.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub new_connection: bool,
-    /// From the sending of the request before (0 for the first) to the sending of this one, in ms.
+    /// Time since the previous request was sent (since time 0 for the first), in ms.
     #[serde(default, deserialize_with = "pair", skip_serializing_if = "Option::is_none")]
     pub gap_ms: Option<Bounds>,
 }
 
-/// What one handler got.
+/// The events that one handler must receive.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "HandlerForm")]
 #[non_exhaustive]
 pub enum HandlerExpect {
-    /// The whole sequence.
+    /// The complete sequence.
     InOrder(Vec<EventMatcher>),
-    /// The whole sequence of each key.
+    /// The complete sequence for each key.
     PerKey(BTreeMap<String, Vec<EventMatcher>>),
 }
 
@@ -132,7 +132,7 @@ impl TryFrom<HandlerForm> for HandlerExpect {
             (None, Some(keys)) => {
                 for (key, events) in &keys {
                     if let Some(kind) = events.iter().filter_map(|event| event.kind).find(|kind| !kind.is_keyed()) {
-                        return Err(format!("perKey.{key}: {kind} belongs to no key"));
+                        return Err(format!("perKey.{key}: a {kind} event has no key; use inOrder"));
                     }
                 }
                 Ok(HandlerExpect::PerKey(keys))
@@ -142,56 +142,56 @@ impl TryFrom<HandlerForm> for HandlerExpect {
     }
 }
 
-/// A field that must be equal if the file names it, `null` included (`Some(None)`).
-type Named<T> = Option<Option<T>>;
+/// A nullable matcher field: `None` matches anything, and `Some(None)`, from `null` in the file, matches only no value.
+type Nullable<T> = Option<Option<T>>;
 
-fn named<'de, D: Deserializer<'de>, T: Deserialize<'de>>(de: D) -> Result<Named<T>, D::Error> {
+fn nullable<'de, D: Deserializer<'de>, T: Deserialize<'de>>(de: D) -> Result<Nullable<T>, D::Error> {
     Option::deserialize(de).map(Some)
 }
 
-/// One event that a handler must have got. What is left out is free.
+/// Matches one event that a handler received. An omitted field matches anything.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct EventMatcher {
-    /// When, in ms.
+    /// When the handler call started, in ms.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<Bounds>,
     /// Its type.
     #[serde(rename = "type", deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub kind: Option<EventType>,
     /// Its key.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub key: Named<String>,
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub key: Nullable<String>,
     /// Uid of the delivered object.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub uid: Named<String>,
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub uid: Nullable<String>,
     /// Version of the delivered object.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub resource_version: Named<String>,
-    /// Version that the handler saw last.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub old_resource_version: Named<String>,
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub resource_version: Nullable<String>,
+    /// Version that the handler last received for this key.
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub old_resource_version: Nullable<String>,
     /// Whether it belongs to the first complete list or to a replay.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub initial: Named<bool>,
-    /// What brought it.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub cause: Named<Cause>,
-    /// False for a delete whose last state nobody saw.
-    #[serde(deserialize_with = "named", skip_serializing_if = "Option::is_none")]
-    pub final_state_known: Named<bool>,
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub initial: Nullable<bool>,
+    /// The source of the change.
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub cause: Nullable<Cause>,
+    /// False for a delete whose final state is unknown.
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
+    pub final_state_known: Nullable<bool>,
 }
 
-/// One error that must have been reported. What is left out is free.
+/// Matches one reported error. An omitted field matches anything.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ErrorMatcher {
-    /// When, in ms.
+    /// When it was reported, in ms.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<Bounds>,
-    /// In which kind of request.
+    /// The kind of request that failed.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub phase: Option<ErrorPhase>,
     /// Its code.
@@ -200,7 +200,7 @@ pub struct ErrorMatcher {
     /// Its reason.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Its message, whole.
+    /// Its complete message.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
@@ -215,7 +215,7 @@ impl ErrorMatcher {
     }
 }
 
-/// The store at the end. Each part that is named must be equal as a whole.
+/// The expected store at the end. Each field that is present must match exactly.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct StoreExpect {
@@ -234,9 +234,9 @@ pub struct StoreExpect {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ClientGo {
-    /// Its recorded outcome meets the expectation too.
+    /// Its recorded outcome also meets the expectations.
     Same,
-    /// It does not, and this is why: a deviation that we chose.
+    /// Its recorded outcome differs, because of the named deliberate deviations.
     Differs(String),
 }
 
@@ -271,10 +271,10 @@ impl<'de> Deserialize<'de> for ClientGo {
     }
 }
 
-/// All differences between what `scenario` expects and `outcome`, in words; none means that it is met.
+/// Describes each difference between the expectations of `scenario` and `outcome`. An empty result means success.
 ///
-/// `grace_ms` moves every upper bound of a time that much later: 0 in virtual time, [`REAL_TIME_GRACE_MS`] on a real
-/// clock. Of a sequence only the first difference is named, for later ones repeat it.
+/// `grace_ms` is added to every upper time bound: 0 in virtual time, [`REAL_TIME_GRACE_MS`] on a real clock. For a
+/// sequence, only the first mismatching element is reported, because later ones usually follow from it.
 pub fn compare(scenario: &Scenario, outcome: &Outcome, grace_ms: u64) -> Vec<String> {
     let expect = &scenario.expect;
     let mut out = Vec::new();
@@ -319,51 +319,62 @@ pub fn compare(scenario: &Scenario, outcome: &Outcome, grace_ms: u64) -> Vec<Str
 }
 
 fn compare_requests(want: &[RequestMatcher], got: &[Request], grace_ms: u64, out: &mut Vec<String>) {
-    let mut before = 0;
+    let mut previous_at_ms = 0;
     for (n, matcher) in want.iter().enumerate() {
         let Some(request) = got.get(n) else {
             out.push(format!("requests[{n}]: missing {} (only {} were sent)", json(matcher), got.len()));
             return;
         };
-        let bad = differences(matcher, request, &got[..n], before, grace_ms);
-        before = request.at_ms;
-        if !bad.is_empty() {
-            out.extend(bad.into_iter().map(|bad| format!("requests[{n}]: {bad}")));
-            return; // what follows a wrong request is another story
+        let mismatches = request_differences(matcher, request, &got[..n], previous_at_ms, grace_ms);
+        previous_at_ms = request.at_ms;
+        if !mismatches.is_empty() {
+            out.extend(mismatches.into_iter().map(|mismatches| format!("requests[{n}]: {mismatches}")));
+            return; // later requests depend on this one
         }
     }
 }
 
-fn differences(want: &RequestMatcher, got: &Request, earlier: &[Request], before: u64, grace_ms: u64) -> Vec<String> {
-    let mut bad = Vec::new();
+fn request_differences(
+    want: &RequestMatcher,
+    got: &Request,
+    earlier: &[Request],
+    previous_at_ms: u64,
+    grace_ms: u64,
+) -> Vec<String> {
+    let mut mismatches = Vec::new();
     if let Some(verb) = want.verb.filter(|verb| *verb != got.verb) {
-        bad.push(format!("verb: want {verb}, got {} {}", got.verb, json(&got.query)));
+        mismatches.push(format!("verb: want {verb}, got {} {}", got.verb, json(&got.query)));
     } else {
-        values("query", &want.query, &got.query, &mut bad);
-        values("header", &want.headers, &got.headers, &mut bad);
+        compare_values("query", &want.query, &got.query, &mut mismatches);
+        compare_values("header", &want.headers, &got.headers, &mut mismatches);
     }
     if want.new_connection && earlier.iter().any(|request| request.connection == got.connection) {
-        bad.push(format!("connection {} was used before", got.connection));
+        mismatches.push(format!("connection {} was used before", got.connection));
     }
-    if let Some(gap_ms) = want.gap_ms.filter(|_| bad.is_empty()) {
-        let gap = got.at_ms.saturating_sub(before);
+    if let Some(gap_ms) = want.gap_ms.filter(|_| mismatches.is_empty()) {
+        let gap = got.at_ms.saturating_sub(previous_at_ms);
         if !gap_ms.widened(grace_ms).allow(gap) {
-            bad.push(format!("gap {gap}ms is outside [{}, {}]", gap_ms.min, gap_ms.max));
+            mismatches.push(format!("gap {gap}ms is outside [{}, {}]", gap_ms.min, gap_ms.max));
         }
     }
-    bad
+    mismatches
 }
 
-fn values(what: &str, want: &BTreeMap<String, Option<String>>, got: &BTreeMap<String, String>, bad: &mut Vec<String>) {
+fn compare_values(
+    what: &str,
+    want: &BTreeMap<String, Option<String>>,
+    got: &BTreeMap<String, String>,
+    mismatches: &mut Vec<String>,
+) {
     for (name, want) in want {
         let got = got.get(name);
         if !same_value(want.as_deref(), got.map(String::as_str)) {
-            bad.push(format!("{what} {name}: want {}, got {}", json(want), json(&got)));
+            mismatches.push(format!("{what} {name}: want {}, got {}", json(want), json(&got)));
         }
     }
 }
 
-/// True if `got` is the value that is wanted; to want none is to want it absent or empty.
+/// Returns true if `got` matches `want`. A `want` of `None` matches an absent or empty value.
 pub(crate) fn same_value(want: Option<&str>, got: Option<&str>) -> bool {
     match want {
         None => got.is_none_or(str::is_empty),
@@ -374,7 +385,7 @@ pub(crate) fn same_value(want: Option<&str>, got: Option<&str>) -> bool {
 fn compare_handler(name: &str, want: &HandlerExpect, got: &[Event], grace_ms: u64, out: &mut Vec<String>) {
     match want {
         HandlerExpect::InOrder(want) => {
-            sequence(&format!("handlers.{name}"), want, &got.iter().collect::<Vec<_>>(), grace_ms, out);
+            compare_sequence(&format!("handlers.{name}"), want, &got.iter().collect::<Vec<_>>(), grace_ms, out);
         }
         HandlerExpect::PerKey(want) => {
             let mut by_key = BTreeMap::<&str, Vec<&Event>>::new();
@@ -387,61 +398,61 @@ fn compare_handler(name: &str, want: &HandlerExpect, got: &[Event], grace_ms: u6
             for key in keys {
                 let want = want.get(key).map_or(&[][..], Vec::as_slice);
                 let got = by_key.get(key).map_or(&[][..], Vec::as_slice);
-                sequence(&format!("handlers.{name}.{key}"), want, got, grace_ms, out);
+                compare_sequence(&format!("handlers.{name}.{key}"), want, got, grace_ms, out);
             }
         }
     }
 }
 
-fn sequence(place: &str, want: &[EventMatcher], got: &[&Event], grace_ms: u64, out: &mut Vec<String>) {
+fn compare_sequence(place: &str, want: &[EventMatcher], got: &[&Event], grace_ms: u64, out: &mut Vec<String>) {
     for n in 0..want.len().max(got.len()) {
-        let bad = match (want.get(n), got.get(n)) {
+        let mismatches = match (want.get(n), got.get(n)) {
             (None, Some(event)) => vec![format!("{place}[{n}]: unexpected {event}")],
             (Some(want), None) => vec![format!("{place}[{n}]: missing {}", json(want))],
             (Some(want), Some(event)) => {
                 let differences = event_differences(want, event, grace_ms);
-                differences.into_iter().map(|bad| format!("{place}[{n}] ({event}): {bad}")).collect()
+                differences.into_iter().map(|mismatches| format!("{place}[{n}] ({event}): {mismatches}")).collect()
             }
             (None, None) => unreachable!("n is below the longer length"),
         };
-        if !bad.is_empty() {
-            out.extend(bad);
-            return; // later places only repeat the first difference
+        if !mismatches.is_empty() {
+            out.extend(mismatches);
+            return; // later differences usually follow from the first
         }
     }
 }
 
 fn event_differences(want: &EventMatcher, got: &Event, grace_ms: u64) -> Vec<String> {
-    let mut bad = Vec::new();
+    let mut mismatches = Vec::new();
     if let Some(at_ms) = want.at_ms.filter(|at_ms| !at_ms.widened(grace_ms).allow(got.at_ms)) {
-        bad.push(differs("atMs", at_ms, got.at_ms));
+        mismatches.push(differs("atMs", at_ms, got.at_ms));
     }
     if let Some(kind) = want.kind.filter(|kind| *kind != got.kind()) {
-        bad.push(differs("type", kind, got.kind()));
+        mismatches.push(differs("type", kind, got.kind()));
     }
     let change = got.change();
-    let mut text = |field: &str, want: &Named<String>, get: fn(&Change) -> Option<&String>| {
+    let mut text = |field: &str, want: &Nullable<String>, get: fn(&Change) -> Option<&String>| {
         let got = change.and_then(get);
         if want.as_ref().is_some_and(|want| want.as_ref() != got) {
-            bad.push(differs(field, json(want), json(&got)));
+            mismatches.push(differs(field, json(want), json(&got)));
         }
     };
     text("key", &want.key, |change| Some(&change.key));
     text("uid", &want.uid, |change| Some(&change.uid));
     text("resourceVersion", &want.resource_version, |change| Some(&change.resource_version));
     text("oldResourceVersion", &want.old_resource_version, |change| change.old_resource_version.as_ref());
-    let mut flag = |field: &str, want: Named<bool>, got: Option<bool>| {
+    let mut flag = |field: &str, want: Nullable<bool>, got: Option<bool>| {
         if want.is_some_and(|want| want != got) {
-            bad.push(differs(field, json(&want), json(&got)));
+            mismatches.push(differs(field, json(&want), json(&got)));
         }
     };
     flag("initial", want.initial, change.map(|change| change.initial));
     flag("finalStateKnown", want.final_state_known, change.map(|change| change.final_state_known));
     let cause = change.map(|change| change.cause);
     if want.cause.is_some_and(|want| want != cause) {
-        bad.push(differs("cause", json(&want.cause), json(&cause)));
+        mismatches.push(differs("cause", json(&want.cause), json(&cause)));
     }
-    bad
+    mismatches
 }
 
 fn differs(field: &str, want: impl Display, got: impl Display) -> String {
@@ -453,7 +464,7 @@ fn compare_store(want: &StoreExpect, got: &Store, out: &mut Vec<String>) {
         out.push(format!("store.resourceVersion: want {want:?}, got {:?}", got.resource_version));
     }
     if let Some(want) = want.objects.as_ref().filter(|want| **want != got.objects) {
-        out.push(format!("store.objects: want {}, got {}", cut(json(want)), cut(json(&got.objects))));
+        out.push(format!("store.objects: want {}, got {}", truncate(json(want)), truncate(json(&got.objects))));
     }
     for (name, want) in &want.indexes {
         let got = got.indexes.get(name).map(sorted).unwrap_or_default();
@@ -463,7 +474,7 @@ fn compare_store(want: &StoreExpect, got: &Store, out: &mut Vec<String>) {
     }
 }
 
-/// An index with the keys of each value in order.
+/// Returns the index with the keys of each value sorted.
 pub(crate) fn sorted(index: &BTreeMap<String, Vec<String>>) -> BTreeMap<&str, Vec<&str>> {
     index
         .iter()
@@ -476,26 +487,28 @@ pub(crate) fn sorted(index: &BTreeMap<String, Vec<String>>) -> BTreeMap<&str, Ve
 }
 
 fn compare_errors(want: &[ErrorMatcher], got: &[ErrorEntry], grace_ms: u64, out: &mut Vec<String>) {
-    if let (true, Some(first)) = (want.is_empty(), got.first()) {
-        out.push(format!("errors: want none, got {}", cut(json(first))));
+    if want.is_empty()
+        && let Some(first) = got.first()
+    {
+        out.push(format!("errors: want none, got {}", truncate(json(first))));
     }
     let mut rest = got.iter();
     for (n, matcher) in want.iter().enumerate() {
         if !rest.any(|error| matcher.allows(error, grace_ms)) {
             let seen: Vec<_> = got.iter().map(|error| (error.code, &error.reason)).collect();
-            let seen = cut(json(&seen));
+            let seen = truncate(json(&seen));
             out.push(format!("errors[{n}]: nothing matches {}; seen [code, reason]: {seen}", json(matcher)));
             return;
         }
     }
 }
 
-/// Longest piece of JSON inside a difference, in characters: enough to see what it is about.
-const SHOWN: usize = 300;
+/// Maximum length of a JSON excerpt in a reported difference, in characters.
+const MAX_EXCERPT_CHARS: usize = 300;
 
-/// `text`, or its beginning.
-pub(crate) fn cut(text: String) -> String {
-    match text.char_indices().nth(SHOWN) {
+/// Truncates `text` to [`MAX_EXCERPT_CHARS`], and appends `...` if it was longer.
+pub(crate) fn truncate(text: String) -> String {
+    match text.char_indices().nth(MAX_EXCERPT_CHARS) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text,
     }
@@ -554,12 +567,12 @@ mod tests {
         "handlers": {"h": {"perKey": {"a": [{"atMs": [0, 1]}, {"atMs": 1}]}}}}"#;
 
     #[track_caller]
-    fn met(expect: &str, outcome: &Outcome) {
+    fn assert_met(expect: &str, outcome: &Outcome) {
         assert_eq!(compare(&scenario(expect).unwrap(), outcome, 0), [""; 0], "{expect}");
     }
 
     #[track_caller]
-    fn refused(expect: &str, change: impl FnOnce(&mut Outcome)) -> String {
+    fn mismatch(expect: &str, change: impl FnOnce(&mut Outcome)) -> String {
         let mut outcome = good();
         change(&mut outcome);
         let differences = compare(&scenario(expect).unwrap(), &outcome, 0);
@@ -568,17 +581,17 @@ mod tests {
     }
 
     #[test]
-    fn what_is_as_expected_has_no_difference() {
-        met(FULL, &good());
-        met(MORE, &good());
-        met("{}", &good());
-        met(r#"{"handlers": {"h": {"perKey": {"a": [{"type": "add"}, {"type": "update"}]}}}}"#, &good());
-        met(r#"{"handlers": {"h": {"inOrder": [{"oldResourceVersion": null}, {"key": null}, {}]}}}"#, &good());
-        met(r#"{"stoppedWithinMs": 100}"#, &Outcome { stopped_at_ms: Some(100), ..good() });
+    fn matching_outcome_has_no_differences() {
+        assert_met(FULL, &good());
+        assert_met(MORE, &good());
+        assert_met("{}", &good());
+        assert_met(r#"{"handlers": {"h": {"perKey": {"a": [{"type": "add"}, {"type": "update"}]}}}}"#, &good());
+        assert_met(r#"{"handlers": {"h": {"inOrder": [{"oldResourceVersion": null}, {"key": null}, {}]}}}"#, &good());
+        assert_met(r#"{"stoppedWithinMs": 100}"#, &Outcome { stopped_at_ms: Some(100), ..good() });
     }
 
     #[test]
-    fn every_departure_from_the_expectation_is_a_difference() {
+    fn each_mismatch_is_reported() {
         type Change = fn(&mut Outcome);
         let changes: [Change; 19] = [
             |o| drop(o.requests.pop()),
@@ -602,16 +615,16 @@ mod tests {
             |o| o.name = "other".into(),
         ];
         for change in changes {
-            refused(FULL, change);
+            mismatch(FULL, change);
         }
-        refused(MORE, |o| o.requests[1].connection = 1);
-        refused(MORE, |o| o.errors.clear());
-        refused(MORE, |o| o.handlers.get_mut("h").unwrap()[0].at_ms = 2);
-        refused(r#"{"stoppedWithinMs": 100}"#, |_| ());
-        refused(r#"{"stoppedWithinMs": 100}"#, |o| o.stopped_at_ms = Some(106));
-        refused(r#"{"errors": []}"#, |_| ());
-        refused(r#"{"handlers": {"h": {"perKey": {"b": []}}}}"#, |_| ());
-        refused(r#"{"errors": [{"phase": "list"}, {"phase": "watch"}]}"#, |_| ());
+        mismatch(MORE, |o| o.requests[1].connection = 1);
+        mismatch(MORE, |o| o.errors.clear());
+        mismatch(MORE, |o| o.handlers.get_mut("h").unwrap()[0].at_ms = 2);
+        mismatch(r#"{"stoppedWithinMs": 100}"#, |_| ());
+        mismatch(r#"{"stoppedWithinMs": 100}"#, |o| o.stopped_at_ms = Some(106));
+        mismatch(r#"{"errors": []}"#, |_| ());
+        mismatch(r#"{"handlers": {"h": {"perKey": {"b": []}}}}"#, |_| ());
+        mismatch(r#"{"errors": [{"phase": "list"}, {"phase": "watch"}]}"#, |_| ());
     }
 
     #[test]
@@ -620,33 +633,33 @@ mod tests {
         let with = |o: &mut Outcome, all: &[(&str, &str)]| {
             o.requests[0].headers = all.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
         };
-        refused(expect, |_| ());
-        refused(expect, |o| with(o, &[("authorization", "Bearer A"), ("accept-encoding", "gzip")]));
+        mismatch(expect, |_| ());
+        mismatch(expect, |o| with(o, &[("authorization", "Bearer A"), ("accept-encoding", "gzip")]));
         let mut outcome = good();
         with(&mut outcome, &[("authorization", "Bearer A"), ("accept-encoding", "")]);
-        met(expect, &outcome);
+        assert_met(expect, &outcome);
     }
 
     #[test]
-    fn differences_name_place_wish_and_fact() {
-        assert_eq!(refused(FULL, |o| o.requests[1].at_ms = 1001), "requests[1]: gap 1001ms is outside [800, 1000]");
+    fn differences_name_field_expected_and_actual_value() {
+        assert_eq!(mismatch(FULL, |o| o.requests[1].at_ms = 1001), "requests[1]: gap 1001ms is outside [800, 1000]");
         assert_eq!(
-            refused(FULL, |o| o.handlers.get_mut("h").unwrap()[2].what = What::Update(change("a", "6", Some("4")))),
+            mismatch(FULL, |o| o.handlers.get_mut("h").unwrap()[2].what = What::Update(change("a", "6", Some("4")))),
             r#"handlers.h[2] (update a 6@1ms): oldResourceVersion: want "5", got "4""#
         );
         assert_eq!(
-            refused(FULL, |o| drop(o.handlers.get_mut("h").unwrap().pop())),
+            mismatch(FULL, |o| drop(o.handlers.get_mut("h").unwrap().pop())),
             r#"handlers.h[2]: missing {"type":"update","oldResourceVersion":"5"}"#
         );
         assert_eq!(
-            refused(FULL, |o| drop(o.requests.pop())),
+            mismatch(FULL, |o| drop(o.requests.pop())),
             concat!(
                 r#"requests[1]: missing {"verb":"watch","gapMs":[800,1000]} (only 1 were sent)"#,
                 "\nrequestCount.watch: want [1, 2], got 0"
             )
         );
         assert_eq!(
-            refused(FULL, |o| o.errors.reverse()),
+            mismatch(FULL, |o| o.errors.reverse()),
             r#"errors[1]: nothing matches {"code":500}; seen [code, reason]: [[500,"X"],[410,"Expired"]]"#
         );
     }
@@ -666,7 +679,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expectation_of_another_form_is_refused_at_its_place() {
+    fn invalid_expectation_is_rejected_with_its_path() {
         for (expect, place) in [
             (r#"{"request": []}"#, "expect.request"),
             (r#"{"requests": [{"verbs": 1}]}"#, "expect.requests[0].verbs"),
@@ -686,14 +699,14 @@ mod tests {
             (r#"{"clientGo": "alike"}"#, "expect.clientGo"),
             (r#"{"store": {"keys": 1}}"#, "expect.store.keys"),
         ] {
-            let fault = scenario(expect).expect_err(expect);
-            assert_eq!(fault.place(), place, "{fault}");
+            let error = scenario(expect).expect_err(expect);
+            assert_eq!(error.place(), place, "{error}");
         }
     }
 
     #[test]
-    fn long_values_are_cut_at_a_character() {
-        assert_eq!(cut("é".repeat(301)), format!("{}...", "é".repeat(300)));
-        assert_eq!(cut("é".repeat(300)), "é".repeat(300));
+    fn long_values_are_truncated_at_a_character_boundary() {
+        assert_eq!(truncate("é".repeat(301)), format!("{}...", "é".repeat(300)));
+        assert_eq!(truncate("é".repeat(300)), "é".repeat(300));
     }
 }

@@ -1,10 +1,10 @@
-//! What the unit tests of this crate have in common: small scenarios and what was seen in them.
+//! Small scenarios and changes for this crate's unit tests.
 
 use crate::FormError;
 use crate::outcome::{Cause, Change};
 use crate::scenario::Scenario;
 
-/// A scenario about pods with these further members, such as `"runForMs": 1000, "server": []`.
+/// Parses a Pod scenario with these additional JSON members, such as `"runForMs": 1000, "server": []`.
 pub(crate) fn scenario(members: &str) -> Result<Scenario, FormError> {
     Scenario::from_str(&format!(
         r#"{{"name": "n", "seed": 1, {members},
@@ -17,7 +17,7 @@ pub(crate) fn served(server: &str) -> Scenario {
     scenario(&format!(r#""runForMs": 1000, "server": {server}"#)).unwrap()
 }
 
-/// A change of an object of uid `u`: of the first list without an `old` version, of the watch with one.
+/// A change to an object with uid `u`. It comes from the initial list if `old` is `None`, and otherwise from a watch.
 pub(crate) fn change(key: &str, version: &str, old: Option<&str>) -> Change {
     Change {
         key: key.into(),
@@ -30,7 +30,7 @@ pub(crate) fn change(key: &str, version: &str, old: Option<&str>) -> Change {
     }
 }
 
-/// Names and values of a query or of headers.
+/// Converts query or header pairs to owned strings.
 pub(crate) fn pairs(all: &[(&str, &str)]) -> Vec<(String, String)> {
     all.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }

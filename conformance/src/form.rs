@@ -1,7 +1,7 @@
-//! What the file formats of this crate share: places in error messages, and small serde helpers.
+//! Error type and serde helpers shared by this crate's file formats.
 //!
-//! Every reader goes through [`parse`], so that a fault always names the field and where it stands
-//! (`server[2].reply.boddy: unknown field ...`), whichever struct refused it.
+//! Every JSON reader calls [`parse`], so that an error names the path of the offending field (`server[2].reply.boddy:
+//! unknown field ...`).
 
 use serde::de::{DeserializeOwned, Deserializer, Error as _};
 use serde::{Deserialize, Serialize};
@@ -10,14 +10,14 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why a scenario or an outcome cannot be used: which file, which place in it, and what is wrong there.
+/// An invalid or unreadable scenario, outcome or rules file: the file, the location in it, and the problem.
 ///
 /// ```
 /// use informer_conformance::scenario::Scenario;
 ///
-/// let fault = Scenario::from_str(r#"{"name": "a", "sead": 1}"#).unwrap_err();
-/// assert_eq!(fault.place(), "sead");
-/// assert!(fault.to_string().contains("unknown field `sead`"));
+/// let error = Scenario::from_str(r#"{"name": "a", "sead": 1}"#).unwrap_err();
+/// assert_eq!(error.place(), "sead");
+/// assert!(error.to_string().contains("unknown field `sead`"));
 /// ```
 pub struct FormError {
     file: Option<PathBuf>,
@@ -26,7 +26,7 @@ pub struct FormError {
 }
 
 impl FormError {
-    /// A fault that a rule across several fields found.
+    /// Creates an error for a check that runs outside deserialization.
     pub(crate) fn at(place: impl Into<String>, problem: impl Into<String>) -> Self {
         FormError { file: None, place: place.into(), problem: problem.into() }
     }
@@ -35,14 +35,14 @@ impl FormError {
         FormError { file: Some(file.to_owned()), place: String::new(), problem: format!("cannot be read: {source}") }
     }
 
-    /// The same fault, in `file`.
+    /// Attaches the file's path to the error.
     pub(crate) fn in_file(mut self, file: &Path) -> Self {
         self.file = Some(file.to_owned());
         self
     }
 
-    /// The place of the fault, written as one would reach it from the top of the file (`server[2].reply.boddy`);
-    /// empty if it is the file as a whole.
+    /// Returns the path of the offending field (`server[2].reply.boddy`), or an empty string if the error concerns the
+    /// whole file.
     pub fn place(&self) -> &str {
         &self.place
     }
@@ -64,27 +64,27 @@ informer_core::debug_is_display!(FormError);
 
 impl Error for FormError {}
 
-/// The text of `file`.
+/// Reads `file` to a string.
 pub(crate) fn read(file: &Path) -> Result<String, FormError> {
     std::fs::read_to_string(file).map_err(|error| FormError::unreadable(file, &error))
 }
 
-/// Reads one JSON document, and nothing after it.
+/// Parses one JSON document and rejects trailing content.
 pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, FormError> {
     let mut json = serde_json::Deserializer::from_str(text);
     let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
         let place = error.path().to_string();
-        fault(if place == "." { String::new() } else { place }, error.into_inner())
+        json_error(if place == "." { String::new() } else { place }, error.into_inner())
     })?;
-    json.end().map_err(|error| fault(String::new(), error))?;
+    json.end().map_err(|error| json_error(String::new(), error))?;
     Ok(value)
 }
 
-fn fault(place: String, error: serde_json::Error) -> FormError {
+fn json_error(place: String, error: serde_json::Error) -> FormError {
     FormError { file: None, place, problem: error.to_string() }
 }
 
-/// An optional field that, if it stands there, may not be `null`.
+/// Deserializes an optional field that must not be `null` if it is present.
 pub(crate) fn present<'de, D, T>(de: D) -> Result<Option<T>, D::Error>
 where
     D: Deserializer<'de>,
@@ -93,7 +93,7 @@ where
     T::deserialize(de).map(Some)
 }
 
-/// A whole number of at least one.
+/// Deserializes an integer of at least 1.
 pub(crate) fn positive<'de, D: Deserializer<'de>>(de: D) -> Result<u64, D::Error> {
     match u64::deserialize(de)? {
         0 => Err(D::Error::custom("must be an integer >= 1, is 0")),
@@ -106,24 +106,24 @@ pub(crate) fn positive_present<'de, D: Deserializer<'de>>(de: D) -> Result<Optio
     positive(de).map(Some)
 }
 
-/// Both ends of an allowed range, in the unit of the field it stands for.
+/// An inclusive range, in the unit of the field that holds it.
 ///
-/// In a file it is `[min, max]`, and where a single number makes sense also that number.
+/// A file gives it as `[min, max]`. Most fields also accept a single number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// The least allowed value.
+    /// The smallest allowed value.
     pub min: u64,
     /// The largest allowed value.
     pub max: u64,
 }
 
 impl Bounds {
-    /// True if `value` lies inside, both ends included.
+    /// Returns true if `value` is in the range.
     pub fn allow(&self, value: u64) -> bool {
         (self.min..=self.max).contains(&value)
     }
 
-    /// The same range with its upper end `grace` later; the lower end stays.
+    /// Returns the range with `grace` added to its upper bound.
     #[must_use]
     pub fn widened(self, grace: u64) -> Self {
         Bounds { min: self.min, max: self.max.saturating_add(grace) }
@@ -157,11 +157,11 @@ impl<'de> Deserialize<'de> for Bounds {
             }
 
             fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut seq: A) -> Result<Bounds, A::Error> {
-                let short = |have| A::Error::invalid_length(have, &"[min, max]");
-                let min = seq.next_element()?.ok_or_else(|| short(0))?;
-                let max = seq.next_element()?.ok_or_else(|| short(1))?;
+                let wrong_length = |have| A::Error::invalid_length(have, &"[min, max]");
+                let min = seq.next_element()?.ok_or_else(|| wrong_length(0))?;
+                let max = seq.next_element()?.ok_or_else(|| wrong_length(1))?;
                 if seq.next_element::<u64>()?.is_some() {
-                    return Err(short(3));
+                    return Err(wrong_length(3));
                 }
                 if min > max {
                     return Err(A::Error::custom(format!("must be [min, max], is [{min}, {max}]")));
@@ -173,7 +173,7 @@ impl<'de> Deserialize<'de> for Bounds {
     }
 }
 
-/// Only `[min, max]`: a gap is never one exact number outside virtual time, so the short form would be a slip.
+/// Accepts only `[min, max]`. A gap is never exact outside virtual time, so a single number would be a mistake.
 pub(crate) fn pair<'de, D: Deserializer<'de>>(de: D) -> Result<Option<Bounds>, D::Error> {
     let [min, max] = <[u64; 2]>::deserialize(de)?;
     if min > max {
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_is_a_number_or_two() {
+    fn bounds_parse_from_a_number_or_a_pair() {
         assert_eq!(parse::<Bounds>("3").unwrap(), Bounds { min: 3, max: 3 });
         assert_eq!(parse::<Bounds>("[3, 4]").unwrap(), Bounds { min: 3, max: 4 });
         for bad in ["[4, 3]", "[1]", "[1, 2, 3]", "-1", "\"3\"", "null", "1.5"] {
@@ -201,12 +201,12 @@ mod tests {
     }
 
     #[test]
-    fn nothing_may_follow_the_document() {
+    fn trailing_content_is_rejected() {
         assert!(parse::<Bounds>("3 4").unwrap_err().to_string().contains("trailing"));
     }
 
     #[test]
-    fn a_missing_file_is_named_and_its_cause_told() {
+    fn missing_file_error_names_path_and_cause() {
         let error = read(Path::new("no/such/scenario.json")).unwrap_err();
         assert!(error.to_string().starts_with("no/such/scenario.json: cannot be read"), "{error}");
         assert!(error.source().is_none() && error.to_string().contains("os error"), "{error}");

@@ -1,15 +1,17 @@
-//! The rules that every outcome keeps, whatever its scenario expects.
+//! Checks the rules that apply to every outcome, whatever its scenario expects.
 //!
-//! - **Automaton** (I11): of each handler and key, absent –add→ present –update*→ present –delete→ absent.
-//! - **Chain** (I12, I17): the old version is what this handler saw last of the key; an update keeps the uid; a resync
-//!   brings nothing new.
-//! - **View** (I3, I13): a handler that is neither removed nor busy at the end has seen exactly the store.
-//! - One `synced` at most, nothing after `removed` (I20); the namespace index equals a fresh computation (I7).
-//! - Every request goes to the collection that the scenario names (B063).
-//! - No request asks for what it cannot mean (I29): a continue token beside a version or a match (W8), an exact version,
-//!   be it by name or by a limit beside a version (LIST-5, LIST-7), a watch that starts from no version or pages
-//!   (WATCH-1, WATCH-2), initial events without their bookmark and match (WATCH-5, WATCH-6). Each watch has a
-//!   `timeoutSeconds` within its bounds.
+//! - For each key, a handler receives an add, any number of updates, a delete, and so on.
+//! - An event's old version is the one that this handler last received for the key. An update keeps the uid, and a
+//!   resync keeps the version.
+//! - A handler that is neither removed nor busy at the end has received exactly the contents of the store.
+//! - A handler receives at most one `synced`, and nothing after `removed`.
+//! - The namespace index equals its recomputation.
+//! - Every request goes to the collection that the scenario names.
+//! - A list does not combine a continue token with `resourceVersion` or `resourceVersionMatch`. No request asks for an
+//!   exact version, either explicitly or by combining a version with `limit`.
+//! - A watch does not paginate. A streaming list sets `resourceVersionMatch=NotOlderThan` and allows bookmarks; any
+//!   other watch starts from a specific version and has no `resourceVersionMatch`.
+//! - Each watch has a `timeoutSeconds` within the configured range.
 //!
 //! ```
 //! use informer_conformance::invariants::invariants;
@@ -23,53 +25,60 @@
 //! let mut outcome = Outcome::new("n", VIRTUAL);
 //! outcome.handlers.insert("h".into(), vec![]);
 //! outcome.store.objects.insert("ns/a".into(), "5".into());
-//! assert_eq!(invariants(&outcome, &scenario).len(), 1, "the handler never heard of ns/a");
+//! assert_eq!(invariants(&outcome, &scenario).len(), 1, "the handler never received ns/a");
 //! ```
 
-use crate::expect::{REAL_TIME_GRACE_MS, cut, sorted};
+use crate::expect::{REAL_TIME_GRACE_MS, sorted, truncate};
 use crate::outcome::{Cause, Event, Outcome, Request, Store, VIRTUAL, What, json};
 use crate::scenario::{HandlerSpec, Scenario, Verb};
 use std::collections::BTreeMap;
 
-/// All breaches of the rules in `outcome`, in words; none means that it keeps them.
+/// Describes each invariant that `outcome` violates. An empty result means success.
 pub fn invariants(outcome: &Outcome, scenario: &Scenario) -> Vec<String> {
     let mut out = Vec::new();
     for (name, events) in &outcome.handlers {
-        let view = chains(name, events, &mut out);
+        let view = check_events(name, events, &mut out);
         let may_lag = |handler| is_removed(events) || is_stalled(handler, events, outcome, scenario);
         if scenario.handler(name).is_some_and(|handler| !may_lag(handler)) {
-            same_view(name, &view, &outcome.store, &mut out);
+            check_view(name, &view, &outcome.store, &mut out);
         }
     }
-    let home = collection(scenario);
+    let collection_path = collection(scenario);
     for request in &outcome.requests {
-        if request.path != home {
+        if request.path != collection_path {
             out.push(format!(
-                "invariant: {} at {}ms goes to {:?}, not to {home:?}",
+                "invariant: {} at {}ms goes to {:?}, not to {collection_path:?}",
                 request.verb, request.at_ms, request.path
             ));
         }
-        honest(request, &mut out);
+        check_query(request, &mut out);
         if request.verb == Verb::Watch {
-            bounded(request, scenario.informer.min_watch_timeout_ms, &mut out);
+            check_watch_timeout(request, scenario.informer.min_watch_timeout_ms, &mut out);
         }
     }
-    namespace_index(&outcome.store, &mut out);
+    check_namespace_index(&outcome.store, &mut out);
     out
 }
 
-/// What a handler holds of a key: version and uid.
-type View<'a> = BTreeMap<&'a str, (&'a str, &'a str)>;
+/// The object that a handler last received for one key.
+#[derive(Clone, Copy)]
+struct Received<'a> {
+    version: &'a str,
+    uid: &'a str,
+}
 
-/// Automaton and chain of one handler; what it holds in the end.
-fn chains<'a>(name: &str, events: &'a [Event], out: &mut Vec<String>) -> View<'a> {
+/// A handler's view of the store, by key.
+type View<'a> = BTreeMap<&'a str, Received<'a>>;
+
+/// Checks the order and the old versions of one handler's events, and returns its final view.
+fn check_events<'a>(name: &str, events: &'a [Event], out: &mut Vec<String>) -> View<'a> {
     let mut view = View::new();
     let mut removed = false;
     let mut synced = 0;
     for event in events {
-        let mut breach = |what: String| out.push(format!("invariant: handler {name}, {event}: {what}"));
+        let mut violation = |what: String| out.push(format!("invariant: handler {name}, {event}: {what}"));
         if removed {
-            breach("event after removal".into());
+            violation("event after removal".into());
         }
         let (kind, change) = match &event.what {
             What::Synced => {
@@ -82,21 +91,21 @@ fn chains<'a>(name: &str, events: &'a [Event], out: &mut Vec<String>) -> View<'a
             }
             What::Add(change) | What::Update(change) | What::Delete(change) => (event.kind(), change),
         };
-        let has = view.get(change.key.as_str()).copied();
+        let previous = view.get(change.key.as_str()).copied();
         let is_add = matches!(event.what, What::Add(_));
-        match has {
-            Some(_) if is_add => breach("add of a key that this handler already has".into()),
-            None if !is_add => breach(format!("{kind} of a key that this handler does not have")),
-            Some((version, uid)) => {
+        match previous {
+            Some(_) if is_add => violation("add of a key that this handler already has".into()),
+            None if !is_add => violation(format!("{kind} of a key that this handler does not have")),
+            Some(Received { version, uid }) => {
                 if let Some(old) = change.old_resource_version.as_deref().filter(|old| *old != version) {
-                    breach(format!("oldResourceVersion {old:?}, last seen {version:?}"));
+                    violation(format!("oldResourceVersion {old:?}, last seen {version:?}"));
                 }
                 if matches!(event.what, What::Update(_)) {
                     if change.uid != uid {
-                        breach(format!("update across a uid change {uid:?} -> {:?}", change.uid));
+                        violation(format!("update across a uid change {uid:?} -> {:?}", change.uid));
                     }
                     if change.cause == Cause::Resync && change.resource_version != version {
-                        breach("resync brought another version".into());
+                        violation("resync brought another version".into());
                     }
                 }
             }
@@ -105,7 +114,7 @@ fn chains<'a>(name: &str, events: &'a [Event], out: &mut Vec<String>) -> View<'a
         if matches!(event.what, What::Delete(_)) {
             view.remove(change.key.as_str());
         } else {
-            view.insert(&change.key, (&change.resource_version, &change.uid));
+            view.insert(&change.key, Received { version: &change.resource_version, uid: &change.uid });
         }
     }
     if synced > 1 {
@@ -118,11 +127,11 @@ fn is_removed(events: &[Event]) -> bool {
     events.iter().any(|event| event.what == What::Removed)
 }
 
-/// True if `handler` may lag behind the store at the end: a call of it still runs then, or its removal is under way,
-/// or it was not there yet. What waits behind a running call is dropped by a stop, so a stop counts as the end.
+/// Returns true if `handler` may lag behind the store at the end: a call is still running, its removal has been
+/// requested, or it has not been added yet. A stop discards buffered notifications, so it counts as the end.
 fn is_stalled(handler: &HandlerSpec, events: &[Event], outcome: &Outcome, scenario: &Scenario) -> bool {
     let end = scenario.stop_at_ms().unwrap_or(u64::MAX).min(scenario.run_for_ms);
-    // On a real clock a call may have started a little late and end after the end.
+    // On a real clock, a call may start slightly late and finish after the end.
     let grace = if outcome.runtime == VIRTUAL { 0 } else { REAL_TIME_GRACE_MS };
     let busy_until = events.iter().rfind(|event| event.change().is_some()).map_or(0, |last| {
         if handler.stall_ms == 0 { 0 } else { last.at_ms.saturating_add(handler.stall_ms).saturating_add(grace) }
@@ -130,17 +139,18 @@ fn is_stalled(handler: &HandlerSpec, events: &[Event], outcome: &Outcome, scenar
     handler.add_at_ms > end || handler.remove_at_ms.is_some_and(|at| at <= end) || busy_until > end
 }
 
-fn same_view(name: &str, view: &View<'_>, store: &Store, out: &mut Vec<String>) {
-    let seen: BTreeMap<&str, &str> = view.iter().map(|(key, (version, _))| (*key, *version)).collect();
-    let held: BTreeMap<&str, &str> =
+fn check_view(name: &str, view: &View<'_>, store: &Store, out: &mut Vec<String>) {
+    let seen: BTreeMap<&str, &str> = view.iter().map(|(key, received)| (*key, received.version)).collect();
+    let stored: BTreeMap<&str, &str> =
         store.objects.iter().map(|(key, version)| (key.as_str(), version.as_str())).collect();
-    if seen != held {
-        let (seen, held) = (cut(json(&seen)), cut(json(&held)));
-        out.push(format!("invariant: handler {name}: its view {seen} differs from the store {held}"));
+    if seen != stored {
+        let seen = truncate(json(&seen));
+        let stored = truncate(json(&stored));
+        out.push(format!("invariant: handler {name}: its view {seen} differs from the store {stored}"));
     }
 }
 
-/// The path of the collection, put together here and not by the code under test.
+/// Builds the collection's path independently of the code under test.
 fn collection(scenario: &Scenario) -> String {
     let resource = &scenario.resource;
     let base = match resource.group.as_str() {
@@ -153,59 +163,59 @@ fn collection(scenario: &Scenario) -> String {
     }
 }
 
-fn honest(request: &Request, out: &mut Vec<String>) {
+fn check_query(request: &Request, out: &mut Vec<String>) {
     let value = |name: &str| request.query.get(name).map_or("", String::as_str);
     let has = |name: &str| !value(name).is_empty();
-    // "0" names no state, it asks for any.
+    // Version "0" means any version, not a specific one.
     let names_version = !matches!(value("resourceVersion"), "" | "0");
-    let streams = has("sendInitialEvents");
-    let mut breach = |what: &str| out.push(format!("invariant: {} at {}ms {what}", request.verb, request.at_ms));
+    let is_streaming_list = has("sendInitialEvents");
+    let mut violation = |what: &str| out.push(format!("invariant: {} at {}ms {what}", request.verb, request.at_ms));
     if value("resourceVersionMatch") == "Exact" {
-        breach("asks for an exact version");
+        violation("asks for an exact version");
     }
     match request.verb {
         Verb::List => {
             if has("continue") && (has("resourceVersion") || has("resourceVersionMatch")) {
-                breach("carries continue and resourceVersion");
+                violation("carries continue and resourceVersion");
             }
             if has("limit") && names_version && !has("resourceVersionMatch") {
-                breach("pairs a version with a limit, which means exactly that version");
+                violation("pairs a version with a limit, which means exactly that version");
             }
         }
         Verb::Watch => {
             if has("limit") || has("continue") {
-                breach("pages, which only a list can");
+                violation("pages, which only a list can");
             }
-            if !streams && !names_version {
-                breach("starts from no version");
+            if !is_streaming_list && !names_version {
+                violation("starts from no version");
             }
-            if !streams && has("resourceVersionMatch") {
-                breach("carries resourceVersionMatch without initial events");
+            if !is_streaming_list && has("resourceVersionMatch") {
+                violation("carries resourceVersionMatch without initial events");
             }
-            if streams
+            if is_streaming_list
                 && (value("sendInitialEvents"), value("resourceVersionMatch"), value("allowWatchBookmarks"))
                     != ("true", "NotOlderThan", "true")
             {
-                breach("asks for initial events without their match and bookmarks");
+                violation("asks for initial events without their match and bookmarks");
             }
         }
     }
 }
 
-/// A watch tells the server when to end it: in [min, 2·min], so that a fleet does not come back at once.
-fn bounded(watch: &Request, min_ms: u64, out: &mut Vec<String>) {
+/// Checks that `timeoutSeconds` is in [min, 2·min]. The jitter keeps many clients from reconnecting at once.
+fn check_watch_timeout(watch: &Request, min_ms: u64, out: &mut Vec<String>) {
     let least = min_ms.div_ceil(1_000);
     let most = (min_ms / 500).max(least).max(1);
-    let told = watch.query.get("timeoutSeconds");
-    if !told.and_then(|told| told.parse().ok()).is_some_and(|told: u64| (least..=most).contains(&told)) {
+    let timeout = watch.query.get("timeoutSeconds");
+    if !timeout.and_then(|timeout| timeout.parse().ok()).is_some_and(|timeout: u64| (least..=most).contains(&timeout)) {
         out.push(format!(
-            "invariant: watch at {}ms has timeoutSeconds {told:?}, which is not in [{least}, {most}]",
+            "invariant: watch at {}ms has timeoutSeconds {timeout:?}, which is not in [{least}, {most}]",
             watch.at_ms
         ));
     }
 }
 
-fn namespace_index(store: &Store, out: &mut Vec<String>) {
+fn check_namespace_index(store: &Store, out: &mut Vec<String>) {
     let Some(index) = store.indexes.get("namespace") else { return };
     let mut fresh = BTreeMap::<String, Vec<String>>::new();
     for key in store.objects.keys() {
@@ -213,7 +223,7 @@ fn namespace_index(store: &Store, out: &mut Vec<String>) {
         fresh.entry(namespace.to_owned()).or_default().push(key.clone());
     }
     if sorted(index) != sorted(&fresh) {
-        out.push(format!("invariant: index namespace differs from a fresh computation: {}", cut(json(index))));
+        out.push(format!("invariant: index namespace differs from a fresh computation: {}", truncate(json(index))));
     }
 }
 
@@ -248,20 +258,20 @@ mod tests {
     }
 
     #[test]
-    fn a_legal_outcome_keeps_every_rule() {
+    fn valid_outcome_has_no_violations() {
         assert_eq!(invariants(&good(), &scenario(r#"{"name": "h"}"#, "[]")), [""; 0]);
     }
 
     #[test]
-    fn a_chain_without_old_versions_is_taken_as_it_is() {
+    fn update_without_old_version_is_accepted() {
         let mut outcome = good();
         outcome.handlers.get_mut("h").unwrap()[2].what = What::Update(change("ns/a", "6", None));
         assert_eq!(invariants(&outcome, &scenario(r#"{"name": "h"}"#, "[]")), [""; 0]);
     }
 
     #[test]
-    fn every_breach_is_named() {
-        type Breach = fn(&mut Outcome);
+    fn each_violation_is_reported() {
+        type Violation = fn(&mut Outcome);
         fn request(watch: &str, query: &str) -> Request {
             let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
             let pairs = pairs.chain((!watch.is_empty()).then_some(("watch", watch)));
@@ -277,7 +287,7 @@ mod tests {
         fn h(outcome: &mut Outcome) -> &mut Vec<Event> {
             outcome.handlers.get_mut("h").unwrap()
         }
-        let breaches: [(Breach, &str); 23] = [
+        let violations: [(Violation, &str); 23] = [
             (|o| h(o).push(Event { at_ms: 2, what: What::Add(change("ns/a", "9", None)) }), "already has"),
             (|o| h(o).push(Event { at_ms: 2, what: What::Delete(change("z", "1", None)) }), "delete of a key that"),
             (|o| h(o).push(Event { at_ms: 2, what: What::Update(change("z", "1", None)) }), "update of a key that"),
@@ -331,16 +341,16 @@ mod tests {
             (|o| drop(h(o).pop()), "differs from the store"),
             (|o| o.store.objects.clear(), "differs from the store"),
         ];
-        for (breach, words) in breaches {
+        for (violation, expected) in violations {
             let mut outcome = good();
-            breach(&mut outcome);
+            violation(&mut outcome);
             let found = invariants(&outcome, &scenario(r#"{"name": "h"}"#, "[]")).join("\n");
-            assert!(found.contains(words), "{words}: {found}");
+            assert!(found.contains(expected), "{expected}: {found}");
         }
     }
 
-    /// A handler that missed the last update, under a script that may excuse it.
-    fn lagging(handler: &str, commands: &str, runtime: &str) -> bool {
+    /// Returns true if it is a violation for this handler to have missed the last update.
+    fn lag_is_violation(handler: &str, commands: &str, runtime: &str) -> bool {
         let mut outcome = good();
         outcome.runtime = runtime.into();
         outcome.handlers.get_mut("h").unwrap().pop();
@@ -349,18 +359,18 @@ mod tests {
     }
 
     #[test]
-    fn only_a_handler_that_is_busy_or_away_at_the_end_may_lag() {
-        assert!(lagging(r#"{"name": "h"}"#, "[]", VIRTUAL));
-        assert!(!lagging(r#"{"name": "h", "stallMs": 601}"#, "[]", VIRTUAL));
-        assert!(lagging(r#"{"name": "h", "stallMs": 600}"#, "[]", VIRTUAL));
-        assert!(!lagging(r#"{"name": "h", "stallMs": 600}"#, "[]", "tokio"));
-        assert!(!lagging(r#"{"name": "h", "stallMs": 50}"#, r#"[{"atMs": 420, "do": "stop"}]"#, VIRTUAL));
-        assert!(!lagging(r#"{"name": "h", "removeAtMs": 900}"#, "[]", VIRTUAL));
-        assert!(lagging(r#"{"name": "h", "removeAtMs": 1001}"#, "[]", VIRTUAL));
+    fn only_busy_or_removed_handler_may_lag() {
+        assert!(lag_is_violation(r#"{"name": "h"}"#, "[]", VIRTUAL));
+        assert!(!lag_is_violation(r#"{"name": "h", "stallMs": 601}"#, "[]", VIRTUAL));
+        assert!(lag_is_violation(r#"{"name": "h", "stallMs": 600}"#, "[]", VIRTUAL));
+        assert!(!lag_is_violation(r#"{"name": "h", "stallMs": 600}"#, "[]", "tokio"));
+        assert!(!lag_is_violation(r#"{"name": "h", "stallMs": 50}"#, r#"[{"atMs": 420, "do": "stop"}]"#, VIRTUAL));
+        assert!(!lag_is_violation(r#"{"name": "h", "removeAtMs": 900}"#, "[]", VIRTUAL));
+        assert!(lag_is_violation(r#"{"name": "h", "removeAtMs": 1001}"#, "[]", VIRTUAL));
     }
 
     #[test]
-    fn every_collection_has_its_path() {
+    fn collection_path_follows_group_and_namespace() {
         let path = |resource: &str, informer: &str| {
             let text = format!(
                 r#"{{"name": "n", "seed": 1, "runForMs": 1000, "server": [], "resource": {{{resource}}}, "informer": {{{informer}}}}}"#

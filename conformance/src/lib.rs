@@ -1,21 +1,20 @@
-//! What an informer must do, as data: scenarios, what they expect, and the server they script.
+//! Data-driven conformance tests for informers: scenario files, a scripted API server, and runners.
 //!
-//! A [scenario](scenario::Scenario) scripts an API server and one informer. A runner plays it against one runtime and
-//! fills an [`Outcome`](outcome::Outcome): nothing else. Whether that is right is decided here, alike for all of them:
-//! [`compare`](expect::compare) against what the scenario expects, [`invariants`](invariants::invariants) against what
-//! always holds. The server is a machine without IO ([`Script`](script::Script)); [`Loopback`](loopback::Loopback)
-//! puts it on a real port.
+//! A [scenario](scenario::Scenario) scripts an API server and one informer. A runner plays it on one runtime and
+//! records an [`Outcome`](outcome::Outcome). The same checks then apply to every runtime: [`compare`](expect::compare)
+//! for the scenario's expectations, and [`invariants`](invariants::invariants) for the rules that always hold. The
+//! server is a state machine without IO ([`Script`](script::Script)), which [`Loopback`](loopback::Loopback) serves on
+//! a real port.
 //!
 //! ```text
 //! file ─► Scenario ─► Script ─► runner (virtual time, or Loopback) ─► Outcome ─► compare, invariants ─► differences
 //! ```
 //!
-//! [`play`](play::play) is the entry: it picks the runner of a [`Runtime`](play::Runtime), and
-//! [`run_file`](play::run_file) goes the whole way of the picture. [`virtual_time`] drives the bare core, event by
-//! event; [`real_time`] drives a runtime with IO, through [`tokio_time`], [`smol_time`] and [`blocking_time`]. What runners must name
-//! alike is in [`translate`]. Work queues have scenarios of their own ([`queue`]), which [`queue_runner`] plays. What
-//! other implementations did is in
-//! [`recorded`].
+//! [`play`](play::play) runs a scenario on a [`Runtime`](play::Runtime), and [`run_file`](play::run_file) performs all
+//! the steps above. [`virtual_time`] drives the bare core, event by event. [`real_time`] drives a runtime with IO,
+//! through [`tokio_time`], [`smol_time`] or [`blocking_time`]. [`translate`] has the conversions that the runners
+//! share. Work queues have their own scenarios ([`queue`]), which [`queue_runner`] plays. [`recorded`] checks the
+//! recorded outcomes of other implementations.
 
 #![forbid(unsafe_code)]
 

@@ -1,12 +1,12 @@
 //! The scripted server on a real loopback port, for the runtimes that do IO.
 //!
-//! One thread accepts, one serves each connection: HTTP/1.1, one request at a time, kept alive where the framing
-//! allows it. An answer is played in real time. Its headers go over as written. A body without a scripted
-//! `Content-Length` goes in chunks, one for each part; with one it goes as it is, and a body that falls short ends
-//! with the connection. `reset` is a real RST.
+//! One thread accepts connections and one serves each of them: HTTP/1.1, one request at a time, with keep-alive where
+//! the framing allows it. Responses are sent in real time, with their headers as scripted. Without a scripted
+//! `Content-Length` or `Transfer-Encoding`, each [`Part`](crate::scenario::Part) becomes one HTTP chunk. Otherwise the
+//! body is sent unchanged, and the connection is kept only after a correct `Content-Length`. `reset` sends a TCP RST.
 //!
-//! A listener cannot refuse a connection once it listens, so a `refuse` entry is played before the adapter connects:
-//! its connect hook asks [`Loopback::gate`].
+//! A listening socket cannot refuse a connection, so the adapter's request hook calls [`Loopback::gate`], which plays
+//! `refuse` entries before the adapter connects.
 //!
 //! ```
 //! use informer_conformance::loopback::Loopback;
@@ -24,9 +24,9 @@
 //! let server = Loopback::start(Script::new(&scenario.server), Instant::now()).unwrap();
 //! let mut stream = TcpStream::connect(server.addr()).unwrap();
 //! stream.write_all(b"GET /api/v1/pods?limit=500 HTTP/1.1\r\nConnection: close\r\n\r\n").unwrap();
-//! let mut answer = String::new();
-//! stream.read_to_string(&mut answer).unwrap();
-//! assert_eq!(answer, "HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\n{}");
+//! let mut response = String::new();
+//! stream.read_to_string(&mut response).unwrap();
+//! assert_eq!(response, "HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\n{}");
 //! assert_eq!(server.stop()[0].query["limit"], "500");
 //! ```
 
@@ -41,16 +41,16 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// Connections open at the same time; one informer needs two at most, so more is a leak, and the rest is turned away.
+/// Limit on open connections. One informer needs at most two, so more indicate a leak. Further ones are closed.
 const MAX_CONNECTIONS: usize = 64;
-/// Largest head of a request, in bytes: what API servers accept.
+/// Maximum size of a request head, in bytes.
 const MAX_HEAD: usize = 64 * 1024;
-/// Most headers of a request.
+/// Maximum number of headers in a request.
 const MAX_HEADERS: usize = 64;
-/// How long [`Loopback::stop`] tries to reach its own port; on loopback that is instant or never.
+/// Timeout for [`Loopback::stop`] to connect to its own port. On loopback, that succeeds at once or not at all.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A scripted server that runs.
+/// A running scripted server.
 #[derive(Debug)]
 pub struct Loopback {
     addr: SocketAddr,
@@ -60,7 +60,7 @@ pub struct Loopback {
 
 #[derive(Debug)]
 struct Shared {
-    /// Time 0 of the record.
+    /// Time 0 for recorded requests.
     epoch: Instant,
     state: Mutex<State>,
     stop: Condvar,
@@ -70,8 +70,8 @@ struct Shared {
 struct State {
     script: Script,
     requests: Vec<Request>,
-    /// Connections that have carried a request.
-    numbered: u64,
+    /// The number of connections that have carried a request.
+    used_connections: u64,
     accepted: u64,
     open: BTreeMap<u64, Arc<TcpStream>>,
     threads: Vec<JoinHandle<()>>,
@@ -80,7 +80,7 @@ struct State {
 
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
-        // A thread that panics leaves nothing half done: every change under the lock is one statement.
+        // Ignore poisoning, so that `stop` can still close the connections after a serving thread panics.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -88,7 +88,7 @@ impl Shared {
         u64::try_from(self.epoch.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Waits until `at`; false if the server was stopped before.
+    /// Sleeps until `at`. Returns false if the server stopped first.
     fn sleep_until(&self, at: Instant) -> bool {
         let mut state = self.state();
         loop {
@@ -105,18 +105,18 @@ impl Shared {
 }
 
 impl Loopback {
-    /// Listens on a free loopback port and answers from `script`. Times are recorded from `epoch`, the start of the
-    /// informer.
+    /// Listens on a free loopback port and responds according to `script`. Recorded times count from `epoch`, the start
+    /// of the informer.
     ///
     /// # Errors
-    /// No port or no thread is to be had.
+    /// If binding the port or spawning the thread fails.
     pub fn start(script: Script, epoch: Instant) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let addr = listener.local_addr()?;
         let state = State {
             script,
             requests: Vec::new(),
-            numbered: 0,
+            used_connections: 0,
             accepted: 0,
             open: BTreeMap::new(),
             threads: Vec::new(),
@@ -130,17 +130,17 @@ impl Loopback {
         Ok(Loopback { addr, shared, acceptor: Some(acceptor) })
     }
 
-    /// Where it listens.
+    /// Returns the address that the server listens on.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Asks whether the connection for this request may be made; to be called before the adapter connects, also when
-    /// it would use a connection again.
+    /// Checks whether the script refuses this request's connection. Call it before every request, including those that
+    /// reuse a connection.
     ///
     /// # Errors
-    /// [`ErrorKind::ConnectionRefused`] if the entry that answers this request is a `refuse`. That uses up one of it
-    /// and records the request, with connection 0.
+    /// [`ErrorKind::ConnectionRefused`] if the matching entry is a `refuse`. That consumes one of the entry's `times`
+    /// and records the request with connection 0.
     pub fn gate(&self, path: &str, query: &[(String, String)], headers: &[(String, String)]) -> io::Result<()> {
         let at_ms = self.shared.now_ms();
         let verb = Verb::of(query);
@@ -153,12 +153,12 @@ impl Loopback {
         Err(io::Error::new(ErrorKind::ConnectionRefused, format!("the script refuses this {verb}")))
     }
 
-    /// The requests so far, in the order of their arrival.
+    /// Returns the requests so far, in order of arrival.
     pub fn requests(&self) -> Vec<Request> {
         self.shared.state().requests.clone()
     }
 
-    /// Shuts every connection, ends all threads, and returns the record.
+    /// Closes every connection, joins all threads, and returns the recorded requests.
     pub fn stop(mut self) -> Vec<Request> {
         self.shut_down();
         std::mem::take(&mut self.shared.state().requests)
@@ -168,7 +168,7 @@ impl Loopback {
         let Some(acceptor) = self.acceptor.take() else { return };
         self.shared.state().stopping = true;
         self.shared.stop.notify_all();
-        // `accept` has no other way to learn of it. Should the port be out of reach, its thread is left to the process.
+        // Connect to wake the blocked `accept`. If that fails, the thread is left running until the process exits.
         if TcpStream::connect_timeout(&self.addr, WAKE_TIMEOUT).is_ok() {
             let _ = acceptor.join();
         }
@@ -180,7 +180,7 @@ impl Loopback {
             std::mem::take(&mut state.threads)
         };
         for thread in threads {
-            let _ = thread.join(); // nobody is left to care about a panic
+            let _ = thread.join(); // ignore panics during shutdown
         }
     }
 }
@@ -211,7 +211,7 @@ fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
             move || {
                 let last = serve(&shared, &stream);
                 shared.state().open.remove(&id);
-                end(&stream, last);
+                close(&stream, last);
             }
         });
         match serving {
@@ -221,51 +221,51 @@ fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
     }
 }
 
-/// How a connection goes on after an answer.
+/// What happens to a connection after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum After {
-    /// With another request.
+enum AfterResponse {
+    /// It stays open for another request.
     Reuse,
     /// It is closed.
     Close,
-    /// It is torn.
+    /// It is reset.
     Reset,
 }
 
-fn serve(shared: &Shared, stream: &TcpStream) -> After {
+fn serve(shared: &Shared, stream: &TcpStream) -> AfterResponse {
     let mut number = 0;
     let mut buffer = Vec::new();
     loop {
         let head = match read_head(stream, &mut buffer) {
             Ok(Some(head)) => head,
-            Ok(None) => return After::Close,
+            Ok(None) => return AfterResponse::Close,
             Err(error) => {
                 let text = error.to_string();
                 let length = text.len();
                 let mut to = stream;
                 let _ = write!(to, "HTTP/1.1 400 \r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{text}");
-                return After::Close;
+                return AfterResponse::Close;
             }
         };
         let arrived = Instant::now();
-        let after = match take(shared, &head, &mut number) {
-            // Its runner did not ask the gate: as near to a refusal as a listener can come.
-            Answer::Refuse => After::Reset,
+        let after = match record_request(shared, &head, &mut number) {
+            // The runner did not call `gate`. A reset is the closest that a listener can come to a refusal.
+            Answer::Refuse => AfterResponse::Reset,
             Answer::Hang { .. } => until_closed(stream),
-            Answer::Reply(timeline) => play(shared, stream, timeline, arrived).unwrap_or(After::Close),
+            Answer::Reply(timeline) => send_response(shared, stream, timeline, arrived).unwrap_or(AfterResponse::Close),
         };
-        if after != After::Reuse || head.closes() {
-            return if after == After::Reset { After::Reset } else { After::Close };
+        if after != AfterResponse::Reuse || head.closes() {
+            return if after == AfterResponse::Reset { AfterResponse::Reset } else { AfterResponse::Close };
         }
     }
 }
 
-/// Ends a connection that nothing else holds any more.
-fn end(stream: &TcpStream, last: After) {
+/// Closes the connection, or prepares it to be reset when its last handle is dropped.
+fn close(stream: &TcpStream, last: AfterResponse) {
     match last {
-        // Closing a socket that lingers for no time sends an RST instead of a FIN.
-        After::Reset => drop(socket2::SockRef::from(stream).set_linger(Some(Duration::ZERO))),
-        After::Close | After::Reuse => drop(stream.shutdown(Shutdown::Both)),
+        // With `SO_LINGER` 0, closing the socket sends an RST instead of a FIN.
+        AfterResponse::Reset => drop(socket2::SockRef::from(stream).set_linger(Some(Duration::ZERO))),
+        AfterResponse::Close | AfterResponse::Reuse => drop(stream.shutdown(Shutdown::Both)),
     }
 }
 
@@ -277,25 +277,25 @@ struct Head {
 
 impl Head {
     fn closes(&self) -> bool {
-        says_close(&self.headers)
+        has_connection_close(&self.headers)
     }
 }
 
-fn says_close(headers: &[(String, String)]) -> bool {
+fn has_connection_close(headers: &[(String, String)]) -> bool {
     let is_close = |(name, value): &(String, String)| {
         name.eq_ignore_ascii_case("connection") && value.trim().eq_ignore_ascii_case("close")
     };
     headers.iter().any(is_close)
 }
 
-/// The next request; none at the end of the connection. `buffer` keeps what came beyond it.
+/// Reads the next request head, or returns `None` at the end of the connection. Extra bytes stay in `buffer`.
 fn read_head(mut stream: &TcpStream, buffer: &mut Vec<u8>) -> io::Result<Option<Head>> {
     loop {
         let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
         let mut request = httparse::Request::new(&mut headers);
         match request.parse(buffer).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))? {
             httparse::Status::Complete(length) => {
-                let (path, query) = target(request.path.unwrap_or("/"));
+                let (path, query) = split_target(request.path.unwrap_or("/"));
                 let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
                 let headers = request.headers.iter().map(|header| (header.name.to_owned(), text(header.value)));
                 let head = Head { path, query, headers: headers.collect() };
@@ -303,7 +303,7 @@ fn read_head(mut stream: &TcpStream, buffer: &mut Vec<u8>) -> io::Result<Option<
                 return Ok(Some(head));
             }
             httparse::Status::Partial if buffer.len() > MAX_HEAD => {
-                return Err(io::Error::new(ErrorKind::InvalidData, "the head of the request is too long"));
+                return Err(io::Error::new(ErrorKind::InvalidData, "request head is too long"));
             }
             httparse::Status::Partial => {}
         }
@@ -315,22 +315,22 @@ fn read_head(mut stream: &TcpStream, buffer: &mut Vec<u8>) -> io::Result<Option<
     }
 }
 
-/// Path and decoded query of a request target.
-fn target(target: &str) -> (String, Vec<(String, String)>) {
+/// Splits a request target into its path and decoded query.
+fn split_target(target: &str) -> (String, Vec<(String, String)>) {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     (path.to_owned(), query_pairs(query).collect())
 }
 
-/// Records a request and asks the script; gives the connection its number at its first request.
-fn take(shared: &Shared, head: &Head, number: &mut u64) -> Answer {
+/// Records a request and looks up its response. Assigns the connection's `number` on its first request.
+fn record_request(shared: &Shared, head: &Head, number: &mut u64) -> Answer {
     let at_ms = shared.now_ms();
     let mut request = Request::new(at_ms, &head.path, &head.query, &head.headers);
     let mut state = shared.state();
     let answer = state.script.request(at_ms, request.verb, &head.query, &head.headers);
     if answer != Answer::Refuse {
         if *number == 0 {
-            state.numbered += 1;
-            *number = state.numbered;
+            state.used_connections += 1;
+            *number = state.used_connections;
         }
         request.connection = *number;
     }
@@ -340,27 +340,32 @@ fn take(shared: &Shared, head: &Head, number: &mut u64) -> Answer {
 }
 
 /// Waits until the client closes, or the server is stopped.
-fn until_closed(mut stream: &TcpStream) -> After {
+fn until_closed(mut stream: &TcpStream) -> AfterResponse {
     let mut ignored = [0; 256];
     while matches!(stream.read(&mut ignored), Ok(1..)) {}
-    After::Close
+    AfterResponse::Close
 }
 
-/// How the end of a body is told.
+/// How the end of a response body is signalled.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Framing {
-    /// In chunks of our own.
+    /// By chunked encoding, which this server adds.
     Chunked,
-    /// By what the script wrote into the head.
+    /// By the scripted `Content-Length` or `Transfer-Encoding`.
     Scripted,
     /// This status has no body.
     None,
 }
 
-fn play(shared: &Shared, mut stream: &TcpStream, mut timeline: Timeline, arrived: Instant) -> io::Result<After> {
+fn send_response(
+    shared: &Shared,
+    mut stream: &TcpStream,
+    mut timeline: Timeline,
+    arrived: Instant,
+) -> io::Result<AfterResponse> {
     let mut at = arrived + Duration::from_millis(timeline.head_after_ms());
     if !shared.sleep_until(at) {
-        return Ok(After::Close);
+        return Ok(AfterResponse::Close);
     }
     let framing = if matches!(timeline.status(), 204 | 304) {
         Framing::None
@@ -369,7 +374,7 @@ fn play(shared: &Shared, mut stream: &TcpStream, mut timeline: Timeline, arrived
     } else {
         Framing::Chunked
     };
-    stream.write_all(head(&timeline, framing).as_bytes())?;
+    stream.write_all(response_head(&timeline, framing).as_bytes())?;
     let mut frame = Vec::new();
     while let Some((delay, bytes)) = timeline.next_part() {
         at += Duration::from_millis(delay);
@@ -385,12 +390,12 @@ fn play(shared: &Shared, mut stream: &TcpStream, mut timeline: Timeline, arrived
             }
         }
         if !shared.sleep_until(at) {
-            return Ok(After::Close);
+            return Ok(AfterResponse::Close);
         }
         stream.write_all(&frame)?;
     }
     Ok(match timeline.end() {
-        EndKind::Reset => After::Reset,
+        EndKind::Reset => AfterResponse::Reset,
         EndKind::Hang => until_closed(stream),
         EndKind::Close => {
             if framing == Framing::Chunked {
@@ -400,13 +405,17 @@ fn play(shared: &Shared, mut stream: &TcpStream, mut timeline: Timeline, arrived
                 Framing::Chunked | Framing::None => true,
                 Framing::Scripted => timeline.header("transfer-encoding").is_none() && timeline.ends_cleanly(),
             };
-            if framed && !says_close(timeline.headers()) { After::Reuse } else { After::Close }
+            if framed && !has_connection_close(timeline.headers()) {
+                AfterResponse::Reuse
+            } else {
+                AfterResponse::Close
+            }
         }
     })
 }
 
-fn head(timeline: &Timeline, framing: Framing) -> String {
-    // No reason phrase: it means nothing to a client, and the script has none.
+fn response_head(timeline: &Timeline, framing: Framing) -> String {
+    // Clients ignore the reason phrase, and the script has none.
     let mut head = format!("HTTP/1.1 {} \r\n", timeline.status());
     for (name, value) in timeline.headers() {
         head.push_str(&format!("{name}: {value}\r\n"));
@@ -427,11 +436,11 @@ mod tests {
         Loopback::start(Script::new(&served(server).server), Instant::now()).unwrap()
     }
 
-    fn ask(stream: &mut TcpStream, target: &str, headers: &str) {
+    fn send_request(stream: &mut TcpStream, target: &str, headers: &str) {
         stream.write_all(format!("GET {target} HTTP/1.1\r\nHost: x\r\n{headers}\r\n").as_bytes()).unwrap();
     }
 
-    /// Reads until `end` has come.
+    /// Reads until the text ends with `end`.
     fn read_to(stream: &mut TcpStream, end: &str) -> String {
         let mut text = String::new();
         while !text.ends_with(end) {
@@ -443,13 +452,13 @@ mod tests {
     }
 
     #[test]
-    fn a_cleanly_ended_answer_leaves_the_connection_for_the_next_request() {
+    fn connection_is_reused_after_complete_response() {
         let server = serve(
             r#"[{"when": {"verb": "list"}, "times": 1, "reply": {"body": [{"text": "ab"}, {"text": ""}, {"text": "c", "afterMs": 3}]}},
                 {"when": {"verb": "list"}, "reply": {"status": 404, "headers": {"Content-Length": "1"}, "body": [{"text": "d"}]}}]"#,
         );
         let mut stream = TcpStream::connect(server.addr()).unwrap();
-        ask(&mut stream, "/api/v1/pods?labelSelector=app%3Dx+y&limit=500", "Authorization: Bearer A\r\n");
+        send_request(&mut stream, "/api/v1/pods?labelSelector=app%3Dx+y&limit=500", "Authorization: Bearer A\r\n");
         assert_eq!(
             read_to(&mut stream, "0\r\n\r\n"),
             concat!(
@@ -457,10 +466,10 @@ mod tests {
                 "2\r\nab\r\n1\r\nc\r\n0\r\n\r\n"
             )
         );
-        ask(&mut stream, "/api/v1/pods", "");
+        send_request(&mut stream, "/api/v1/pods", "");
         assert_eq!(read_to(&mut stream, "\r\n\r\nd"), "HTTP/1.1 404 \r\nContent-Length: 1\r\n\r\nd");
         let mut other = TcpStream::connect(server.addr()).unwrap();
-        ask(&mut other, "/api/v1/pods", "");
+        send_request(&mut other, "/api/v1/pods", "");
         read_to(&mut other, "\r\n\r\nd");
 
         let requests = server.stop();
@@ -472,55 +481,55 @@ mod tests {
     }
 
     #[test]
-    fn a_short_body_ends_with_the_connection() {
+    fn body_shorter_than_content_length_closes_connection() {
         let server = serve(
             r#"[{"when": {"verb": "list"}, "reply": {"headers": {"Content-Length": "9"}, "body": [{"text": "ab"}]}}]"#,
         );
         let mut stream = TcpStream::connect(server.addr()).unwrap();
-        ask(&mut stream, "/", "");
+        send_request(&mut stream, "/", "");
         let mut text = String::new();
         stream.read_to_string(&mut text).unwrap();
         assert_eq!(text, "HTTP/1.1 200 \r\nContent-Length: 9\r\n\r\nab");
     }
 
     #[test]
-    fn a_reset_is_seen_as_one_after_the_bytes_before_it() {
+    fn reset_follows_the_bytes_already_sent() {
         let server = serve(r#"[{"when": {"verb": "watch"}, "reply": {"body": [{"text": "ab"}], "end": "reset"}}]"#);
         let mut stream = TcpStream::connect(server.addr()).unwrap();
-        ask(&mut stream, "/?watch=true", "");
+        send_request(&mut stream, "/?watch=true", "");
         read_to(&mut stream, "2\r\nab\r\n");
         assert_eq!(stream.read(&mut [0]).unwrap_err().kind(), ErrorKind::ConnectionReset);
     }
 
     #[test]
-    fn stop_ends_what_hangs_and_what_waits() {
+    fn stop_closes_hanging_and_delayed_connections() {
         let server = serve(
             r#"[{"when": {"verb": "watch"}, "reply": {"body": [{"text": "a"}], "end": "hang"}},
                 {"when": {"verb": "list", "query": {"limit": "1"}}, "reply": {"hang": true}},
                 {"when": {"verb": "list"}, "reply": {"afterMs": 3600000}}]"#,
         );
         let mut watching = TcpStream::connect(server.addr()).unwrap();
-        ask(&mut watching, "/?watch=1", "");
+        send_request(&mut watching, "/?watch=1", "");
         read_to(&mut watching, "1\r\na\r\n");
         let mut others: Vec<_> = ["/?limit=1", "/", "/?watch=1"]
             .iter()
             .map(|target| {
                 let mut stream = TcpStream::connect(server.addr()).unwrap();
-                ask(&mut stream, target, "");
+                send_request(&mut stream, target, "");
                 stream
             })
             .collect();
-        others.push(TcpStream::connect(server.addr()).unwrap()); // open, but asks nothing
+        others.push(TcpStream::connect(server.addr()).unwrap()); // open, but sends no request
         others.push(watching);
         server.stop();
         for mut stream in others {
-            // Every connection has come to its end: a client that waits for one is not left hanging.
+            // This would block if a connection were still open.
             while matches!(stream.read(&mut [0; 64]), Ok(1..)) {}
         }
     }
 
     #[test]
-    fn the_gate_plays_refusals_and_lets_the_rest_through() {
+    fn gate_refuses_only_scripted_refusals() {
         let server = serve(
             r#"[{"when": {"verb": "watch"}, "times": 1, "reply": {"refuse": true}},
                 {"when": {"verb": "watch"}, "reply": {"hang": true}}]"#,
@@ -535,10 +544,10 @@ mod tests {
     }
 
     #[test]
-    fn what_the_script_does_not_know_is_recorded_as_unexpected() {
+    fn unscripted_request_is_recorded_as_unexpected() {
         let server = serve("[]");
         let mut stream = TcpStream::connect(server.addr()).unwrap();
-        ask(&mut stream, "/?watch=1", "");
+        send_request(&mut stream, "/?watch=1", "");
         while server.requests().is_empty() {
             thread::yield_now();
         }
@@ -546,7 +555,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_request_is_answered_400() {
+    fn malformed_request_gets_400() {
         let server = serve("[]");
         let mut stream = TcpStream::connect(server.addr()).unwrap();
         stream.write_all(b"GET  / HTTP/9\r\n\r\n").unwrap();

@@ -1,7 +1,7 @@
-//! What a run has shown: the one JSON object that a runner prints.
+//! The result of running a scenario, which a runner prints as one JSON object.
 //!
-//! A runner only fills an [`Outcome`]; what it means is decided in [`expect`](crate::expect). Fields serialise in the
-//! documented order, and a reader takes the recorded outcomes of other peers as well.
+//! A runner records an [`Outcome`], and [`expect`](crate::expect) checks it. Fields are serialised in the documented
+//! order. The recorded outcomes of other implementations use the same format.
 //!
 //! ```
 //! use informer_conformance::outcome::{Cause, Change, Event, Outcome, What};
@@ -30,22 +30,22 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
-/// What was seen of one run of a scenario, up to its end. Times are milliseconds from the start of the informer.
+/// The observations from one run of a scenario. Times are in milliseconds from the start of the informer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Outcome {
     /// Name of the scenario.
     pub name: String,
-    /// What ran it: `virtual`, `virtual-delta-fifo`, `tokio`, `smol`, `blocking`, or the name of a peer.
+    /// The runtime: `virtual`, `virtual-delta-fifo`, `tokio`, `smol`, `blocking`, or the name of a peer.
     pub runtime: String,
-    /// Where the machine was at the end.
+    /// The reflector's phase at the end.
     pub phase: Phase,
-    /// When a `stop` was complete, if one was commanded and done.
+    /// When the `stop` command completed, if it did.
     #[serde(default)]
     pub stopped_at_ms: Option<u64>,
-    /// Every request, in the order of sending.
+    /// Every request, in the order sent.
     pub requests: Vec<Request>,
-    /// What each handler got, in order.
+    /// The events that each handler received, in order.
     pub handlers: BTreeMap<String, Vec<Event>>,
     /// Every error that the informer reported, in order.
     pub errors: Vec<ErrorEntry>,
@@ -53,14 +53,14 @@ pub struct Outcome {
     pub store: Store,
 }
 
-/// The name of the `runtime` in which time is exact.
+/// The `runtime` name of the bare core in virtual time.
 pub const VIRTUAL: &str = "virtual";
 
-/// The same with the other queue.
+/// The `runtime` name of the bare core in virtual time with the `DeltaFifo` queue.
 pub const VIRTUAL_DELTA_FIFO: &str = "virtual-delta-fifo";
 
 impl Outcome {
-    /// The outcome of a run in which nothing has happened yet.
+    /// Creates an empty outcome.
     pub fn new(name: impl Into<String>, runtime: impl Into<String>) -> Self {
         Outcome {
             name: name.into(),
@@ -77,17 +77,17 @@ impl Outcome {
     /// Reads a recorded outcome.
     ///
     /// # Errors
-    /// The file cannot be read, is not JSON, or is not of the documented form.
+    /// If the file cannot be read, is not JSON, or does not have the documented format.
     pub fn from_file(file: impl AsRef<Path>) -> Result<Self, FormError> {
         let file = file.as_ref();
         Self::from_str(&form::read(file)?).map_err(|error| error.in_file(file))
     }
 
-    /// Reads an outcome.
+    /// Parses an outcome.
     ///
     /// # Errors
-    /// `text` is not JSON or is not of the documented form.
-    #[allow(clippy::should_implement_trait)] // beside `from_file`, as in `scenario`
+    /// If `text` is not JSON or does not have the documented format.
+    #[allow(clippy::should_implement_trait)] // pairs with `from_file`
     pub fn from_str(text: &str) -> Result<Self, FormError> {
         form::parse(text)
     }
@@ -98,13 +98,12 @@ impl Outcome {
     }
 }
 
-/// `value` on one line.
+/// Serialises `value` as one line of JSON.
 pub(crate) fn json(value: &impl Serialize) -> String {
-    // The types of this crate have string keys and no failing `Serialize`, so there is nothing to report.
     serde_json::to_string(value).expect("strings, numbers and string-keyed maps always serialise")
 }
 
-/// Where a reflector stands.
+/// The phase of a reflector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -115,11 +114,11 @@ pub enum Phase {
     Listing,
     /// In a streaming list, before its end marker.
     Streaming,
-    /// A watch was sent, no head yet.
+    /// A watch was sent, and its response head has not arrived.
     Opening,
-    /// A watch was answered 200 and is open.
+    /// A watch received status 200 and is open.
     Watching,
-    /// Waits before the next request.
+    /// Waiting before the next request.
     Backoff,
     /// Stopped.
     Stopped,
@@ -140,10 +139,10 @@ pub struct Request {
     /// Its `accept`, `accept-encoding` and `authorization` headers, as sent.
     #[serde(default)]
     pub headers: BTreeMap<String, String>,
-    /// The number of the connection it went over, from 1; 0 if that was refused.
+    /// The number of its connection, counted from 1; 0 if the connection was refused.
     #[serde(default)]
     pub connection: u64,
-    /// True if the script had no answer for it, which fails the run.
+    /// True if no entry of the script matched it, which fails the run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unexpected: bool,
 }
@@ -152,7 +151,7 @@ pub struct Request {
 pub const RECORDED_HEADERS: [&str; 3] = ["accept", "accept-encoding", "authorization"];
 
 impl Request {
-    /// The record of a request: `query` decoded, and of `headers` those that an outcome shows.
+    /// Records a request from its decoded `query`, keeping only the [`RECORDED_HEADERS`].
     pub fn new(at_ms: u64, path: &str, query: &[(String, String)], headers: &[(String, String)]) -> Self {
         Request {
             at_ms,
@@ -170,13 +169,13 @@ impl Request {
     }
 }
 
-/// One thing a handler got.
+/// One event that a handler received.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "EventForm")]
 pub struct Event {
-    /// When the call of the handler started.
+    /// When the handler call started.
     pub at_ms: u64,
-    /// What it got.
+    /// The event's type and data.
     pub what: What,
 }
 
@@ -192,7 +191,7 @@ impl Event {
         }
     }
 
-    /// The change of an object that it tells of, if it is one.
+    /// Returns the change if this is an add, update or delete.
     pub fn change(&self) -> Option<&Change> {
         match &self.what {
             What::Add(change) | What::Update(change) | What::Delete(change) => Some(change),
@@ -201,7 +200,7 @@ impl Event {
     }
 }
 
-/// `add ns/a 5@7ms`: how a difference names an event.
+/// Formats the event as it appears in differences, such as `add ns/a 5@7ms`.
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.kind())?;
@@ -212,22 +211,22 @@ impl fmt::Display for Event {
     }
 }
 
-/// What a handler gets.
+/// The type and data of an [`Event`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
-    /// A key that it did not have.
+    /// A key that the handler did not have.
     Add(Change),
-    /// Another state of a key that it has, or the same one at a resync.
+    /// A new state of a key that the handler has, or the same state in a resync.
     Update(Change),
-    /// A key that it had.
+    /// The deletion of a key that the handler had.
     Delete(Change),
-    /// All its initial adds have returned; once.
+    /// The handler's calls for all initial adds have returned. Occurs at most once.
     Synced,
-    /// Its removal is complete; the last thing.
+    /// The handler's removal is complete. No event follows.
     Removed,
 }
 
-/// The change of one object, as one handler was told.
+/// A change to one object, as one handler received it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// `namespace/name`, or the name of a cluster-scoped object.
@@ -236,13 +235,13 @@ pub struct Change {
     pub uid: String,
     /// Version of the delivered object.
     pub resource_version: String,
-    /// Version that this handler saw last of the key; none for an add.
+    /// Version that this handler last received for the key; `None` for an add.
     pub old_resource_version: Option<String>,
     /// True for adds of the first complete list or of a replay.
     pub initial: bool,
-    /// What brought it.
+    /// The source of the change.
     pub cause: Cause,
-    /// False for a delete found by a relist or by a new uid.
+    /// False for a delete that was inferred from a relist or a new uid.
     pub final_state_known: bool,
 }
 
@@ -263,7 +262,7 @@ pub enum EventType {
 }
 
 impl EventType {
-    /// True for add, update and delete, which tell of a key.
+    /// Returns true for add, update and delete, which have a key.
     pub fn is_keyed(self) -> bool {
         match self {
             EventType::Add | EventType::Update | EventType::Delete => true,
@@ -284,22 +283,22 @@ impl fmt::Display for EventType {
     }
 }
 
-/// What brought a change to a handler.
+/// The source of a change that a handler received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum Cause {
-    /// The first list, the first streaming list up to its end marker, or the replay to a late handler.
+    /// The first list, the first streaming list up to its end marker, or the replay to a handler added after sync.
     List,
     /// Any later list.
     Relist,
-    /// An event of a watch.
+    /// A watch event.
     Watch,
-    /// The resync period of the handler.
+    /// The handler's periodic resync.
     Resync,
 }
 
-/// An [`Event`] as it stands in a file: `synced` and `removed` have no further field.
+/// The file format of an [`Event`]. `synced` and `removed` have only `atMs` and `type`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct EventForm {
@@ -374,15 +373,15 @@ impl Serialize for Event {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ErrorEntry {
-    /// When.
+    /// When it was reported.
     pub at_ms: u64,
-    /// In which kind of request.
+    /// The kind of request that failed.
     pub phase: ErrorPhase,
-    /// The HTTP or Status code, 0 without one.
+    /// The HTTP or Status code, or 0 if there is none.
     pub code: u16,
-    /// The Status's reason, else the standard one of the code, else the name of the failure.
+    /// The Status's reason, or else the standard reason for the code, or else the name of the failure.
     pub reason: String,
-    /// For people.
+    /// A human-readable description.
     pub message: String,
 }
 
@@ -449,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outcome_reads_as_documented() {
+    fn outcome_round_trips_in_documented_format() {
         assert_eq!(
             sample().to_json(),
             concat!(
@@ -468,14 +467,14 @@ mod tests {
     }
 
     #[test]
-    fn only_an_unexpected_request_says_so() {
+    fn unexpected_flag_is_serialised_when_set() {
         let mut outcome = sample();
         outcome.requests[0].unexpected = true;
         assert!(outcome.to_json().contains(r#""connection":1,"unexpected":true}"#));
     }
 
     #[test]
-    fn an_outcome_of_another_form_is_refused_at_its_place() {
+    fn invalid_outcome_is_rejected_with_its_path() {
         let change = |from: &str, to: &str| {
             let text = sample().to_json();
             assert!(text.contains(from), "{from}");
@@ -491,11 +490,11 @@ mod tests {
             (r#""code":"#, r#""cod":"#, "errors[0].cod", "unknown field"),
             (r#""objects":"#, r#""keys":"#, "store.keys", "unknown field"),
         ] {
-            let fault = change(from, to);
-            assert_eq!(fault.place(), place, "{fault}");
-            assert!(fault.to_string().contains(problem), "{fault}");
+            let error = change(from, to);
+            assert_eq!(error.place(), place, "{error}");
+            assert!(error.to_string().contains(problem), "{error}");
         }
-        let cut = sample().to_json().split(r#","store""#).next().unwrap().to_owned() + "}";
-        assert!(Outcome::from_str(&cut).unwrap_err().to_string().contains("missing field `store`"));
+        let truncated = sample().to_json().split(r#","store""#).next().unwrap().to_owned() + "}";
+        assert!(Outcome::from_str(&truncated).unwrap_err().to_string().contains("missing field `store`"));
     }
 }

@@ -1,7 +1,6 @@
-//! Plays a scenario on a runtime: the one entry for the command line and for tests.
+//! Plays a scenario on a runtime. This is the entry point for the command line and for tests.
 //!
-//! Each runtime has a module with a function from a scenario to an outcome; [`Runtime::runner`] is the only place that
-//! knows which.
+//! Each runtime has a module with a function from a scenario to an outcome, which [`Runtime::runner`] selects.
 //!
 //! ```
 //! use informer_conformance::play::{Runtime, play};
@@ -29,21 +28,21 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-/// The longest scenario that a runtime on a real clock plays, in ms: a test run must end.
+/// Maximum duration of a scenario on a real clock, in ms, which keeps test runs short.
 pub const REAL_TIME_LIMIT_MS: u64 = 20_000;
 
-/// The scenarios whose expectations name an order across objects: that of the wire, or what it makes of a slow handler.
-const ORDER_OF_THE_WIRE: [&str; 2] = ["frames-in-one-chunk-are-events-in-order", "slow-handler-coalesces"];
+/// Scenarios that expect wire order across objects, directly or through a slow handler's coalesced events.
+const NEED_WIRE_ORDER: [&str; 2] = ["frames-in-one-chunk-are-events-in-order", "slow-handler-coalesces"];
 
-/// What plays a scenario.
+/// A runtime that can play scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Runtime {
     /// The bare core, in virtual time.
     Virtual,
-    /// The same with [`QueueKind::DeltaFifo`]: the order across objects is not that of the wire.
+    /// The bare core in virtual time with [`QueueKind::DeltaFifo`], which does not keep wire order across objects.
     VirtualDeltaFifo,
-    /// Tasks, over loopback HTTP.
+    /// Tasks on tokio, over loopback HTTP.
     Tokio,
     /// Threads, over loopback HTTP.
     Blocking,
@@ -51,7 +50,7 @@ pub enum Runtime {
     Smol,
 }
 
-/// Plays a scenario whose length the runtime allows.
+/// Plays a scenario. The caller checks that it is not too long for the runtime.
 pub type Runner = fn(&Scenario) -> Outcome;
 
 impl Runtime {
@@ -64,7 +63,7 @@ impl Runtime {
     #[deprecated = "use Runtime::all(), which includes smol"]
     pub const ALL: [Runtime; 4] = [Runtime::Virtual, Runtime::VirtualDeltaFifo, Runtime::Tokio, Runtime::Blocking];
 
-    /// Its name, as an outcome states it.
+    /// Returns the name that outcomes use for this runtime.
     pub const fn name(self) -> &'static str {
         match self {
             Runtime::Virtual => VIRTUAL,
@@ -75,7 +74,7 @@ impl Runtime {
         }
     }
 
-    /// True if its clock is a real one.
+    /// Returns true if the runtime uses a real clock.
     pub const fn is_real_time(self) -> bool {
         match self {
             Runtime::Virtual | Runtime::VirtualDeltaFifo => false,
@@ -83,17 +82,17 @@ impl Runtime {
         }
     }
 
-    /// True if what the scenario called `name` expects is to hold on it, should it play it at all.
+    /// Returns true if the expectations of the scenario `name` apply to this runtime.
     pub fn is_bound_by(self, name: &str) -> bool {
-        self != Runtime::VirtualDeltaFifo || !ORDER_OF_THE_WIRE.contains(&name)
+        self != Runtime::VirtualDeltaFifo || !NEED_WIRE_ORDER.contains(&name)
     }
 
-    /// How much later than written a thing may happen, in ms.
+    /// Returns the tolerance added to upper time bounds, in ms.
     pub const fn grace_ms(self) -> u64 {
         if self.is_real_time() { REAL_TIME_GRACE_MS } else { 0 }
     }
 
-    /// What plays scenarios on it, if this build has it.
+    /// Returns the runtime's runner, if this build has one.
     pub fn runner(self) -> Option<Runner> {
         match self {
             Runtime::Virtual => Some(virtual_time::run),
@@ -119,14 +118,14 @@ impl FromStr for Runtime {
     }
 }
 
-/// A name that is no runtime's.
+/// The error from parsing an unknown runtime name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct UnknownRuntime(String);
 
 impl fmt::Display for UnknownRuntime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = Runtime::all().map(Runtime::name).collect::<Vec<_>>().join(", ");
-        write!(f, "{:?} is no runtime: expected one of {names}", self.0)
+        write!(f, "unknown runtime {:?}: expected one of {names}", self.0)
     }
 }
 
@@ -137,7 +136,7 @@ impl Error for UnknownRuntime {}
 /// Why a scenario was not played.
 #[non_exhaustive]
 pub enum PlayError {
-    /// The file cannot be used.
+    /// The file is unreadable or invalid.
     Form(FormError),
     /// This build cannot play this kind of scenario on this runtime.
     NoRunner {
@@ -146,7 +145,7 @@ pub enum PlayError {
         /// The runtime.
         runtime: Runtime,
     },
-    /// It takes longer than [`REAL_TIME_LIMIT_MS`] on a real clock; a test passes over it.
+    /// The scenario would take longer than [`REAL_TIME_LIMIT_MS`] on a real clock. Tests skip such scenarios.
     TooLong {
         /// The scenario.
         scenario: String,
@@ -193,7 +192,7 @@ impl From<FormError> for PlayError {
 /// Plays `scenario` on `runtime`.
 ///
 /// # Errors
-/// This build has no runner for the runtime, or the scenario is too long for a real clock.
+/// If this build has no runner for the runtime, or the scenario is too long for a real clock.
 pub fn play(scenario: &Scenario, runtime: Runtime) -> Result<Outcome, PlayError> {
     let name = || scenario.name.clone();
     let runner = runtime.runner().ok_or_else(|| PlayError::NoRunner { scenario: name(), runtime })?;
@@ -204,19 +203,19 @@ pub fn play(scenario: &Scenario, runtime: Runtime) -> Result<Outcome, PlayError>
     Ok(runner(scenario))
 }
 
-/// What a file's scenario has shown, and whether that is right.
+/// The outcome of a scenario file, and its differences from the expectations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     /// The outcome, as one JSON object on one line.
     pub outcome: String,
-    /// How it differs from what must be seen; none if it holds.
+    /// Unmet expectations and violated invariants. Empty if the scenario passed.
     pub differences: Vec<String>,
 }
 
-/// Reads a scenario of either kind, plays it on `runtime`, and compares.
+/// Reads a scenario of either kind, plays it on `runtime`, and checks the outcome.
 ///
 /// # Errors
-/// The file cannot be used, or the runtime does not play it.
+/// If the file is unreadable or invalid, or the runtime cannot play it.
 pub fn run_file(file: impl AsRef<Path>, runtime: Runtime) -> Result<Report, PlayError> {
     match ScenarioFile::from_file(&file)? {
         ScenarioFile::Informer(scenario) => {
@@ -245,14 +244,14 @@ mod tests {
     }
 
     #[test]
-    fn a_runtime_is_called_by_its_name() {
+    fn runtime_parses_from_its_name() {
         for runtime in Runtime::all() {
             assert_eq!(runtime.to_string().parse(), Ok(runtime));
         }
         let error = "smoll".parse::<Runtime>().unwrap_err();
         assert_eq!(
             error.to_string(),
-            r#""smoll" is no runtime: expected one of virtual, virtual-delta-fifo, tokio, blocking, smol"#
+            r#"unknown runtime "smoll": expected one of virtual, virtual-delta-fifo, tokio, blocking, smol"#
         );
     }
 
@@ -263,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_runtime_that_cannot_play_says_so() {
+    fn missing_runner_is_reported() {
         for runtime in Runtime::all().filter(|runtime| runtime.runner().is_none()) {
             let error = play(&scenario(1), runtime).unwrap_err().to_string();
             assert_eq!(error, format!("n: this build cannot play it on {runtime}; use virtual"));

@@ -1,7 +1,7 @@
-//! Scenarios of a work queue: the file, its outcome, and the differences between the two.
+//! Work queue scenarios: the file format, the outcome, and their comparison.
 //!
-//! The file has `"kind": "queue"` and scripts what is done to the queue and when; the outcome says which worker was
-//! handed which key, and what is left in the end.
+//! The file has `"kind": "queue"` and lists timed operations on the queue. The outcome records which worker received
+//! which key, and what remains at the end.
 //!
 //! ```
 //! use informer_conformance::queue::{Op, QueueScenario};
@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// A script of one work queue.
+/// A scenario for one work queue.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
@@ -31,7 +31,7 @@ pub struct QueueScenario {
     pub kind: Kind,
     /// Its name, which is also the name of its file.
     pub name: String,
-    /// Which rule it shows.
+    /// The rules that it tests, and a description.
     #[serde(default)]
     pub about: String,
     /// The seed of every random choice.
@@ -39,12 +39,12 @@ pub struct QueueScenario {
     /// When the outcome is taken, in ms; at least 1.
     #[serde(deserialize_with = "positive")]
     pub run_for_ms: u64,
-    /// How the queue is set up.
+    /// The queue's configuration.
     #[serde(default)]
     pub queue: QueueSpec,
-    /// What is done to it.
+    /// The operations on the queue.
     pub ops: Vec<TimedOp>,
-    /// What must be seen.
+    /// The expected outcome.
     #[serde(default)]
     pub expect: QueueExpect,
 }
@@ -58,23 +58,23 @@ pub enum Kind {
 }
 
 impl QueueScenario {
-    /// Reads a scenario of a queue.
+    /// Parses a queue scenario.
     ///
     /// # Errors
-    /// `text` is not JSON or breaks a rule of the format.
+    /// If `text` is not JSON or not a valid queue scenario.
     #[allow(clippy::should_implement_trait)] // as for the other scenario files
     pub fn from_str(text: &str) -> Result<Self, FormError> {
         form::parse(text)
     }
 }
 
-/// How the queue is set up.
+/// The queue's configuration.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct QueueSpec {
     /// The per-key limiter.
     pub limiter: LimiterSpec,
-    /// Rate of the token bucket in keys a second; none without it.
+    /// Rate of the token bucket, in keys per second. `None` means no bucket.
     pub qps: Option<f64>,
     /// Size of the token bucket.
     pub burst: Option<u32>,
@@ -82,13 +82,13 @@ pub struct QueueSpec {
     pub priority: bool,
 }
 
-/// The exponential limiter of each key.
+/// The per-key exponential backoff.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct LimiterSpec {
-    /// Wait after the first failure, in ms.
+    /// Delay after the first failure, in ms.
     pub base_ms: u64,
-    /// Longest wait, in ms.
+    /// Maximum delay, in ms.
     pub cap_ms: u64,
 }
 
@@ -98,19 +98,19 @@ impl Default for LimiterSpec {
     }
 }
 
-/// One thing done to the queue.
+/// An operation on the queue, and its time.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(try_from = "OpForm")]
 pub struct TimedOp {
     /// When, in ms.
     pub at_ms: u64,
-    /// What.
+    /// The operation.
     pub what: Op,
-    /// Which worker does it, as the file names it.
+    /// The name of the worker that performs it.
     pub worker: Option<String>,
 }
 
-/// What is done to the queue.
+/// An operation on the queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Op {
@@ -121,37 +121,37 @@ pub enum Op {
         /// Its priority, if given.
         priority: Option<i32>,
     },
-    /// Adds a key after a while.
+    /// Adds a key after a delay.
     AddAfter {
         /// The key.
         key: String,
-        /// The while, in ms.
+        /// The delay, in ms.
         delay_ms: u64,
         /// Its priority, if given.
         priority: Option<i32>,
     },
-    /// Adds a key after what the limiter says.
+    /// Adds a key after the rate limiter's delay.
     AddRateLimited {
         /// The key.
         key: String,
         /// Its priority, if given.
         priority: Option<i32>,
     },
-    /// Clears the limiter of a key.
+    /// Resets the backoff of a key.
     Forget {
         /// The key.
         key: String,
     },
     /// The worker waits for the next key.
     Get,
-    /// The worker has done with a key.
+    /// The worker has finished processing a key.
     Done {
         /// The key.
         key: String,
     },
-    /// No new keys; what is queued is still handed out.
+    /// Rejects new keys. Queued keys are still handed out.
     ShutDown,
-    /// The same, complete when nothing is in work.
+    /// Like `ShutDown`, but completes only when the queue has drained.
     ShutDownWithDrain,
 }
 
@@ -188,27 +188,27 @@ impl TryFrom<OpForm> for TimedOp {
     type Error = &'static str;
 
     fn try_from(form: OpForm) -> Result<Self, Self::Error> {
-        let needs = |key: Option<String>| key.ok_or("add, addAfter, addRateLimited, forget and done need a key");
-        let none = |key: Option<String>| match key {
+        let require_key = |key: Option<String>| key.ok_or("add, addAfter, addRateLimited, forget and done need a key");
+        let reject_key = |key: Option<String>| match key {
             None => Ok(()),
             Some(_) => Err("get, shutDown and shutDownWithDrain take no key"),
         };
         let OpForm { at_ms, what, key, delay_ms, priority, worker } = form;
         let what = match what {
-            OpName::Add => Op::Add { key: needs(key)?, priority },
-            OpName::AddAfter => Op::AddAfter { key: needs(key)?, delay_ms: delay_ms.unwrap_or(0), priority },
-            OpName::AddRateLimited => Op::AddRateLimited { key: needs(key)?, priority },
-            OpName::Forget => Op::Forget { key: needs(key)? },
-            OpName::Done => Op::Done { key: needs(key)? },
-            OpName::Get => none(key).map(|()| Op::Get)?,
-            OpName::ShutDown => none(key).map(|()| Op::ShutDown)?,
-            OpName::ShutDownWithDrain => none(key).map(|()| Op::ShutDownWithDrain)?,
+            OpName::Add => Op::Add { key: require_key(key)?, priority },
+            OpName::AddAfter => Op::AddAfter { key: require_key(key)?, delay_ms: delay_ms.unwrap_or(0), priority },
+            OpName::AddRateLimited => Op::AddRateLimited { key: require_key(key)?, priority },
+            OpName::Forget => Op::Forget { key: require_key(key)? },
+            OpName::Done => Op::Done { key: require_key(key)? },
+            OpName::Get => reject_key(key).map(|()| Op::Get)?,
+            OpName::ShutDown => reject_key(key).map(|()| Op::ShutDown)?,
+            OpName::ShutDownWithDrain => reject_key(key).map(|()| Op::ShutDownWithDrain)?,
         };
         Ok(TimedOp { at_ms, what, worker })
     }
 }
 
-/// A worker is called by a string or by a number, which is then its name in decimal.
+/// Deserializes a worker's name from a string or a number.
 fn worker<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<String>, D::Error> {
     struct Visitor;
     impl serde::de::Visitor<'_> for Visitor {
@@ -233,18 +233,18 @@ fn worker<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<String>, D::
     de.deserialize_any(Visitor)
 }
 
-/// What must be seen of a queue. Every part is optional.
+/// The expected outcome of a queue scenario. Every field is optional.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct QueueExpect {
-    /// The whole sequence of keys handed out.
+    /// The complete sequence of keys handed out.
     #[serde(deserialize_with = "present")]
     pub handed_out: Option<Vec<HandedOutMatcher>>,
-    /// Keys that wait to be handed out, at the end.
+    /// The number of ready keys at the end.
     #[serde(deserialize_with = "present")]
     pub len: Option<Bounds>,
-    /// Keys that wait for their time, at the end.
+    /// The number of delayed keys at the end.
     #[serde(deserialize_with = "present")]
     pub pending_delayed: Option<Bounds>,
     /// What client-go's queue does with the same script.
@@ -252,7 +252,7 @@ pub struct QueueExpect {
     pub client_go: Option<ClientGo>,
 }
 
-/// One key that must have been handed out. What is left out is free.
+/// Matches one key that was handed out. An omitted field matches anything.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct HandedOutMatcher {
@@ -261,28 +261,28 @@ pub struct HandedOutMatcher {
     pub at_ms: Option<Bounds>,
     /// The key.
     pub key: String,
-    /// To whom.
+    /// The worker that received it.
     #[serde(default, deserialize_with = "worker", skip_serializing_if = "Option::is_none")]
     pub worker: Option<String>,
 }
 
-/// What was seen of one run of a queue scenario.
+/// The observations from one run of a queue scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct QueueOutcome {
     /// Name of the scenario.
     pub name: String,
-    /// What ran it.
+    /// The runtime's name.
     pub runtime: String,
     /// Every key handed out, in order.
     pub handed_out: Vec<HandedOut>,
-    /// Keys that wait to be handed out, at the end.
+    /// The number of ready keys at the end.
     pub len: u64,
-    /// Keys that wait for their time, at the end.
+    /// The number of delayed keys at the end.
     pub pending_delayed: u64,
-    /// Failures that the limiter counts, of each key that has any.
+    /// The rate limiter's failure count for each key that has failures.
     pub requeues: BTreeMap<String, u64>,
-    /// When a shutdown was complete.
+    /// When the shutdown completed.
     #[serde(default)]
     pub shut_down_at_ms: Option<u64>,
 }
@@ -291,7 +291,7 @@ impl QueueOutcome {
     /// Reads a recorded outcome.
     ///
     /// # Errors
-    /// The file cannot be read, is not JSON, or is not of the documented form.
+    /// If the file cannot be read, is not JSON, or does not have the documented format.
     pub fn from_file(file: impl AsRef<Path>) -> Result<Self, FormError> {
         let file = file.as_ref();
         form::parse(&form::read(file)?).map_err(|error| error.in_file(file))
@@ -311,18 +311,18 @@ pub struct HandedOut {
     pub at_ms: u64,
     /// The key.
     pub key: String,
-    /// To whom; none if the file names no worker.
+    /// The worker that received it, if the file names one.
     #[serde(default, deserialize_with = "worker")]
     pub worker: Option<String>,
 }
 
-/// All differences between what `scenario` expects and `outcome`, in words; none means that it is met. `grace_ms` moves
-/// every upper bound of a time that much later.
+/// Describes each difference between the expectations of `scenario` and `outcome`. An empty result means success.
+/// `grace_ms` is added to every upper time bound.
 pub fn compare_queue(scenario: &QueueScenario, outcome: &QueueOutcome, grace_ms: u64) -> Vec<String> {
     let expect = &scenario.expect;
     let mut out = Vec::new();
     if let Some(want) = &expect.handed_out {
-        handed_out(want, &outcome.handed_out, grace_ms, &mut out);
+        compare_handed_out(want, &outcome.handed_out, grace_ms, &mut out);
     }
     for (name, want, got) in
         [("len", expect.len, outcome.len), ("pendingDelayed", expect.pending_delayed, outcome.pending_delayed)]
@@ -337,9 +337,9 @@ pub fn compare_queue(scenario: &QueueScenario, outcome: &QueueOutcome, grace_ms:
     out
 }
 
-fn handed_out(want: &[HandedOutMatcher], got: &[HandedOut], grace_ms: u64, out: &mut Vec<String>) {
+fn compare_handed_out(want: &[HandedOutMatcher], got: &[HandedOut], grace_ms: u64, out: &mut Vec<String>) {
     for n in 0..want.len().max(got.len()) {
-        let bad = match (want.get(n), got.get(n)) {
+        let mismatch = match (want.get(n), got.get(n)) {
             (None, Some(got)) => format!("unexpected {}", json(got)),
             (Some(want), None) => format!("missing {}", json(want)),
             (Some(want), Some(got)) => {
@@ -353,8 +353,8 @@ fn handed_out(want: &[HandedOutMatcher], got: &[HandedOut], grace_ms: u64, out: 
             }
             (None, None) => unreachable!("n is below the longer length"),
         };
-        out.push(format!("handedOut[{n}]: {bad}"));
-        return; // later places only repeat the first difference
+        out.push(format!("handedOut[{n}]: {mismatch}"));
+        return; // later differences usually follow from the first
     }
 }
 
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outcome_is_compared_as_a_whole_sequence() {
+    fn handed_out_is_compared_as_a_complete_sequence() {
         let met = r#"{"handedOut": [{"atMs": [4, 5], "key": "a"}, {"key": "b", "worker": 2}], "len": 1, "pendingDelayed": 0}"#;
         assert_eq!(compare_queue(&scenario("[]", met).unwrap(), &outcome(), 0), [""; 0]);
         for (expect, difference) in [
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outcome_reads_as_documented() {
+    fn outcome_serialises_in_documented_format() {
         assert_eq!(
             outcome().to_json(),
             concat!(
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_is_refused_at_its_place() {
+    fn invalid_scenario_is_rejected_with_its_path() {
         for (ops, expect, place, problem) in [
             (r#"[{"atMs": 1, "do": "add"}]"#, "{}", "ops[0]", "need a key"),
             (r#"[{"atMs": 1, "do": "get", "key": "a"}]"#, "{}", "ops[0]", "take no key"),
@@ -425,14 +425,14 @@ mod tests {
             ("[]", r#"{"handedOut": [{"atMs": 1}]}"#, "expect.handedOut[0]", "missing field `key`"),
             ("[]", r#"{"handed": []}"#, "expect.handed", "unknown field"),
         ] {
-            let fault = scenario(ops, expect).unwrap_err();
-            assert_eq!(fault.place(), place, "{fault}");
-            assert!(fault.to_string().contains(problem), "{fault}");
+            let error = scenario(ops, expect).unwrap_err();
+            assert_eq!(error.place(), place, "{error}");
+            assert!(error.to_string().contains(problem), "{error}");
         }
     }
 
     #[test]
-    fn the_kind_chooses_the_reader() {
+    fn kind_field_selects_queue_format() {
         let text = r#"{"kind": "queue", "name": "q", "seed": 1, "runForMs": 10, "ops": []}"#;
         assert!(matches!(ScenarioFile::from_str(text), Ok(ScenarioFile::Queue(_))));
     }

@@ -1,7 +1,7 @@
 //! Plays a queue scenario against the core's [`WorkQueue`], in virtual time.
 //!
-//! Workers that asked for a key wait in line; the first in line gets the next ready key. Operations of one instant
-//! happen in the order of the file, after the delays that end in that instant.
+//! Waiting workers receive ready keys in FIFO order. Operations at the same instant run in file order, after the delays
+//! that expire at that instant.
 //!
 //! ```
 //! use informer_conformance::queue::{QueueScenario, compare_queue};
@@ -23,12 +23,12 @@ use informer_core::queue::{Bucket, Limiter, QueueConfig, Ticket, WorkQueue};
 use informer_core::time::{Duration, Time};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Plays `scenario` and says what was seen.
+/// Plays `scenario` and returns its outcome.
 ///
-/// A `done` of a key that no worker holds is passed over: the queue's tickets leave no way to say it.
+/// A `done` for a key that no worker holds is ignored, because the queue's `done` requires a ticket.
 ///
 /// # Errors
-/// The scenario asks for what this queue cannot do: priorities, or a bucket that never fills.
+/// If the scenario uses priorities, which this queue lacks, or has an invalid token bucket.
 pub fn play(scenario: &QueueScenario) -> Result<QueueOutcome, FormError> {
     let mut run = Run {
         queue: WorkQueue::new(config(scenario)?),
@@ -39,14 +39,14 @@ pub fn play(scenario: &QueueScenario) -> Result<QueueOutcome, FormError> {
         shut_down_at_ms: None,
     };
     let mut ops: Vec<&TimedOp> = scenario.ops.iter().filter(|op| op.at_ms <= scenario.run_for_ms).collect();
-    ops.sort_by_key(|op| op.at_ms); // stable: the order of the file within one instant
+    ops.sort_by_key(|op| op.at_ms); // stable, so file order is kept within an instant
     let end = Time::from_millis(scenario.run_for_ms);
     for op in ops {
         let at = Time::from_millis(op.at_ms);
-        run.until(at);
+        run.advance_to(at);
         run.apply(at, op);
     }
-    run.until(end);
+    run.advance_to(end);
     Ok(QueueOutcome {
         name: scenario.name.clone(),
         runtime: VIRTUAL.into(),
@@ -65,13 +65,13 @@ pub fn play(scenario: &QueueScenario) -> Result<QueueOutcome, FormError> {
 
 fn config(scenario: &QueueScenario) -> Result<QueueConfig, FormError> {
     let spec = &scenario.queue;
-    let asks = |op: &TimedOp| match &op.what {
+    let has_priority = |op: &TimedOp| match &op.what {
         Op::Add { priority, .. } | Op::AddAfter { priority, .. } | Op::AddRateLimited { priority, .. } => {
             priority.is_some()
         }
         Op::Forget { .. } | Op::Get | Op::Done { .. } | Op::ShutDown | Op::ShutDownWithDrain => false,
     };
-    if spec.priority || scenario.ops.iter().any(asks) {
+    if spec.priority || scenario.ops.iter().any(has_priority) {
         return Err(FormError::at("queue.priority", "this queue has no priorities; leave them out"));
     }
     let limiter = &spec.limiter;
@@ -80,7 +80,7 @@ fn config(scenario: &QueueScenario) -> Result<QueueConfig, FormError> {
         (Some(qps), Some(burst)) if qps > 0.0 && burst > 0 => limiter.with_bucket(Bucket::per_second(qps, burst)),
         (None, None) => limiter,
         (Some(_) | None, Some(_) | None) => {
-            return Err(FormError::at("queue.qps", "qps and burst go together, both above 0"));
+            return Err(FormError::at("queue.qps", "qps and burst must both be set and greater than 0"));
         }
     };
     Ok(QueueConfig::new(scenario.seed).limiter(limiter))
@@ -88,7 +88,7 @@ fn config(scenario: &QueueScenario) -> Result<QueueConfig, FormError> {
 
 struct Run {
     queue: WorkQueue<String>,
-    /// Workers that wait for a key, the first in line first.
+    /// Workers waiting for a key, in FIFO order.
     waiting: VecDeque<Option<String>>,
     /// The tickets of the keys that workers hold.
     tickets: BTreeMap<String, Ticket>,
@@ -98,8 +98,8 @@ struct Run {
 }
 
 impl Run {
-    /// Lets time pass up to `at`, which is included, and hands out what becomes ready on the way.
-    fn until(&mut self, at: Time) {
+    /// Advances time up to and including `at`, handing out keys as they become ready.
+    fn advance_to(&mut self, at: Time) {
         while let Some(deadline) = self.queue.next_deadline().filter(|deadline| deadline.at <= at) {
             self.queue.advance(deadline.at);
             self.hand_out(deadline.at);
@@ -110,7 +110,7 @@ impl Run {
 
     fn apply(&mut self, now: Time, op: &TimedOp) {
         match &op.what {
-            // What a queue that is shutting down refuses is refused silently in the file, too.
+            // Scenarios expect adds after a shutdown to be ignored silently.
             Op::Add { key, .. } => _ = self.queue.add(now, key.clone()),
             Op::AddAfter { key, delay_ms, .. } => {
                 _ = self.queue.add_after(now, key.clone(), Duration::from_millis(*delay_ms));
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn workers_are_served_in_line_and_no_key_is_in_two_hands() {
+    fn workers_are_served_in_order_and_never_share_a_key() {
         let outcome = play(&scenario(
             "{}",
             r#"[{"atMs": 0, "do": "get", "worker": 1}, {"atMs": 1, "do": "get", "worker": 2},
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_this_queue_cannot_do_is_refused_at_its_place() {
+    fn unsupported_queue_settings_are_rejected() {
         for (queue, place) in [
             (r#"{"priority": true}"#, "queue.priority"),
             (r#"{"qps": 1.0}"#, "queue.qps"),

@@ -1,8 +1,8 @@
-//! What a peer did with a scenario, as it was recorded, and whether that meets what the scenario expects.
+//! Compares the recorded outcomes of other implementations with the scenarios' expectations.
 //!
-//! A folder holds one outcome a scenario, under the scenario's file name: `client-go/` here, written by
-//! `peers/client-go/play`. Times are held against the bounds that the file gives, as ours are; a peer that played in real
-//! time is granted what our runtimes are.
+//! Each peer has a folder with one outcome per scenario, under the scenario's file name. For example,
+//! `peers/client-go/play` writes `client-go/`. The scenario's time bounds apply to peers too, and a peer that ran in
+//! real time gets the same tolerance as our runtimes.
 //!
 //! ```
 //! use informer_conformance::recorded::{Peer, differences};
@@ -29,17 +29,17 @@ use std::path::Path;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Peer {
-    /// Kubernetes' own, in Go.
+    /// The official Go client.
     ClientGo,
     /// kube-rs' `kube-runtime`.
     KubeRs,
 }
 
 impl Peer {
-    /// All of them.
+    /// All peers.
     pub const ALL: [Peer; 2] = [Peer::ClientGo, Peer::KubeRs];
 
-    /// Its name: of its folder, and in `runtime` of its outcomes.
+    /// Returns the name of the peer's folder, which is also the `runtime` of its outcomes.
     pub const fn name(self) -> &'static str {
         match self {
             Peer::ClientGo => "client-go",
@@ -47,7 +47,7 @@ impl Peer {
         }
     }
 
-    /// How much later than written a thing may happen, in ms: client-go plays in virtual time, kube-rs over loopback.
+    /// Returns the tolerance added to upper time bounds, in ms. client-go runs in virtual time, kube-rs over loopback.
     pub const fn grace_ms(self) -> u64 {
         match self {
             Peer::ClientGo => 0,
@@ -55,8 +55,7 @@ impl Peer {
         }
     }
 
-    /// The longest `timeoutSeconds` that it can be told to ask for, in ms, if there is one: kube-rs refuses 295 s and more,
-    /// and asks for 290 if it is told nothing.
+    /// Returns the peer's limit on `timeoutSeconds`, in ms. kube-rs rejects 295 s or more, and defaults to 290 s.
     const fn longest_watch_ms(self) -> Option<u64> {
         match self {
             Peer::ClientGo => None,
@@ -64,32 +63,32 @@ impl Peer {
         }
     }
 
-    /// Why a file cannot be played by it, if that is so: client-go has everything that files ask for, and virtual time;
-    /// kube-rs has a stream where they have handlers, and plays on a real clock.
+    /// Returns why the peer cannot play `file`, or `None` if it can. client-go can play every file. kube-rs has a
+    /// stream in place of handlers, and runs on a real clock.
     pub fn cannot_play(self, file: &ScenarioFile) -> Option<&'static str> {
         match (self, file) {
             (Peer::ClientGo, _) => None,
             (Peer::KubeRs, ScenarioFile::Queue(_)) => Some("it has no work queue of its own"),
-            (Peer::KubeRs, ScenarioFile::Informer(scenario)) => too_much_for_a_stream(scenario),
+            (Peer::KubeRs, ScenarioFile::Informer(scenario)) => unsupported_by_kube_rs(scenario),
         }
     }
 }
 
-fn too_much_for_a_stream(scenario: &Scenario) -> Option<&'static str> {
+fn unsupported_by_kube_rs(scenario: &Scenario) -> Option<&'static str> {
     for command in &scenario.commands {
         match command.what {
             Action::Stop => {}
-            Action::Pause | Action::Resume => return Some("its stream cannot be held up from outside"),
-            Action::SetToken(_) => return Some("its token is fixed with the client"),
+            Action::Pause | Action::Resume => return Some("its stream cannot be paused externally"),
+            Action::SetToken(_) => return Some("its token is fixed when the client is built"),
         }
     }
     let handlers = &scenario.handlers;
     if handlers.iter().any(|handler| scenario.resync_ms(handler) > 0) {
         Some("it has no resync")
     } else if handlers.iter().any(|handler| handler.add_at_ms > 0 || handler.remove_at_ms.is_some()) {
-        Some("it has no handlers that come and go")
+        Some("it cannot add or remove handlers")
     } else if handlers.len() > 1 && handlers.iter().any(|handler| handler.stall_ms > 0) {
-        Some("it has one consumer, and none beside a slow one")
+        Some("it has one consumer, so a slow handler would block the others")
     } else if scenario.run_for_ms > REAL_TIME_LIMIT_MS {
         Some("too long in real time")
     } else {
@@ -104,7 +103,7 @@ impl fmt::Display for Peer {
 }
 
 impl ScenarioFile {
-    /// What the file says that client-go does with it.
+    /// Returns the file's `expect.clientGo`.
     pub fn client_go(&self) -> Option<&ClientGo> {
         match self {
             ScenarioFile::Informer(scenario) => scenario.expect.client_go.as_ref(),
@@ -113,24 +112,24 @@ impl ScenarioFile {
     }
 }
 
-/// How the outcome of `peer` in `folder` differs from what `scenario` expects, and from the rules that always hold;
-/// nothing if none was recorded.
+/// Returns the unmet expectations and violated invariants in the outcome of `peer` in `folder`, or `None` if no outcome
+/// is recorded there.
 ///
 /// # Errors
-/// The recorded file cannot be read, is not of the documented form, or is another's: of another scenario or runtime.
+/// If the recorded file is unreadable or invalid, or belongs to another runtime.
 pub fn differences(scenario: &ScenarioFile, peer: Peer, folder: &Path) -> Result<Option<Vec<String>>, FormError> {
     let file = folder.join(format!("{}.json", scenario.name()));
     if !file.exists() {
         return Ok(None);
     }
-    let own = |runtime: &str| {
+    let check_runtime = |runtime: &str| {
         let problem = || format!("is {runtime:?}, but this is the folder of {peer}");
         if runtime == peer.name() { Ok(()) } else { Err(FormError::at("runtime", problem()).in_file(&file)) }
     };
     Ok(Some(match scenario {
         ScenarioFile::Informer(scenario) => {
             let outcome = Outcome::from_file(&file)?;
-            own(&outcome.runtime)?;
+            check_runtime(&outcome.runtime)?;
             let mut found = compare(scenario, &outcome, peer.grace_ms());
             let mut scenario = scenario.clone();
             let timeout = &mut scenario.informer.min_watch_timeout_ms;
@@ -140,7 +139,7 @@ pub fn differences(scenario: &ScenarioFile, peer: Peer, folder: &Path) -> Result
         }
         ScenarioFile::Queue(scenario) => {
             let outcome = QueueOutcome::from_file(&file)?;
-            own(&outcome.runtime)?;
+            check_runtime(&outcome.runtime)?;
             compare_queue(scenario, &outcome, peer.grace_ms())
         }
     }))
@@ -154,20 +153,20 @@ mod tests {
     fn kube_rs(change: &str, run_for_ms: u64) -> Option<&'static str> {
         let text = format!(r#"{change} "runForMs": {run_for_ms}, "server": []"#);
         let file = ScenarioFile::Informer(Box::new(fixtures::scenario(&text).unwrap()));
-        assert_eq!(Peer::ClientGo.cannot_play(&file), None, "client-go has everything that files ask for");
+        assert_eq!(Peer::ClientGo.cannot_play(&file), None, "client-go can play every file");
         Peer::KubeRs.cannot_play(&file)
     }
 
     #[test]
-    fn a_file_is_passed_over_for_what_a_stream_does_not_have_and_for_its_length() {
+    fn kube_rs_skips_unsupported_and_long_scenarios() {
         for (change, why) in [
             ("", None),
             (r#""commands": [{"atMs": 5, "do": "stop"}],"#, None),
             (r#""handlers": [{"name": "a", "stallMs": 5}],"#, None),
-            (r#""commands": [{"atMs": 5, "do": "pause"}, {"atMs": 6, "do": "resume"}],"#, Some("held up")),
+            (r#""commands": [{"atMs": 5, "do": "pause"}, {"atMs": 6, "do": "resume"}],"#, Some("paused")),
             (r#""commands": [{"atMs": 5, "do": "setToken", "token": "B"}],"#, Some("token")),
             (r#""informer": {"resyncMs": 2000},"#, Some("resync")),
-            (r#""handlers": [{"name": "a", "addAtMs": 5}],"#, Some("come and go")),
+            (r#""handlers": [{"name": "a", "addAtMs": 5}],"#, Some("add or remove")),
             (r#""handlers": [{"name": "a"}, {"name": "b", "stallMs": 5}],"#, Some("one consumer")),
         ] {
             let got = kube_rs(change, REAL_TIME_LIMIT_MS);

@@ -1,8 +1,8 @@
-//! `rules.tsv`: which scenarios and tests show which rule of the contract.
+//! Parses `rules.tsv`, which maps each rule of the contract to the scenarios and tests that cover it.
 //!
-//! A line is `RULE<TAB>what it says<TAB>scenario names or Rust test paths, space separated`; `#` begins a comment line. A
-//! name without `::` is the name of a scenario file; `informer_core::wire::tests::name` names a test of that crate; a `-`
-//! alone says that nothing shows the rule yet.
+//! A line is `RULE<TAB>description<TAB>scenario names or Rust test paths, space separated`, and `#` begins a comment
+//! line. A name without `::` is a scenario file, and `informer_core::wire::tests::name` is a test of that crate. A lone
+//! `-` means that nothing covers the rule yet.
 //!
 //! ```
 //! use informer_conformance::rules::{Proof, parse};
@@ -10,47 +10,46 @@
 //! let rules = parse("# a comment\nC7\tpages make one list\tpages-make-one-list informer_core::x::tests::y\n").unwrap();
 //! assert_eq!((rules[0].id.as_str(), rules[0].says.as_str()), ("C7", "pages make one list"));
 //! assert_eq!(rules[0].proofs[0], Proof::Scenario("pages-make-one-list".into()));
-//! assert!(parse("C7\tpages make one list\t").unwrap_err().to_string().contains("line 1"), "nothing shows it");
+//! assert!(parse("C7\tpages make one list\t").unwrap_err().to_string().contains("line 1"), "the third column is empty");
 //! ```
 
 use crate::form::{self, FormError};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// One rule, and what shows that it is kept.
+/// One rule, and the scenarios and tests that cover it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
-    /// Its name in the contract, unique in the file.
+    /// The rule's code, unique in the file.
     pub id: String,
-    /// What it says.
+    /// The rule's description.
     pub says: String,
-    /// What shows it; none if the file says that nothing does yet.
+    /// The scenarios and tests that cover it. Empty if the file has `-`.
     pub proofs: Vec<Proof>,
 }
 
-/// What shows a rule.
+/// A scenario or test that covers a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
     /// A scenario, by its name.
     Scenario(String),
-    /// A Rust test, by its path from its crate on.
+    /// A Rust test, by its path including the crate name.
     Test(String),
 }
 
 /// Reads the rules of a file.
 ///
 /// # Errors
-/// The file cannot be read, or breaks a rule of the format; the error names the line.
+/// If the file is unreadable or invalid. The error names the line.
 pub fn from_file(file: impl AsRef<Path>) -> Result<Vec<Rule>, FormError> {
     let file = file.as_ref();
     parse(&form::read(file)?).map_err(|error| error.in_file(file))
 }
 
-/// Reads rules.
+/// Parses rules.
 ///
 /// # Errors
-/// `text` breaks a rule of the format: a line has not three columns or an empty one, a rule stands twice, or there is no
-/// rule at all.
+/// If a line does not have three non-empty columns, a rule appears twice, or there are no rules.
 pub fn parse(text: &str) -> Result<Vec<Rule>, FormError> {
     let mut rules = Vec::new();
     let mut seen = BTreeSet::new();
@@ -58,26 +57,26 @@ pub fn parse(text: &str) -> Result<Vec<Rule>, FormError> {
         if line.trim().is_empty() || line.starts_with('#') {
             continue;
         }
-        let fault = |problem: String| Err(FormError::at(format!("line {}", n + 1), problem));
+        let invalid = |problem: String| Err(FormError::at(format!("line {}", n + 1), problem));
         let columns: Vec<_> = line.split('\t').map(str::trim).collect();
         let [id, says, proofs] = columns[..] else {
-            return fault(format!("has {} columns, but a rule has three, divided by tabs", columns.len()));
+            return invalid(format!("has {} columns; expected three, separated by tabs", columns.len()));
         };
         if id.is_empty() || says.is_empty() {
-            return fault("a rule needs a name and what it says".into());
+            return invalid("a rule needs a name and a description".into());
         }
         if !seen.insert(id) {
-            return fault(format!("rule {id} stands twice; put what shows it into one line"));
+            return invalid(format!("rule {id} appears twice; list its scenarios and tests on one line"));
         }
         if proofs.is_empty() {
-            return fault(format!("nothing shows rule {id}; name a scenario or a test, or say so with \"-\""));
+            return invalid(format!("nothing covers rule {id}; name a scenario or a test, or write \"-\""));
         }
         let names = proofs.split_whitespace().filter(|_| proofs != "-");
         let proofs =
             names.map(|name| if name.contains("::") { Proof::Test(name.into()) } else { Proof::Scenario(name.into()) });
         rules.push(Rule { id: id.into(), says: says.into(), proofs: proofs.collect() });
     }
-    if rules.is_empty() { Err(FormError::at("", "holds no rule")) } else { Ok(rules) }
+    if rules.is_empty() { Err(FormError::at("", "contains no rules")) } else { Ok(rules) }
 }
 
 #[cfg(test)]
@@ -93,18 +92,18 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_names_its_line_and_the_way_out() {
+    fn errors_name_the_line_and_the_problem() {
         for (text, place, problem) in [
             ("I1\tone", "line 1", "has 2 columns"),
             ("#\nI1\tone\ta\tb", "line 2", "has 4 columns"),
-            ("I1\tone\t ", "line 1", "nothing shows rule I1"),
+            ("I1\tone\t ", "line 1", "nothing covers rule I1"),
             ("I1\t\ta", "line 1", "needs a name"),
-            ("I1\tone\ta\nI1\ttwo\tb", "line 2", "stands twice"),
-            ("# only\n", "", "holds no rule"),
+            ("I1\tone\ta\nI1\ttwo\tb", "line 2", "appears twice"),
+            ("# only\n", "", "contains no rules"),
         ] {
-            let fault = parse(text).unwrap_err();
-            assert_eq!(fault.place(), place, "{fault}");
-            assert!(fault.to_string().contains(problem), "{fault}");
+            let error = parse(text).unwrap_err();
+            assert_eq!(error.place(), place, "{error}");
+            assert!(error.to_string().contains(problem), "{error}");
         }
     }
 }

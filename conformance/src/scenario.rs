@@ -1,8 +1,8 @@
-//! The scenario file: one script of an API server, one informer, and what must be seen.
+//! The scenario file format: a scripted API server, one informer, and the expected outcome.
 //!
-//! Reading a file checks everything that can be checked without running it, so a runner never meets a bad one: a
-//! fault names its place (`server[2].reply.boddy: unknown field`). Defaults are filled in here and nowhere else. All
-//! times are milliseconds from the start of the informer.
+//! Parsing validates everything that can be checked without running the scenario, and fills in all defaults. An error
+//! names the offending field (`server[2].reply.boddy: unknown field`). All times are in milliseconds from the start of
+//! the informer.
 //!
 //! ```
 //! use informer_conformance::scenario::{Reply, Scenario};
@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
-/// What a scenario file scripts: an informer, or (with `"kind": "queue"`) a work queue.
+/// A scenario for an informer or, with `"kind": "queue"`, for a work queue.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum ScenarioFile {
@@ -42,21 +42,21 @@ impl ScenarioFile {
     /// Reads `file`; its name must be the scenario's name with `.json`.
     ///
     /// # Errors
-    /// The file cannot be read, is not JSON, or breaks a rule of the format.
+    /// If the file cannot be read, is not JSON, or is not a valid scenario.
     pub fn from_file(file: impl AsRef<Path>) -> Result<Self, FormError> {
         let file = file.as_ref();
         let scenario = Self::from_str(&form::read(file)?).map_err(|error| error.in_file(file))?;
-        same_name(file, scenario.name())?;
+        check_file_name(file, scenario.name())?;
         Ok(scenario)
     }
 
-    /// Reads a scenario of either kind.
+    /// Parses a scenario of either kind.
     ///
     /// # Errors
-    /// `text` is not JSON or breaks a rule of the format.
-    #[allow(clippy::should_implement_trait)] // the error of a `FromStr` would be the same; this reads better beside `from_file`
+    /// If `text` is not JSON or not a valid scenario.
+    #[allow(clippy::should_implement_trait)] // pairs with `from_file`
     pub fn from_str(text: &str) -> Result<Self, FormError> {
-        // The rest of the file is read by the type that this one field chooses.
+        // `kind` selects the type that parses the whole file.
         #[derive(Deserialize)]
         struct Peek {
             #[serde(default)]
@@ -80,7 +80,7 @@ impl ScenarioFile {
     }
 }
 
-fn same_name(file: &Path, name: &str) -> Result<(), FormError> {
+fn check_file_name(file: &Path, name: &str) -> Result<(), FormError> {
     if file.file_name().and_then(|last| last.to_str()) == Some(&format!("{name}.json")) {
         return Ok(());
     }
@@ -88,14 +88,14 @@ fn same_name(file: &Path, name: &str) -> Result<(), FormError> {
         .in_file(file))
 }
 
-/// A script of one informer and the server it talks to.
+/// A scenario for one informer and its API server.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Scenario {
     /// Its name, which is also the name of its file.
     pub name: String,
-    /// Which rule it shows.
+    /// The rules that it tests, and a description.
     #[serde(default)]
     pub about: String,
     /// What the informer watches.
@@ -105,18 +105,18 @@ pub struct Scenario {
     /// When the outcome is taken, in ms; at least 1.
     #[serde(deserialize_with = "positive")]
     pub run_for_ms: u64,
-    /// How the informer is set up.
+    /// The informer's configuration.
     #[serde(default)]
     pub informer: InformerSpec,
-    /// Its handlers; without the field there is one, called `h`.
+    /// The informer's handlers. The default is one handler, named `h`.
     #[serde(default = "one_handler")]
     pub handlers: Vec<HandlerSpec>,
-    /// What the user does while it runs.
+    /// The user's actions during the run.
     #[serde(default)]
     pub commands: Vec<Command>,
-    /// What the server answers, first match first.
+    /// The server's responses. The first matching entry applies.
     pub server: Vec<ServerEntry>,
-    /// What must be seen.
+    /// The expected outcome.
     #[serde(default)]
     pub expect: Expect,
 }
@@ -125,18 +125,18 @@ impl Scenario {
     /// Reads `file`; its name must be the scenario's name with `.json`.
     ///
     /// # Errors
-    /// The file cannot be read, is not JSON, scripts a queue, or breaks a rule of the format.
+    /// If the file cannot be read, is not JSON, or is not a valid informer scenario.
     pub fn from_file(file: impl AsRef<Path>) -> Result<Self, FormError> {
         let file = file.as_ref();
         let scenario = Self::from_str(&form::read(file)?).map_err(|error| error.in_file(file))?;
-        same_name(file, &scenario.name)?;
+        check_file_name(file, &scenario.name)?;
         Ok(scenario)
     }
 
-    /// Reads a scenario of an informer.
+    /// Parses an informer scenario.
     ///
     /// # Errors
-    /// `text` is not JSON or breaks a rule of the format.
+    /// If `text` is not JSON or not a valid informer scenario.
     #[allow(clippy::should_implement_trait)] // as for ScenarioFile::from_str
     pub fn from_str(text: &str) -> Result<Self, FormError> {
         let scenario: Scenario = form::parse(text)?;
@@ -144,11 +144,11 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// The rules that span several fields; those of one field are checked where it is read.
+    /// Checks constraints that span several fields. Single fields are checked during deserialization.
     fn check(&self) -> Result<(), FormError> {
         for (n, handler) in self.handlers.iter().enumerate() {
             if self.handlers[..n].iter().any(|other| other.name == handler.name) {
-                return Err(FormError::at(format!("handlers[{n}].name"), format!("{:?} twice", handler.name)));
+                return Err(FormError::at(format!("handlers[{n}].name"), format!("{:?} appears twice", handler.name)));
             }
         }
         for name in self.expect.handlers.keys() {
@@ -167,7 +167,7 @@ impl Scenario {
         self.handlers.iter().find(|handler| handler.name == name)
     }
 
-    /// The resync period of `handler` in ms, 0 = never: its own, or else the informer's.
+    /// Returns the resync period of `handler` in ms, which defaults to the informer's. 0 disables resync.
     pub fn resync_ms(&self, handler: &HandlerSpec) -> u64 {
         handler.resync_ms.unwrap_or(self.informer.resync_ms)
     }
@@ -177,7 +177,7 @@ impl Scenario {
         self.commands.iter().filter(|command| command.what == Action::Stop).map(|command| command.at_ms).min()
     }
 
-    /// The token that the token source gives at the start: `A` if any command sets one, else there is none.
+    /// Returns the initial bearer token: `A` if any command sets a token, and otherwise `None`.
     pub fn first_token(&self) -> Option<&'static str> {
         self.commands.iter().any(|command| matches!(command.what, Action::SetToken(_))).then_some("A")
     }
@@ -209,27 +209,27 @@ pub struct ResourceSpec {
     pub namespaced: bool,
 }
 
-/// How the informer is set up.
+/// The informer's configuration.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct InformerSpec {
-    /// The one namespace it watches, or all.
+    /// The namespace to watch, or `None` for all.
     pub namespace: Option<String>,
     /// Label selector of its requests.
     pub label_selector: Option<String>,
     /// Field selector of its requests.
     pub field_selector: Option<String>,
-    /// How it gets its first list.
+    /// How it lists.
     pub list_strategy: ListStrategy,
     /// `limit` of a paged list.
     pub page_size: u64,
-    /// Resync period in ms of handlers without one of their own; 0 = never.
+    /// Default resync period of its handlers, in ms. 0 disables resync.
     pub resync_ms: u64,
     /// Its indexes.
     pub indexes: Vec<IndexName>,
-    /// Least `timeoutSeconds` of a watch, in ms; the largest is twice that.
+    /// Minimum `timeoutSeconds` of a watch, in ms. The maximum is twice that.
     pub min_watch_timeout_ms: u64,
-    /// Fails a list or watch for one object that does not decode.
+    /// If true, one object that fails to decode fails the whole list or watch.
     pub strict_decode: bool,
 }
 
@@ -249,7 +249,7 @@ impl Default for InformerSpec {
     }
 }
 
-/// How an informer gets the state it starts from.
+/// How an informer fetches its initial state.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -280,10 +280,10 @@ pub struct HandlerSpec {
     /// When it is added, in ms.
     #[serde(default)]
     pub add_at_ms: u64,
-    /// When its removal is asked for, in ms.
+    /// When its removal is requested, in ms.
     #[serde(default)]
     pub remove_at_ms: Option<u64>,
-    /// Its resync period in ms, 0 = never; without it the informer's counts ([`Scenario::resync_ms`]).
+    /// Its resync period in ms; 0 disables resync. The default is the informer's ([`Scenario::resync_ms`]).
     #[serde(default, deserialize_with = "present")]
     pub resync_ms: Option<u64>,
     /// How long each of its calls takes, in ms.
@@ -311,7 +311,7 @@ fn one_handler() -> Vec<HandlerSpec> {
 pub struct Overflow {
     /// The policy.
     pub policy: OverflowPolicy,
-    /// How many notifications may wait, the running call not included; at least 1.
+    /// Maximum number of buffered notifications, excluding the running call; at least 1.
     #[serde(deserialize_with = "positive")]
     pub limit: u64,
 }
@@ -322,12 +322,12 @@ impl Default for Overflow {
     }
 }
 
-/// The choices for a handler whose buffer is full.
+/// The policy for a handler whose buffer is full.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum OverflowPolicy {
-    /// Notifications of one key are merged.
+    /// Notifications for the same key are coalesced.
     Coalesce,
     /// The buffer grows.
     Unbounded,
@@ -335,13 +335,13 @@ pub enum OverflowPolicy {
     Disconnect,
 }
 
-/// Something the user does while the informer runs.
+/// A user action during the run.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(try_from = "CommandForm")]
 pub struct Command {
     /// When, in ms.
     pub at_ms: u64,
-    /// What.
+    /// The action.
     pub what: Action,
 }
 
@@ -351,11 +351,11 @@ pub struct Command {
 pub enum Action {
     /// Stops the informer.
     Stop,
-    /// The driver is not run until the next [`Action::Resume`].
+    /// Suspends the driver until the next [`Action::Resume`].
     Pause,
-    /// Input that came during the pause is handed over in order, timers first.
+    /// Fires the timers that are due, then delivers the input that arrived during the pause, in order.
     Resume,
-    /// The token source gives this token from now on.
+    /// Changes the bearer token for later requests.
     SetToken(String),
 }
 
@@ -388,7 +388,7 @@ impl TryFrom<CommandForm> for Command {
             (ActionForm::Resume, None) => Action::Resume,
             (ActionForm::SetToken, Some(token)) => Action::SetToken(token),
             (ActionForm::Stop | ActionForm::Pause | ActionForm::Resume, Some(_)) | (ActionForm::SetToken, None) => {
-                return Err("token goes with setToken, and only there");
+                return Err("setToken requires a token, and other commands take none");
             }
         };
         Ok(Command { at_ms: form.at_ms, what })
@@ -429,21 +429,21 @@ impl fmt::Display for Verb {
     }
 }
 
-/// One answer of the server, for the requests that match.
+/// A scripted response, and the requests that it applies to.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerEntry {
-    /// Which requests it answers.
+    /// The requests that this entry matches.
     pub when: When,
-    /// How many of them, at least 1; no limit without the field.
+    /// How many requests it applies to; at least 1. `None` means no limit.
     #[serde(default, deserialize_with = "positive_present")]
     pub times: Option<u64>,
-    /// The answer.
+    /// The response.
     pub reply: Reply,
 }
 
-/// Which requests a [`ServerEntry`] answers. A value must be equal; `None` means absent or empty; what is not named
-/// is free.
+/// Matches requests for a [`ServerEntry`]. Named values must be equal, and `None` matches an absent or empty value.
+/// Other parameters and headers are ignored.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
 pub struct When {
@@ -457,47 +457,47 @@ pub struct When {
     pub headers: BTreeMap<String, Option<String>>,
 }
 
-/// What becomes of a request.
+/// How the server reacts to a request.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(try_from = "ReplyForm")]
 #[non_exhaustive]
 pub enum Reply {
     /// The connection is refused.
     Refuse,
-    /// It is accepted and never answered.
+    /// The connection is accepted, but no response is sent.
     Hang,
-    /// It is answered.
+    /// A response is sent.
     Answer(AnswerSpec),
 }
 
-/// An answer, part by part.
+/// A scripted response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerSpec {
-    /// From the request to its head, in ms.
+    /// Delay from the request to the response head, in ms.
     pub after_ms: u64,
     /// Status code.
     pub status: u16,
-    /// Headers, in the order of the file and as written there.
+    /// Headers, with the order and case of the file.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: Vec<Part>,
-    /// What follows the last part.
+    /// What happens after the last chunk.
     pub end: EndKind,
 }
 
-/// One part of a body: what a single write of the server carries.
+/// One chunk of a body, which the server sends in a single write.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(try_from = "PartForm")]
 pub struct Part {
-    /// From the part before (from the head for the first one) to this one, in ms.
+    /// Delay after the previous chunk (after the head for the first), in ms.
     pub after_ms: u64,
-    /// What is sent.
+    /// The bytes to send.
     pub bytes: Vec<u8>,
-    /// How often; the delay stands before each.
+    /// How many times to send the chunk. The delay precedes each repetition.
     pub repeat: u64,
 }
 
-/// What follows the last part of a body.
+/// What happens after the last chunk of a body.
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -505,9 +505,9 @@ pub enum EndKind {
     /// The body ends cleanly.
     #[default]
     Close,
-    /// The connection is torn.
+    /// The connection is reset.
     Reset,
-    /// Nothing more comes, and the connection stays open.
+    /// The connection stays open, and nothing more is sent.
     Hang,
 }
 
@@ -534,15 +534,15 @@ impl TryFrom<ReplyForm> for Reply {
     type Error = &'static str;
 
     fn try_from(form: ReplyForm) -> Result<Self, Self::Error> {
-        let answers = form.after_ms.is_some()
+        let has_response_fields = form.after_ms.is_some()
             || form.status.is_some()
             || form.headers.is_some()
             || form.body.is_some()
             || form.end.is_some();
         match (form.refuse, form.hang) {
-            (Some(true), None) if !answers => Ok(Reply::Refuse),
-            (None, Some(true)) if !answers => Ok(Reply::Hang),
-            (Some(true), _) | (_, Some(true)) => Err("refuse or hang stands alone"),
+            (Some(true), None) if !has_response_fields => Ok(Reply::Refuse),
+            (None, Some(true)) if !has_response_fields => Ok(Reply::Hang),
+            (Some(true), _) | (_, Some(true)) => Err("refuse and hang cannot be combined with other fields"),
             (None | Some(false), None | Some(false)) => Ok(Reply::Answer(AnswerSpec {
                 after_ms: form.after_ms.unwrap_or(0),
                 status: form.status.unwrap_or(200),
@@ -556,7 +556,7 @@ impl TryFrom<ReplyForm> for Reply {
     }
 }
 
-/// A final status: an interim one (1xx) would need another head after it, which no script can give.
+/// Accepts only a final status. An interim (1xx) response needs a second head, which a script cannot express.
 fn status<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<u16>, D::Error> {
     match u16::deserialize(de)? {
         code @ 200..=599 => Ok(Some(code)),
@@ -564,7 +564,7 @@ fn status<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<u16>, D::Err
     }
 }
 
-/// Headers in the order of the file, refused if they would break the framing of the answer.
+/// Deserializes headers in file order, and rejects any that would break the response's framing.
 fn headers<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<Vec<(String, String)>>, D::Error> {
     struct Visitor;
     impl<'de> serde::de::Visitor<'de> for Visitor {
@@ -579,7 +579,7 @@ fn headers<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<Vec<(String
             while let Some((name, value)) = map.next_entry::<String, String>()? {
                 let token = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b':');
                 if !token || value.bytes().any(|byte| byte.is_ascii_control()) {
-                    return Err(serde::de::Error::custom(format!("{name:?}: {value:?} cannot stand in a header")));
+                    return Err(serde::de::Error::custom(format!("{name:?}: {value:?} is not a valid header")));
                 }
                 all.push((name, value));
             }
@@ -598,7 +598,7 @@ struct PartForm {
     json: Option<Box<RawValue>>,
     #[serde(default, deserialize_with = "present")]
     text: Option<String>,
-    #[serde(default, deserialize_with = "decoded")]
+    #[serde(default, deserialize_with = "decode_base64")]
     base64: Option<Vec<u8>>,
     #[serde(default, deserialize_with = "present")]
     newline: Option<bool>,
@@ -611,7 +611,7 @@ impl TryFrom<PartForm> for Part {
 
     fn try_from(form: PartForm) -> Result<Self, Self::Error> {
         if form.newline.is_some() && form.json.is_none() {
-            return Err("newline goes with json only");
+            return Err("newline is only valid with json");
         }
         let bytes = match (form.json, form.text, form.base64) {
             (Some(json), None, None) => {
@@ -631,15 +631,16 @@ impl TryFrom<PartForm> for Part {
     }
 }
 
-fn decoded<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<Vec<u8>>, D::Error> {
+fn decode_base64<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<Vec<u8>>, D::Error> {
     BASE64.decode(String::deserialize(de)?).map(Some).map_err(serde::de::Error::custom)
 }
 
-/// `json` without white space between its tokens. Numbers and strings keep their very bytes, which a value that was
-/// parsed and printed again would not (`1.0`, 40 digits, `\u00e9`, a key twice).
+/// Removes whitespace between the tokens of `json`. Unlike parsing and printing, this preserves the exact bytes of
+/// numbers and strings (`1.0`, 40 digits, `\u00e9`) and keeps duplicate keys.
 fn compact(json: &str) -> Vec<u8> {
     let mut out = Vec::with_capacity(json.len());
-    let (mut in_string, mut escaped) = (false, false);
+    let mut in_string = false;
+    let mut escaped = false;
     for byte in json.bytes() {
         if in_string {
             in_string = escaped || byte != b'"';
@@ -658,7 +659,7 @@ fn compact(json: &str) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    /// A scenario that is good but for what `change` replaces in it.
+    /// Returns a valid scenario whose top-level fields are overridden by those in `change`.
     fn with(change: &str) -> String {
         let good = serde_json::json!({
             "name": "n", "seed": 1, "runForMs": 10,
@@ -673,16 +674,16 @@ mod tests {
 
     fn body(part: &str) -> Result<Vec<u8>, FormError> {
         let text = format!(r#"{{"server": [{{"when": {{"verb": "list"}}, "reply": {{"body": [{part}]}}}}]}}"#);
-        // Not through `with`: that would print the JSON anew, which is what this must not do.
+        // `with` would reserialise the JSON and so change the bytes under test.
         let head = r#"{"name": "n", "seed": 1, "runForMs": 10, "resource":
             {"group": "", "version": "v1", "resource": "pods", "kind": "Pod", "namespaced": true},"#;
         let scenario = Scenario::from_str(&format!("{head}{}", &text[1..]))?;
-        let Reply::Answer(answer) = &scenario.server[0].reply else { panic!("not an answer") };
+        let Reply::Answer(answer) = &scenario.server[0].reply else { panic!("not a response") };
         Ok(answer.body[0].bytes.clone())
     }
 
     #[test]
-    fn what_is_left_out_has_the_documented_default() {
+    fn omitted_fields_have_documented_defaults() {
         let scenario = Scenario::from_str(&with(r#"{"server": [{"when": {"verb": "list"}, "reply": {}}]}"#)).unwrap();
         assert_eq!(scenario.informer, InformerSpec::default());
         assert_eq!(scenario.handlers, one_handler());
@@ -702,7 +703,7 @@ mod tests {
     }
 
     #[test]
-    fn a_handler_without_a_resync_period_takes_the_informers() {
+    fn handler_resync_defaults_to_the_informers() {
         let text = with(r#"{"informer": {"resyncMs": 7}, "handlers": [{"name": "a"}, {"name": "b", "resyncMs": 0}]}"#);
         let scenario = Scenario::from_str(&text).unwrap();
         let periods: Vec<_> = scenario.handlers.iter().map(|handler| scenario.resync_ms(handler)).collect();
@@ -710,7 +711,7 @@ mod tests {
     }
 
     #[test]
-    fn json_goes_over_compact_and_otherwise_as_it_stands() {
+    fn json_chunk_is_compacted_but_otherwise_unchanged() {
         let sent = body(r#"{"json": {"a" : 1.0, "b": [ 12345678901234567890123 ], "c": "x \" \\", "d": "\u00e9"}}"#);
         let compact = r#"{"a":1.0,"b":[12345678901234567890123],"c":"x \" \\","d":"\u00e9"}"#;
         assert_eq!(String::from_utf8(sent.unwrap()).unwrap(), format!("{compact}\n"));
@@ -730,7 +731,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_is_refused_at_its_place() {
+    fn invalid_scenario_is_rejected_with_its_path() {
         let entry = |reply: &str| format!(r#"{{"server": [{{"when": {{"verb": "list"}}, "reply": {reply}}}]}}"#);
         let part = |part: &str| entry(&format!(r#"{{"body": [{{"text": "x"}}, {part}]}}"#));
         for (change, place, problem) in [
@@ -764,8 +765,12 @@ mod tests {
             ),
             (r#"{"commands": [{"atMs": 1, "do": "halt"}]}"#.into(), "commands[0].do", "unknown variant"),
             (r#"{"commands": [{"do": "stop"}]}"#.into(), "commands[0]", "missing field `atMs`"),
-            (r#"{"commands": [{"atMs": 1, "do": "setToken"}]}"#.into(), "commands[0]", "token goes with setToken"),
-            (r#"{"commands": [{"atMs": 1, "do": "stop", "token": "B"}]}"#.into(), "commands[0]", "token goes with"),
+            (r#"{"commands": [{"atMs": 1, "do": "setToken"}]}"#.into(), "commands[0]", "setToken requires a token"),
+            (
+                r#"{"commands": [{"atMs": 1, "do": "stop", "token": "B"}]}"#.into(),
+                "commands[0]",
+                "other commands take none",
+            ),
             (r#"{"server": [{"reply": {}}]}"#.into(), "server[0]", "missing field `when`"),
             (
                 r#"{"server": [{"when": {"verb": "get"}, "reply": {}}]}"#.into(),
@@ -779,15 +784,15 @@ mod tests {
             ),
             (r#"{"server": [{"when": {"verb": "list"}, "times": 0, "reply": {}}]}"#.into(), "server[0].times", ">= 1"),
             (entry(r#"{"boddy": []}"#), "server[0].reply.boddy", "unknown field"),
-            (entry(r#"{"refuse": true, "status": 200}"#), "server[0].reply", "stands alone"),
-            (entry(r#"{"refuse": true, "hang": true}"#), "server[0].reply", "stands alone"),
+            (entry(r#"{"refuse": true, "status": 200}"#), "server[0].reply", "cannot be combined"),
+            (entry(r#"{"refuse": true, "hang": true}"#), "server[0].reply", "cannot be combined"),
             (entry(r#"{"end": "stop"}"#), "server[0].reply.end", "unknown variant"),
             (entry(r#"{"status": 101}"#), "server[0].reply.status", "final HTTP status"),
             (entry(r#"{"headers": {"A": 1}}"#), "server[0].reply.headers.A", "invalid type"),
-            (entry(r#"{"headers": {"A": "b\r\nC: d"}}"#), "server[0].reply.headers", "cannot stand in a header"),
+            (entry(r#"{"headers": {"A": "b\r\nC: d"}}"#), "server[0].reply.headers", "is not a valid header"),
             (part(r#"{"json": 1, "text": "a"}"#), "server[0].reply.body[1]", "exactly one of"),
             (part("{}"), "server[0].reply.body[1]", "exactly one of"),
-            (part(r#"{"text": "a", "newline": true}"#), "server[0].reply.body[1]", "newline goes with json"),
+            (part(r#"{"text": "a", "newline": true}"#), "server[0].reply.body[1]", "newline is only valid with json"),
             (part(r#"{"text": "a", "repeat": 0}"#), "server[0].reply.body[1].repeat", ">= 1"),
             (part(r#"{"text": "a", "afterMs": -1}"#), "server[0].reply.body[1].afterMs", "invalid value"),
             (part(r#"{"base64": "?"}"#), "server[0].reply.body[1].base64", "Invalid"),
@@ -795,19 +800,19 @@ mod tests {
             (r#"{"expect": {"stoppedWithinMs": 1}}"#.into(), "expect.stoppedWithinMs", "no stop command"),
             (r#"{"kind": "quue"}"#.into(), "kind", "only \"queue\" exists"),
         ] {
-            let fault = ScenarioFile::from_str(&with(&change)).expect_err(&change);
-            assert_eq!(fault.place(), place, "{fault}");
-            assert!(fault.to_string().contains(problem), "{fault}");
+            let error = ScenarioFile::from_str(&with(&change)).expect_err(&change);
+            assert_eq!(error.place(), place, "{error}");
+            assert!(error.to_string().contains(problem), "{error}");
         }
     }
 
     #[test]
-    fn what_is_not_json_is_refused_with_line_and_column() {
+    fn invalid_json_is_rejected_with_line_and_column() {
         assert!(Scenario::from_str("{").unwrap_err().to_string().contains("line 1 column 1"));
     }
 
     #[test]
-    fn a_command_that_sets_a_token_means_that_there_was_one_before() {
+    fn set_token_command_implies_an_initial_token() {
         let text = with(r#"{"commands": [{"atMs": 9, "do": "stop"}, {"atMs": 1, "do": "setToken", "token": "B"}]}"#);
         let scenario = Scenario::from_str(&text).unwrap();
         assert_eq!((scenario.first_token(), scenario.stop_at_ms()), (Some("A"), Some(9)));

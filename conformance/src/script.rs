@@ -1,8 +1,7 @@
-//! The scripted API server without IO: a request goes in, what becomes of it comes out.
+//! The scripted API server, without IO: maps each request to a response.
 //!
-//! A request takes the first entry that matches and has `times` left. What the entry says is handed out as a
-//! [`Timeline`]: bytes with the delay before each, and how it ends. Who plays it (virtual time, a real socket) keeps
-//! the clock.
+//! A request uses the first matching entry that has `times` left. The response is a [`Timeline`]: chunks with a delay
+//! before each, and how the body ends. The caller, in virtual time or on a real socket, applies the delays.
 //!
 //! ```
 //! use informer_conformance::scenario::{EndKind, Scenario, Verb};
@@ -15,7 +14,7 @@
 //!                 "reply": {"afterMs": 5, "body": [{"text": "{"}, {"afterMs": 3, "text": "}"}]}}]
 //! }"#).unwrap();
 //! let mut script = Script::new(&scenario.server);
-//! let Answer::Reply(mut timeline) = script.request(0, Verb::List, &[], &[]) else { panic!("not answered") };
+//! let Answer::Reply(mut timeline) = script.request(0, Verb::List, &[], &[]) else { panic!("no response") };
 //! assert_eq!((timeline.head_after_ms(), timeline.status()), (5, 200));
 //! assert_eq!(timeline.next_part(), Some((0, &b"{"[..])));
 //! assert_eq!(timeline.next_part(), Some((3, &b"}"[..])));
@@ -39,48 +38,48 @@ pub struct Script {
 #[derive(Clone, Debug)]
 struct Entry {
     when: When,
-    left: Option<u64>,
-    reply: Play,
+    times_left: Option<u64>,
+    reply: SharedReply,
 }
 
-/// A [`Reply`] that can be handed out many times without copying its body.
+/// A [`Reply`] that can be used many times without copying its body.
 #[derive(Clone, Debug)]
-enum Play {
+enum SharedReply {
     Refuse,
     Hang,
     Answer(Arc<AnswerSpec>),
 }
 
-/// What becomes of a request.
+/// The server's reaction to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// The connection is refused.
     Refuse,
-    /// The connection is accepted, and nothing ever comes.
+    /// The connection is accepted, but no response is sent.
     Hang {
         /// True if nothing in the script matched, which fails the run.
         unexpected: bool,
     },
-    /// It is answered.
+    /// A response is sent.
     Reply(Timeline),
 }
 
 impl Script {
-    /// A server that answers from these entries.
+    /// Creates a server from these entries.
     pub fn new(server: &[ServerEntry]) -> Self {
         let entries = server.iter().map(|entry| Entry {
             when: entry.when.clone(),
-            left: entry.times,
+            times_left: entry.times,
             reply: match &entry.reply {
-                Reply::Refuse => Play::Refuse,
-                Reply::Hang => Play::Hang,
-                Reply::Answer(answer) => Play::Answer(Arc::new(answer.clone())),
+                Reply::Refuse => SharedReply::Refuse,
+                Reply::Hang => SharedReply::Hang,
+                Reply::Answer(answer) => SharedReply::Answer(Arc::new(answer.clone())),
             },
         });
         Script { entries: entries.collect(), unexpected: None }
     }
 
-    /// Takes a request that came at `at_ms`, and uses up one of the entry that answers it.
+    /// Handles a request that arrived at `at_ms`, consuming one of the matching entry's `times`.
     pub fn request(
         &mut self,
         at_ms: u64,
@@ -93,28 +92,28 @@ impl Script {
             return Answer::Hang { unexpected: true };
         };
         let entry = &mut self.entries[n];
-        if let Some(left) = &mut entry.left {
-            *left -= 1;
+        if let Some(times_left) = &mut entry.times_left {
+            *times_left -= 1;
         }
         match &entry.reply {
-            Play::Refuse => Answer::Refuse,
-            Play::Hang => Answer::Hang { unexpected: false },
-            Play::Answer(answer) => Answer::Reply(Timeline { answer: Arc::clone(answer), part: 0, sent: 0 }),
+            SharedReply::Refuse => Answer::Refuse,
+            SharedReply::Hang => Answer::Hang { unexpected: false },
+            SharedReply::Answer(answer) => Answer::Reply(Timeline { answer: Arc::clone(answer), part: 0, sent: 0 }),
         }
     }
 
-    /// True if the connection of this request would be refused; uses nothing up.
+    /// Returns true if this request's connection would be refused. Does not consume the entry.
     pub fn would_refuse(&self, verb: Verb, query: &[(String, String)], headers: &[(String, String)]) -> bool {
-        self.find(verb, query, headers).is_some_and(|n| matches!(self.entries[n].reply, Play::Refuse))
+        self.find(verb, query, headers).is_some_and(|n| matches!(self.entries[n].reply, SharedReply::Refuse))
     }
 
-    /// The first request that nothing matched, in words.
+    /// Describes the first request that matched no entry.
     pub fn unexpected(&self) -> Option<&str> {
         self.unexpected.as_deref()
     }
 
     fn find(&self, verb: Verb, query: &[(String, String)], headers: &[(String, String)]) -> Option<usize> {
-        self.entries.iter().position(|entry| entry.left != Some(0) && matches(&entry.when, verb, query, headers))
+        self.entries.iter().position(|entry| entry.times_left != Some(0) && matches(&entry.when, verb, query, headers))
     }
 }
 
@@ -129,18 +128,18 @@ fn matches(when: &When, verb: Verb, query: &[(String, String)], headers: &[(Stri
         && when.headers.iter().all(|(name, want)| same_value(want.as_deref(), header(name).as_deref()))
 }
 
-/// One answer while it is played.
+/// A response in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timeline {
     answer: Arc<AnswerSpec>,
-    /// The part to send next.
+    /// Index of the current chunk.
     part: usize,
-    /// How often it was sent.
+    /// How many times the current chunk has been sent.
     sent: u64,
 }
 
 impl Timeline {
-    /// From the request to the head, in ms.
+    /// Returns the delay from the request to the response head, in ms.
     pub fn head_after_ms(&self) -> u64 {
         self.answer.after_ms
     }
@@ -155,23 +154,24 @@ impl Timeline {
         &self.answer.headers
     }
 
-    /// The value of a header, whatever the case of its name.
+    /// Returns the value of a header. The name is case-insensitive.
     pub fn header(&self, name: &str) -> Option<&str> {
         let found = self.answer.headers.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
     }
 
-    /// The next part of the body, with its delay after the one before (after the head for the first), in ms.
+    /// Returns the next chunk of the body, and its delay in ms after the previous one (after the head for the first).
     pub fn next_part(&mut self) -> Option<(u64, &[u8])> {
         if self.answer.body.get(self.part).is_some_and(|part| self.sent == part.repeat) {
-            (self.part, self.sent) = (self.part + 1, 0);
+            self.part += 1;
+            self.sent = 0;
         }
         let part = self.answer.body.get(self.part)?;
         self.sent += 1;
         Some((part.after_ms, &part.bytes))
     }
 
-    /// What follows the last part.
+    /// Returns what happens after the last chunk.
     pub fn end(&self) -> EndKind {
         self.answer.end
     }
@@ -182,11 +182,11 @@ impl Timeline {
         parts.fold(0, |all, part| all.saturating_add((part.bytes.len() as u64).saturating_mul(part.repeat)))
     }
 
-    /// True if a client sees the end of this body as what it is, and can use the connection again: it is closed, and
-    /// a `Content-Length` tells the truth.
+    /// Returns true if the client can reuse the connection: the body ends with [`EndKind::Close`], and its
+    /// `Content-Length`, if any, is correct.
     pub fn ends_cleanly(&self) -> bool {
-        let told = self.header("content-length").map(|value| value.trim().parse::<u64>());
-        self.end() == EndKind::Close && told.is_none_or(|told| told == Ok(self.body_len()))
+        let declared = self.header("content-length").map(|value| value.trim().parse::<u64>());
+        self.end() == EndKind::Close && declared.is_none_or(|declared| declared == Ok(self.body_len()))
     }
 }
 
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_match_with_times_left_answers() {
+    fn first_matching_entry_with_times_left_responds() {
         let mut script = script(
             r#"[{"when": {"verb": "list"}, "times": 2, "reply": {"status": 500}},
                 {"when": {"verb": "watch"}, "reply": {"hang": true}},
@@ -233,24 +233,24 @@ mod tests {
                 {"when": {"verb": "list", "headers": {"authorization": "Bearer A"}}, "reply": {"status": 202}},
                 {"when": {"verb": "list", "headers": {"authorization": null}}, "reply": {"status": 203}}]"#,
         );
-        let mut ask = |query: &[(&str, &str)], headers: &[(&str, &str)]| {
+        let mut send = |query: &[(&str, &str)], headers: &[(&str, &str)]| {
             script.request(7, Verb::List, &pairs(query), &pairs(headers))
         };
-        assert_eq!(status(ask(&[("limit", "500"), ("other", "x")], &[])), 201);
-        assert_eq!(status(ask(&[("limit", "500"), ("continue", "")], &[])), 201);
-        assert_eq!(status(ask(&[("limit", "500"), ("continue", "t")], &[("Authorization", "Bearer A")])), 202);
-        assert_eq!(status(ask(&[("limit", "5")], &[])), 203);
-        assert_eq!(ask(&[], &[("authorization", "Bearer B")]), Answer::Hang { unexpected: true });
+        assert_eq!(status(send(&[("limit", "500"), ("other", "x")], &[])), 201);
+        assert_eq!(status(send(&[("limit", "500"), ("continue", "")], &[])), 201);
+        assert_eq!(status(send(&[("limit", "500"), ("continue", "t")], &[("Authorization", "Bearer A")])), 202);
+        assert_eq!(status(send(&[("limit", "5")], &[])), 203);
+        assert_eq!(send(&[], &[("authorization", "Bearer B")]), Answer::Hang { unexpected: true });
         assert_eq!(script.unexpected(), Some("list [] at 7ms"));
     }
 
     #[test]
-    fn a_repeated_part_keeps_its_delay_before_each() {
+    fn repeated_chunk_is_delayed_each_time() {
         let mut script = script(
             r#"[{"when": {"verb": "watch"}, "reply": {"end": "hang",
                  "body": [{"text": "a", "afterMs": 2, "repeat": 3}, {"text": "b"}]}}]"#,
         );
-        let Answer::Reply(mut timeline) = script.request(0, Verb::Watch, &[], &[]) else { panic!("not answered") };
+        let Answer::Reply(mut timeline) = script.request(0, Verb::Watch, &[], &[]) else { panic!("no response") };
         let mut parts = Vec::new();
         while let Some((delay, bytes)) = timeline.next_part() {
             parts.push((delay, bytes.to_vec()));
@@ -260,10 +260,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_closed_body_of_the_told_length_ends_cleanly() {
+    fn ends_cleanly_requires_close_and_correct_content_length() {
         let clean = |reply: &str| {
             let mut script = script(&format!(r#"[{{"when": {{"verb": "list"}}, "reply": {reply}}}]"#));
-            let Answer::Reply(timeline) = script.request(0, Verb::List, &[], &[]) else { panic!("not answered") };
+            let Answer::Reply(timeline) = script.request(0, Verb::List, &[], &[]) else { panic!("no response") };
             timeline.ends_cleanly()
         };
         assert!(clean(r#"{"body": [{"text": "ab"}]}"#));

@@ -1,4 +1,4 @@
-//! Scenarios on `informer-smol`.
+//! Runs scenarios on `informer-smol`.
 
 use crate::outcome::Outcome;
 use crate::real_time::{self, Adapter, Handler};
@@ -33,7 +33,8 @@ impl Adapter for Smol {
         let client = Client::connect(config).expect("a plain URL is valid");
         let factory = Factory::with_options(client, options);
         let informer = factory.try_informer(spec).expect("the first informer of a factory");
-        let (executor, (running, dropped)) = (Arc::new(Executor::new()), bounded(1));
+        let executor = Arc::new(Executor::new());
+        let (running, dropped) = bounded(1);
         let tasks = Arc::clone(&executor);
         std::thread::spawn(move || block_on(tasks.run(dropped.recv())));
         Smol { informer, factory, executor, _running: running }
@@ -55,7 +56,7 @@ impl Adapter for Smol {
         self.factory.hold(held);
     }
 
-    fn stop(&self, within: Duration) -> bool {
-        block_on(self.factory.stop(within)).is_ok()
+    fn stop(&self, timeout: Duration) -> bool {
+        block_on(self.factory.stop(timeout)).is_ok()
     }
 }

@@ -1,4 +1,4 @@
-//! Scenarios on `informer-tokio`.
+//! Runs scenarios on `informer-tokio`.
 
 use crate::outcome::Outcome;
 use crate::real_time::{self, Adapter, Handler};
@@ -21,7 +21,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
 }
 
 struct Tokio {
-    // Dropped in this order: the factory's tasks before their runtime.
+    // Fields drop in this order, so the factory's tasks end before their runtime.
     informer: Informer<DynamicObject>,
     factory: Factory,
     runtime: Runtime,
@@ -37,7 +37,7 @@ impl Adapter for Tokio {
             .build()
             .expect("a tokio runtime");
         let _guard = runtime.enter();
-        let client = Client::connect(config).expect("a plain URL needs nothing");
+        let client = Client::connect(config).expect("a plain URL is valid");
         let factory = Factory::with_options(client, options);
         let informer = factory.try_informer(spec).expect("the first informer of a factory");
         drop(_guard);
@@ -62,7 +62,7 @@ impl Adapter for Tokio {
         self.factory.hold(held);
     }
 
-    fn stop(&self, within: Duration) -> bool {
-        self.runtime.block_on(self.factory.stop(within)).is_ok()
+    fn stop(&self, timeout: Duration) -> bool {
+        self.runtime.block_on(self.factory.stop(timeout)).is_ok()
     }
 }

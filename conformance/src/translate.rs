@@ -1,7 +1,6 @@
-//! From the words of a scenario to those of the core, and back into an outcome: what every runner shares.
+//! Converts scenario settings to the core's types, and the core's results to an outcome.
 //!
-//! A runner decides when something happens; what it is called is decided here, so that two runtimes cannot name the
-//! same thing differently.
+//! All runners share these conversions, so that every runtime reports the same event in the same way.
 //!
 //! ```
 //! use informer_conformance::scenario::Scenario;
@@ -24,16 +23,16 @@ use informer_core::store::{IndexDef, NAMESPACE, Store};
 use informer_core::{Obj, Resource};
 use std::time::Duration;
 
-/// The `reason` of the error that tells of a handler which fell behind under the `disconnect` policy.
+/// The `reason` of the error for a handler that fell behind under the `disconnect` policy.
 pub const HANDLER_OVERFLOW: &str = "HandlerOverflow";
 
-/// What the scenario's informer reads.
+/// Returns the resource that the scenario's informer watches.
 pub fn resource(scenario: &Scenario) -> Resource {
-    let of = &scenario.resource;
-    Resource::dynamic(&of.group, &of.version, &of.resource, &of.kind, of.namespaced)
+    let spec = &scenario.resource;
+    Resource::dynamic(&spec.group, &spec.version, &spec.resource, &spec.kind, spec.namespaced)
 }
 
-/// The scenario's informer, with all waits as they are on a real cluster.
+/// Returns the informer's configuration. Delays and timeouts keep their production values.
 pub fn config(scenario: &Scenario) -> InformerConfig {
     let spec = &scenario.informer;
     let mut config = InformerConfig::new(resource(scenario));
@@ -59,12 +58,12 @@ pub fn index<T>(name: IndexName) -> IndexDef<T> {
     }
 }
 
-/// The resync period of a handler; none is never.
+/// Returns the resync period of a handler, or `None` if resync is disabled.
 pub fn resync(scenario: &Scenario, handler: &HandlerSpec) -> Option<Duration> {
     Some(scenario.resync_ms(handler)).filter(|period| *period > 0).map(Duration::from_millis)
 }
 
-/// What happens when a handler falls behind.
+/// Converts a handler's overflow policy.
 pub fn overflow(spec: scenario::Overflow) -> listener::Overflow {
     let limit = usize::try_from(spec.limit).unwrap_or(usize::MAX);
     match spec.policy {
@@ -74,10 +73,10 @@ pub fn overflow(spec: scenario::Overflow) -> listener::Overflow {
     }
 }
 
-/// Where the reflector stands.
+/// Converts the reflector's phase.
 ///
 /// # Panics
-/// If the core has a phase that the format of an outcome does not have yet.
+/// If the outcome format has no equivalent of `phase`.
 pub fn phase(phase: reflector::Phase) -> Phase {
     match phase {
         reflector::Phase::Idle => Phase::Idle,
@@ -87,31 +86,33 @@ pub fn phase(phase: reflector::Phase) -> Phase {
         reflector::Phase::Watching => Phase::Watching,
         reflector::Phase::Backoff | reflector::Phase::Polling => Phase::Backoff,
         reflector::Phase::Stopped => Phase::Stopped,
-        other => panic!("outcomes have no word for the phase {other}: give it one in outcome::Phase"),
+        other => panic!("unsupported phase {other}: add it to outcome::Phase"),
     }
 }
 
-/// A notification whose delivery to a handler began at `at_ms`.
+/// Converts a notification whose delivery to a handler began at `at_ms`.
 ///
 /// # Panics
-/// If the core has a notification that the format of an outcome does not have yet.
+/// If the outcome format has no equivalent of the notification or its cause.
 pub fn event<T>(at_ms: u64, notification: &Notification<T>) -> Event {
-    let change = |object: &Obj<T>, cause, initial, final_state_known| Change {
+    let change = |object: &Obj<T>, cause| Change {
         key: object.key().as_str().to_owned(),
         uid: object.uid().to_string(),
         resource_version: object.version().as_str().to_owned(),
         old_resource_version: notification.old().map(|old| old.version().as_str().to_owned()),
-        initial,
+        initial: false,
         cause: self::cause(cause),
-        final_state_known,
+        final_state_known: true,
     };
     let what = match notification {
-        Notification::Added { object, initial, cause, .. } => What::Add(change(object, *cause, *initial, true)),
-        Notification::Updated { new, cause, .. } => What::Update(change(new, *cause, false, true)),
-        Notification::Deleted { object, cause, final_state_known, .. } => {
-            What::Delete(change(object, *cause, false, *final_state_known))
+        Notification::Added { object, initial, cause, .. } => {
+            What::Add(Change { initial: *initial, ..change(object, *cause) })
         }
-        other => panic!("outcomes have no word for {other}: give it one in outcome::What"),
+        Notification::Updated { new, cause, .. } => What::Update(change(new, *cause)),
+        Notification::Deleted { object, cause, final_state_known, .. } => {
+            What::Delete(Change { final_state_known: *final_state_known, ..change(object, *cause) })
+        }
+        other => panic!("unsupported notification {other}: add it to outcome::What"),
     };
     Event { at_ms, what }
 }
@@ -123,24 +124,25 @@ fn cause(cause: listener::Cause) -> Cause {
         listener::Cause::Watch => Cause::Watch,
         listener::Cause::Resync => Cause::Resync,
         listener::Cause::NamespaceAdded | listener::Cause::NamespaceRemoved | _ => {
-            panic!("outcomes have no word for the cause {cause:?}: give it one in outcome::Cause")
+            panic!("unsupported cause {cause:?}: add it to outcome::Cause")
         }
     }
 }
 
-/// A failure that the machine reported at `at_ms`.
+/// Converts a failure that the informer reported at `at_ms`.
 pub fn error(at_ms: u64, failure: &reflector::Failure) -> ErrorEntry {
     let phase = match failure.phase_name() {
         "list" => ErrorPhase::List,
         "streaming" => ErrorPhase::Streaming,
         _ => ErrorPhase::Watch,
     };
-    let (reason, message) = (failure.reason.clone(), failure.message.clone());
+    let reason = failure.reason.clone();
+    let message = failure.message.clone();
     ErrorEntry { at_ms, phase, code: failure.code, reason, message }
 }
 
-/// The error that tells of a handler which was removed because it fell behind. Its phase is `watch`: what a handler
-/// falls behind are changes, for the initial state is not buffered.
+/// Returns the error for a handler that was removed because it fell behind. Its phase is `watch`, because only changes
+/// are buffered, not the initial state.
 pub fn overflow_error(at_ms: u64, handler: &HandlerSpec) -> ErrorEntry {
     let HandlerSpec { name, overflow, .. } = handler;
     ErrorEntry {
@@ -156,10 +158,10 @@ pub fn overflow_error(at_ms: u64, handler: &HandlerSpec) -> ErrorEntry {
     }
 }
 
-/// The store and those of its indexes that the scenario names.
+/// Converts the store and the given indexes.
 ///
 /// # Panics
-/// If `store` lacks one of `indexes`: the runner has not added it.
+/// If the runner has not added one of `indexes` to `store`.
 pub fn store<T>(store: &Store<T>, indexes: &[IndexName]) -> outcome::Store {
     let index = |name: IndexName| {
         let name = match name {
@@ -167,7 +169,7 @@ pub fn store<T>(store: &Store<T>, indexes: &[IndexName]) -> outcome::Store {
         };
         let values = store.index_values(name).expect("a runner adds the scenario's indexes before the start");
         let keys = |value: &str| {
-            let objects = store.by_index(name, value).expect("it was there a line above");
+            let objects = store.by_index(name, value).expect("index_values found this index");
             let mut keys: Vec<_> = objects.map(|object| object.key().as_str().to_owned()).collect();
             keys.sort();
             keys
@@ -212,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_period_of_zero_is_never() {
+    fn zero_resync_period_disables_resync() {
         let scenario =
             scenario(r#""informer": {"resyncMs": 7}, "handlers": [{"name": "a"}, {"name": "b", "resyncMs": 0}],"#);
         let periods: Vec<_> = scenario.handlers.iter().map(|handler| resync(&scenario, handler)).collect();
@@ -220,16 +222,17 @@ mod tests {
     }
 
     #[test]
-    fn a_deletion_keeps_what_the_handler_saw_last() {
+    fn delete_event_keeps_last_delivered_version() {
         let at = |version: &str| Obj::new(Key::new("ns", "a"), Uid::new("u"), Version::new(version), ());
-        let (object, old) = (at("9"), at("8"));
+        let object = at("9");
+        let old = at("8");
         let deleted = Notification::Deleted { object, old, cause: listener::Cause::Watch, final_state_known: true };
         let Event { at_ms: 3, what: What::Delete(change) } = event(3, &deleted) else { panic!("not a deletion") };
         assert_eq!((change.resource_version.as_str(), change.old_resource_version.as_deref()), ("9", Some("8")));
     }
 
     #[test]
-    fn an_overflow_names_its_handler_and_the_way_out() {
+    fn overflow_error_names_handler_and_limit() {
         let scenario = scenario(r#""handlers": [{"name": "slow", "overflow": {"policy": "disconnect", "limit": 4}}],"#);
         let error = overflow_error(7, &scenario.handlers[0]);
         assert!(error.message.contains(r#"handler "slow" is removed: more than 4"#), "{}", error.message);

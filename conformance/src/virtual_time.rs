@@ -1,14 +1,14 @@
-//! Plays a scenario against the bare core in virtual time: no clock, no thread, no socket, and the same outcome twice.
+//! Plays a scenario against the bare core in virtual time: deterministically, without clocks, threads or sockets.
 //!
-//! The driver of the module docs of [`informer_core::informer`], with store and rings in plain cells, and around it the
-//! world of the script: answers that arrive, handlers whose calls take time, a user who stops, pauses and sets tokens.
+//! This is the driver from the module docs of [`informer_core::informer`], with no locks around the store and rings. It
+//! simulates scripted responses, handlers whose calls take time, and the user's commands.
 //!
-//! What happens at one instant happens in this order: the machine's timers, then what the script has for this instant
-//! in the order in which it was scheduled (handlers that come and go, commands, arrivals), then calls of handlers. Time
-//! then jumps to the next thing that is due.
+//! Within one instant, the informer's timers fire first. The scripted steps (adding and removing handlers, commands,
+//! network arrivals) follow in the order in which they were scheduled, and handler calls come last. Time then jumps to
+//! the next step that is due.
 //!
-//! Of the contract of every machine it asserts: a deadline is later than now; at most one request is in flight; a stop
-//! leaves none; no body stays paused, since decoding takes no time here.
+//! The runner also asserts the state machine's contract: deadlines are in the future, at most one request is in flight,
+//! a stop cancels it, and no body stays paused, since decoding takes no time here.
 //!
 //! ```
 //! use informer_conformance::outcome::{Phase, What};
@@ -35,7 +35,7 @@ use crate::outcome::{Outcome, Request, VIRTUAL, VIRTUAL_DELTA_FIFO};
 use crate::scenario::{Action, Scenario, Verb};
 use crate::script::{self, Script};
 use crate::translate;
-use answer::{Answer, Arrival};
+use answer::{Arrival, Response};
 use handler::Handler;
 use informer_core::DynamicObject;
 use informer_core::decode::{Codec, NoGuard};
@@ -47,22 +47,22 @@ use informer_core::time::{Duration, Time};
 use informer_core::wire::{self, RequestId};
 use std::collections::{BTreeMap, VecDeque};
 
-/// How much may happen at one instant before the run is given up: a machine that never comes to rest is a fault. The
-/// largest script has a hundred thousand parts without a delay.
+/// Limit on the steps in one instant, beyond which the runner assumes a livelock and panics. The largest script has
+/// 100,000 chunks without a delay.
 pub const MAX_STEPS_PER_INSTANT: u64 = 10_000_000;
 
 /// Plays `scenario` from its start to its `runForMs`.
 ///
 /// # Panics
-/// If the core breaks the contract of a machine.
+/// If the core violates the state machine's contract.
 pub fn run(scenario: &Scenario) -> Outcome {
     run_with(scenario, QueueKind::InOrder)
 }
 
-/// The same with another queue between decoder and store.
+/// Like [`run`], with the given kind of queue between the decoder and the store.
 ///
 /// # Panics
-/// If the core breaks the contract of a machine.
+/// If the core violates the state machine's contract.
 pub fn run_with(scenario: &Scenario, queue: QueueKind) -> Outcome {
     let mut world = World::new(scenario, queue);
     world.play();
@@ -72,32 +72,32 @@ pub fn run_with(scenario: &Scenario, queue: QueueKind) -> Outcome {
 struct World<'a> {
     scenario: &'a Scenario,
     now: Time,
-    /// What is to come, in the order in which it happens: by time, then by the number of its scheduling.
-    agenda: BTreeMap<(Time, u64), Happening>,
+    /// Pending steps, keyed by time and then by the order in which they were scheduled.
+    agenda: BTreeMap<(Time, u64), Step>,
     scheduled: u64,
     script: Script,
     token: Option<String>,
     network: Network,
-    /// What waits for the driver while it does not run.
-    held: Option<VecDeque<ForDriver>>,
+    /// Inputs that arrived while the driver is paused; `None` if it is running.
+    buffered: Option<VecDeque<DriverInput>>,
     informer: Informer<DynamicObject>,
     codec: Codec<DynamicObject>,
     store: Store<DynamicObject>,
     handlers: Vec<Handler<'a>>,
-    /// When the machine wants to be called.
+    /// The informer's next deadline.
     deadline: Option<Time>,
     outcome: Outcome,
 }
 
-enum Happening {
+enum Step {
     SetToken(String),
     Pause,
     Resume,
-    ForDriver(ForDriver),
+    Driver(DriverInput),
 }
 
-/// What the driver hands to the machine; during a pause it waits.
-enum ForDriver {
+/// An input that the driver passes to the informer. It is buffered during a pause.
+enum DriverInput {
     Start,
     Stop,
     AddHandler(usize),
@@ -105,43 +105,43 @@ enum ForDriver {
     Arrived(RequestId, Arrival),
 }
 
-/// Requests in flight and the connections under them: HTTP/1.1, used again after a cleanly ended answer.
+/// Requests in flight and their HTTP/1.1 connections. A connection is reused after a response that ends cleanly.
 #[derive(Default)]
 struct Network {
     exchanges: BTreeMap<RequestId, Exchange>,
-    /// The number of the last connection that was made.
-    made: u64,
+    /// The number of connections opened so far.
+    connections_opened: u64,
     idle: Option<u64>,
-    /// The body that is not to be read at the moment.
+    /// The request whose body the informer has paused.
     paused: Option<RequestId>,
 }
 
 struct Exchange {
-    answer: Answer,
+    response: Response,
     connection: u64,
 }
 
 impl Network {
     /// Opens an exchange and returns the number of its connection, 0 if it was refused.
-    fn open(&mut self, request: &wire::Request, answer: Answer) -> u64 {
-        let connection = if answer.is_refused() {
+    fn open(&mut self, request: &wire::Request, response: Response) -> u64 {
+        let connection = if response.is_refused() {
             0
         } else {
             let idle = self.idle.take().filter(|_| !request.fresh_connection);
             idle.unwrap_or_else(|| {
-                self.made += 1;
-                self.made
+                self.connections_opened += 1;
+                self.connections_opened
             })
         };
-        self.exchanges.insert(request.id, Exchange { answer, connection });
-        debug_assert!(self.exchanges.len() <= 1, "at most one request of an informer is in flight (I27)");
+        self.exchanges.insert(request.id, Exchange { response, connection });
+        debug_assert!(self.exchanges.len() <= 1, "at most one request of an informer is in flight");
         connection
     }
 
-    /// The answer of `id` has ended.
+    /// Ends the exchange `id`, and keeps its connection if that can be reused.
     fn close(&mut self, id: RequestId) {
-        if let Some(Exchange { answer, connection }) = self.exchanges.remove(&id)
-            && answer.is_reusable()
+        if let Some(Exchange { response, connection }) = self.exchanges.remove(&id)
+            && response.is_reusable()
         {
             self.idle = Some(connection);
         }
@@ -157,7 +157,7 @@ impl<'a> World<'a> {
         for name in &scenario.informer.indexes {
             let index = translate::index(*name);
             if !store.has_index(index.name()) {
-                store.add_index(index).expect("its name is free");
+                store.add_index(index).expect("the index name is unused");
             }
         }
         let mut world = World {
@@ -168,7 +168,7 @@ impl<'a> World<'a> {
             script: Script::new(&scenario.server),
             token: scenario.first_token().map(str::to_owned),
             network: Network::default(),
-            held: None,
+            buffered: None,
             informer: Informer::new(config, scenario.seed),
             codec: Codec::new(translate::resource(scenario)),
             store,
@@ -180,75 +180,75 @@ impl<'a> World<'a> {
         world
     }
 
-    /// Everything whose time stands in the file. Handlers that are there from the beginning come before the start.
+    /// Schedules the scenario's handlers and commands. Handlers added at time 0 precede the start.
     fn schedule_script(&mut self) {
         for (n, handler) in self.scenario.handlers.iter().enumerate() {
-            self.schedule(Time::from_millis(handler.add_at_ms), Happening::ForDriver(ForDriver::AddHandler(n)));
+            self.schedule(Time::from_millis(handler.add_at_ms), Step::Driver(DriverInput::AddHandler(n)));
             if let Some(at_ms) = handler.remove_at_ms {
-                self.schedule(Time::from_millis(at_ms), Happening::ForDriver(ForDriver::RemoveHandler(n)));
+                self.schedule(Time::from_millis(at_ms), Step::Driver(DriverInput::RemoveHandler(n)));
             }
         }
-        self.schedule(Time::ZERO, Happening::ForDriver(ForDriver::Start));
+        self.schedule(Time::ZERO, Step::Driver(DriverInput::Start));
         for command in &self.scenario.commands {
             let what = match &command.what {
-                Action::Stop => Happening::ForDriver(ForDriver::Stop),
-                Action::Pause => Happening::Pause,
-                Action::Resume => Happening::Resume,
-                Action::SetToken(token) => Happening::SetToken(token.clone()),
+                Action::Stop => Step::Driver(DriverInput::Stop),
+                Action::Pause => Step::Pause,
+                Action::Resume => Step::Resume,
+                Action::SetToken(token) => Step::SetToken(token.clone()),
             };
             self.schedule(Time::from_millis(command.at_ms), what);
         }
     }
 
-    fn schedule(&mut self, at: Time, what: Happening) {
+    fn schedule(&mut self, at: Time, what: Step) {
         self.scheduled += 1;
         self.agenda.insert((at, self.scheduled), what);
     }
 
     fn play(&mut self) {
         let end = Time::from_millis(self.scenario.run_for_ms);
-        // Ends: each round is later than the one before, up to the end.
+        // Terminates because time advances in each round.
         while let Some(next) = self.next_instant().filter(|next| *next <= end) {
-            debug_assert!(next > self.now || self.now == Time::ZERO, "time goes on");
+            debug_assert!(next > self.now || self.now == Time::ZERO, "time must advance");
             self.now = next;
-            self.instant();
+            self.run_instant();
         }
     }
 
     fn next_instant(&self) -> Option<Time> {
         let scheduled = self.agenda.first_key_value().map(|((at, _), _)| *at);
-        let timer = self.deadline.filter(|_| self.held.is_none());
+        let timer = self.deadline.filter(|_| self.buffered.is_none());
         let calls = self.handlers.iter().filter_map(Handler::wakes_at).min();
         [scheduled, timer, calls].into_iter().flatten().min()
     }
 
-    fn instant(&mut self) {
-        if self.held.is_none() && self.deadline.is_some_and(|at| at <= self.now) {
+    fn run_instant(&mut self) {
+        if self.buffered.is_none() && self.deadline.is_some_and(|at| at <= self.now) {
             self.handle(Input::Tick);
         }
         let mut steps = 0;
         while let Some(next) = self.agenda.first_entry().filter(|next| next.key().0 <= self.now) {
             let what = next.remove();
-            self.happens(what);
+            self.perform(what);
             steps += 1;
-            assert!(steps < MAX_STEPS_PER_INSTANT, "{:?}: the machine does not come to rest", self.now);
+            assert!(steps < MAX_STEPS_PER_INSTANT, "{:?}: livelock: too many steps in one instant", self.now);
         }
         for handler in &mut self.handlers {
             handler.run(self.now);
         }
     }
 
-    fn happens(&mut self, what: Happening) {
+    fn perform(&mut self, what: Step) {
         match what {
-            Happening::SetToken(token) => self.token = Some(token),
-            Happening::Pause => drop(self.held.get_or_insert_default()),
-            Happening::Resume => self.resume(),
-            Happening::ForDriver(what) => {
-                if let ForDriver::Arrived(id, _) = &what {
-                    self.schedule_arrival(*id); // the server goes on, whether the driver runs or not
+            Step::SetToken(token) => self.token = Some(token),
+            Step::Pause => drop(self.buffered.get_or_insert_default()),
+            Step::Resume => self.resume(),
+            Step::Driver(what) => {
+                if let DriverInput::Arrived(id, _) = &what {
+                    self.schedule_arrival(*id); // the server keeps sending during a pause
                 }
-                match &mut self.held {
-                    Some(held) => held.push_back(what),
+                match &mut self.buffered {
+                    Some(buffered) => buffered.push_back(what),
                     None => self.drive(what),
                 }
             }
@@ -256,27 +256,27 @@ impl<'a> World<'a> {
     }
 
     fn resume(&mut self) {
-        let Some(held) = self.held.take() else { return };
+        let Some(buffered) = self.buffered.take() else { return };
         self.handle(Input::Tick);
-        for what in held {
+        for what in buffered {
             self.drive(what);
         }
     }
 
-    fn drive(&mut self, what: ForDriver) {
+    fn drive(&mut self, what: DriverInput) {
         match what {
-            ForDriver::Start => self.handle(Input::Start),
-            ForDriver::Stop => self.stop(),
-            ForDriver::AddHandler(n) => {
-                // After a stop there is nothing that a handler could be told.
+            DriverInput::Start => self.handle(Input::Start),
+            DriverInput::Stop => self.stop(),
+            DriverInput::AddHandler(n) => {
+                // A stopped informer has nothing to deliver.
                 if self.informer.phase() != Phase::Stopped {
                     let resync = translate::resync(self.scenario, self.handlers[n].spec());
                     self.handle(Input::AddHandler { id: id_of(n), resync });
                 }
             }
-            ForDriver::RemoveHandler(n) => self.handle(Input::RemoveHandler { id: id_of(n) }),
-            ForDriver::Arrived(id, arrival) => {
-                // What was on its way when the request was given up is not read any more.
+            DriverInput::RemoveHandler(n) => self.handle(Input::RemoveHandler { id: id_of(n) }),
+            DriverInput::Arrived(id, arrival) => {
+                // Discard data that was in transit when the request was cancelled.
                 if self.network.exchanges.contains_key(&id) {
                     match arrival {
                         Arrival::Connected => self.handle(Input::Connected { id }),
@@ -304,7 +304,7 @@ impl<'a> World<'a> {
         self.outcome.stopped_at_ms = Some(self.now.as_millis());
     }
 
-    /// One input, and everything that the machine asks for because of it.
+    /// Passes one input to the informer and performs all the resulting outputs.
     fn handle(&mut self, input: Input<'_, DynamicObject>) {
         self.informer.handle(self.now, input);
         for _ in 0..MAX_STEPS_PER_INSTANT {
@@ -323,14 +323,16 @@ impl<'a> World<'a> {
                 Output::Commit(commit) => {
                     let done = self.store.commit(commit);
                     for notification in &done.notifications {
-                        self.handlers.iter_mut().for_each(|handler| handler.push(notification));
+                        for handler in &mut self.handlers {
+                            handler.push(notification);
+                        }
                     }
                     self.informer.handle(self.now, Input::Committed(done.into_receipt()));
                     self.remove_overflowed();
                 }
-                Output::Attach(id) => self.handlers[place_of(id)].attach(self.store.snapshot()),
-                Output::Detach(id) => self.handlers[place_of(id)].leave(),
-                Output::Resync(id) => self.handlers[place_of(id)].resync(self.store.snapshot()),
+                Output::Attach(id) => self.handlers[index_of(id)].attach(self.store.snapshot()),
+                Output::Detach(id) => self.handlers[index_of(id)].leave(),
+                Output::Resync(id) => self.handlers[index_of(id)].resync(self.store.snapshot()),
                 Output::Notice(Notice::Failure(failure)) => {
                     self.outcome.errors.push(translate::error(self.now.as_millis(), &failure));
                 }
@@ -346,10 +348,10 @@ impl<'a> World<'a> {
                 Output::Begin(id) | Output::Complete(id) => panic!("{id:?}: no scenario begins with a saved state"),
             }
         }
-        panic!("{:?}: the machine asks for more and more and never waits", self.now);
+        panic!("{:?}: livelock: the informer keeps producing outputs", self.now);
     }
 
-    /// Handlers that fell behind under a policy that does not forgive it.
+    /// Removes the handlers that overflowed under the `disconnect` policy.
     fn remove_overflowed(&mut self) {
         for (n, handler) in self.handlers.iter().enumerate().filter(|(_, handler)| handler.overflowed()) {
             self.outcome.errors.push(translate::overflow_error(self.now.as_millis(), handler.spec()));
@@ -368,27 +370,26 @@ impl<'a> World<'a> {
         let answer = self.script.request(at_ms, Verb::of(&query), &query, &headers);
         let mut record = Request::new(at_ms, &request.path, &query, &headers);
         record.unexpected = matches!(answer, script::Answer::Hang { unexpected: true });
-        record.connection = self.network.open(request, Answer::new(answer));
+        record.connection = self.network.open(request, Response::new(answer));
         self.outcome.requests.push(record);
         self.schedule_arrival(request.id);
     }
 
     fn schedule_arrival(&mut self, id: RequestId) {
         let Some(exchange) = self.network.exchanges.get_mut(&id) else { return };
-        if let Some((delay_ms, arrival)) = exchange.answer.next() {
+        if let Some((delay_ms, arrival)) = exchange.response.next() {
             let at = self.now + Duration::from_millis(delay_ms);
-            self.schedule(at, Happening::ForDriver(ForDriver::Arrived(id, arrival)));
+            self.schedule(at, Step::Driver(DriverInput::Arrived(id, arrival)));
         }
     }
 
-    /// Closes the connection of a request: nothing of it arrives any more, and nobody else can use it.
+    /// Closes a request's connection, discarding its pending arrivals. The connection is not reused.
     fn cancel(&mut self, id: RequestId) {
         self.network.exchanges.remove(&id);
         if self.network.paused == Some(id) {
             self.network.paused = None;
         }
-        self.agenda
-            .retain(|_, what| !matches!(what, Happening::ForDriver(ForDriver::Arrived(other, _)) if *other == id));
+        self.agenda.retain(|_, what| !matches!(what, Step::Driver(DriverInput::Arrived(other, _)) if *other == id));
     }
 
     fn into_outcome(self) -> Outcome {
@@ -405,8 +406,8 @@ fn id_of(handler: usize) -> HandlerId {
     HandlerId(handler as u64)
 }
 
-fn place_of(id: HandlerId) -> usize {
-    usize::try_from(id.0).expect("the numbers of handlers are their places in the scenario")
+fn index_of(id: HandlerId) -> usize {
+    usize::try_from(id.0).expect("a handler's id is its index in the scenario")
 }
 
 #[cfg(test)]
@@ -425,10 +426,10 @@ mod tests {
                 "resource": {{"group": "", "version": "v1", "resource": "pods", "kind": "Pod", "namespaced": true}},
                 "server": [{server}]}}"#
         );
-        run(&Scenario::from_str(&text).unwrap_or_else(|fault| panic!("{fault}")))
+        run(&Scenario::from_str(&text).unwrap_or_else(|error| panic!("{error}")))
     }
 
-    /// A watch whose one part brings the added objects `names`, after `after_ms`.
+    /// A watch that sends one chunk after `after_ms`, with an ADDED event for each of `names`.
     fn watch(after_ms: u64, names: &[&str]) -> String {
         let event = |(n, name): (usize, &&str)| {
             let version = n + 6;
@@ -443,12 +444,12 @@ mod tests {
         )
     }
 
-    fn told(events: &[Event]) -> Vec<String> {
+    fn describe(events: &[Event]) -> Vec<String> {
         events.iter().map(ToString::to_string).collect()
     }
 
     #[test]
-    fn a_connection_is_used_again_only_after_a_clean_end() {
+    fn connection_is_reused_only_after_a_clean_end() {
         let outcome = played(
             "",
             &[
@@ -460,26 +461,26 @@ mod tests {
             ],
         );
         let numbers: Vec<_> = outcome.requests.iter().map(|request| request.connection).collect();
-        assert_eq!(numbers, [1, 0, 1, 2, 2], "a refused one is none, a torn one is gone");
+        assert_eq!(numbers, [1, 0, 1, 2, 2], "a refused connection is 0, and a reset one is not reused");
     }
 
     #[test]
-    fn the_connection_of_a_request_that_was_given_up_is_gone() {
+    fn stop_cancels_the_request_in_flight() {
         let outcome = played(
             r#""commands": [{"atMs": 100, "do": "stop"}],"#,
             &[r#"{"when": {"verb": "list"}, "reply": {"afterMs": 200}}"#],
         );
         assert_eq!((outcome.phase, outcome.stopped_at_ms), (crate::outcome::Phase::Stopped, Some(100)));
         assert_eq!(outcome.requests.len(), 1);
-        assert_eq!(outcome.errors, [], "what it would have said after the stop never arrived");
+        assert_eq!(outcome.errors, [], "the response after the stop is discarded");
     }
 
     #[test]
-    fn a_pause_holds_arrivals_back_and_not_the_calls_of_handlers() {
+    fn pause_delays_arrivals_but_not_handler_calls() {
         let rest = r#""handlers": [{"name": "h", "stallMs": 100}],
             "commands": [{"atMs": 50, "do": "pause"}, {"atMs": 500, "do": "resume"}],"#;
         let outcome = played(rest, &[LIST, &watch(60, &["b"])]);
-        assert_eq!(told(&outcome.handlers["h"]), ["add ns/a 3@5ms", "synced@105ms", "add ns/b 6@500ms"]);
+        assert_eq!(describe(&outcome.handlers["h"]), ["add ns/a 3@5ms", "synced@105ms", "add ns/b 6@500ms"]);
     }
 
     #[test]
@@ -487,7 +488,7 @@ mod tests {
         let rest = r#""handlers": [{"name": "slow", "stallMs": 1000, "overflow": {"policy": "disconnect", "limit": 2}},
             {"name": "fast"}],"#;
         let outcome = played(rest, &[LIST, &watch(100, &["b", "c", "d"])]);
-        assert_eq!(told(&outcome.handlers["slow"]), ["add ns/a 3@5ms", "removed@1005ms"]);
+        assert_eq!(describe(&outcome.handlers["slow"]), ["add ns/a 3@5ms", "removed@1005ms"]);
         assert_eq!(outcome.handlers["fast"].len(), 5);
         let [ErrorEntry { at_ms: 105, code: 0, reason, message, .. }] = &outcome.errors[..] else {
             panic!("{:?}", outcome.errors)
@@ -497,22 +498,22 @@ mod tests {
     }
 
     #[test]
-    fn a_handler_added_after_a_stop_is_told_nothing() {
+    fn handler_added_after_stop_receives_nothing() {
         let rest = r#""handlers": [{"name": "h", "addAtMs": 200}], "commands": [{"atMs": 100, "do": "stop"}],"#;
         let outcome = played(rest, &[LIST, &watch(0, &[])]);
-        assert_eq!((outcome.stopped_at_ms, told(&outcome.handlers["h"])), (Some(100), vec![]));
+        assert_eq!((outcome.stopped_at_ms, describe(&outcome.handlers["h"])), (Some(100), vec![]));
         assert_eq!(outcome.store.objects["ns/a"], "3", "the cache stays readable");
     }
 
     #[test]
-    fn a_request_without_an_answer_is_recorded_as_unexpected() {
+    fn unscripted_request_is_recorded_as_unexpected() {
         let outcome = played("", &[LIST]);
         let unexpected: Vec<_> = outcome.requests.iter().map(|request| request.unexpected).collect();
         assert_eq!(unexpected, [false, true]);
     }
 
     #[test]
-    fn the_token_of_the_moment_goes_with_each_request() {
+    fn each_request_carries_the_current_token() {
         let outcome = played(r#""commands": [{"atMs": 3, "do": "setToken", "token": "B"}],"#, &[LIST, &watch(0, &[])]);
         let tokens: Vec<_> = outcome.requests.iter().map(|request| request.headers["authorization"].as_str()).collect();
         assert_eq!(tokens, ["Bearer A", "Bearer B"]);

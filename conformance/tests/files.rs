@@ -1,5 +1,5 @@
-//! The scenario files of this crate hold together: they read, they are unambiguous, and each says truly whether client-go
-//! does the same.
+//! Consistency of the scenario files: they parse, their scripts fit their expectations, and their `clientGo` fields
+//! agree with client-go's recorded outcomes.
 
 use informer_conformance::expect::{ClientGo, RequestMatcher};
 use informer_conformance::queue::compare_queue;
@@ -15,12 +15,12 @@ fn files(folder: &str) -> Vec<PathBuf> {
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
     files.sort();
-    assert!(!files.is_empty(), "{} holds no file", folder.display());
+    assert!(!files.is_empty(), "{} contains no JSON files", folder.display());
     files
 }
 
 fn every_scenario() -> Vec<ScenarioFile> {
-    let read = |file: &PathBuf| ScenarioFile::from_file(file).unwrap_or_else(|fault| panic!("{fault}"));
+    let read = |file: &PathBuf| ScenarioFile::from_file(file).unwrap_or_else(|error| panic!("{error}"));
     files("scenarios").iter().map(read).collect()
 }
 
@@ -30,23 +30,23 @@ fn scenarios() -> Vec<Scenario> {
 }
 
 #[test]
-fn every_file_reads_and_says_what_it_shows_and_what_must_be_seen() {
+fn every_scenario_parses_and_has_description_and_expectations() {
     for file in files("scenarios") {
-        let file = ScenarioFile::from_file(&file).unwrap_or_else(|fault| panic!("{fault}"));
+        let file = ScenarioFile::from_file(&file).unwrap_or_else(|error| panic!("{error}"));
         assert!(!file.name().is_empty());
         if let ScenarioFile::Informer(scenario) = file {
             let expect = &scenario.expect;
             assert!(!scenario.about.is_empty(), "{}: about is empty", scenario.name);
             assert!(
                 !expect.handlers.is_empty() || expect.store.objects.is_some() || !expect.requests.is_empty(),
-                "{}: expects next to nothing",
+                "{}: has no expectations for requests, handlers or stored objects",
                 scenario.name
             );
         }
     }
 }
 
-/// True if one request could be both what `want` describes and what `when` answers.
+/// Returns true if some request could match both `when` and `want`.
 fn compatible(when: &When, want: &RequestMatcher) -> bool {
     let agree = |one: &BTreeMap<String, Option<String>>, other: &BTreeMap<String, Option<String>>| {
         one.iter().all(|(name, value)| other.get(name).is_none_or(|other| other == value))
@@ -57,12 +57,12 @@ fn compatible(when: &When, want: &RequestMatcher) -> bool {
 }
 
 #[test]
-fn every_expected_request_has_an_answer_in_the_script() {
+fn every_expected_request_has_a_scripted_response() {
     for scenario in scenarios() {
         for (n, want) in scenario.expect.requests.iter().enumerate() {
             assert!(
                 scenario.server.iter().any(|entry| compatible(&entry.when, want)),
-                "{}: nothing in `server` answers expect.requests[{n}]",
+                "{}: nothing in `server` matches expect.requests[{n}]",
                 scenario.name
             );
         }
@@ -70,20 +70,20 @@ fn every_expected_request_has_an_answer_in_the_script() {
 }
 
 #[test]
-fn every_limited_answer_is_wanted() {
+fn limited_responses_do_not_exceed_expected_request_count() {
     for scenario in scenarios() {
         let expect = &scenario.expect;
         for verb in [Verb::List, Verb::Watch] {
-            let most = match verb {
+            let bounds = match verb {
                 Verb::List => expect.request_count.list,
                 Verb::Watch => expect.request_count.watch,
             };
             let limited: u64 =
                 scenario.server.iter().filter(|entry| entry.when.verb == verb).filter_map(|entry| entry.times).sum();
-            if let Some(most) = most {
+            if let Some(bounds) = bounds {
                 assert!(
-                    limited <= most.max,
-                    "{}: {limited} scripted answers to {verb}, but {most} requests",
+                    limited <= bounds.max,
+                    "{}: {limited} scripted responses to {verb}, but {bounds} requests",
                     scenario.name
                 );
             }
@@ -91,7 +91,7 @@ fn every_limited_answer_is_wanted() {
     }
 }
 
-/// Where client-go's outcomes are: those that were recorded, or fresh ones that the gate has just played.
+/// Returns the folder of client-go's outcomes: the recorded ones, unless CI supplies fresh ones.
 fn client_go_outcomes() -> PathBuf {
     match std::env::var_os("INFORMER_CLIENT_GO_OUTCOMES") {
         Some(folder) => folder.into(),
@@ -107,31 +107,31 @@ fn named_deviations() -> Vec<String> {
     let rows = rest.lines().take_while(|line| !line.starts_with("## ")).filter_map(|line| line.strip_prefix("| "));
     let names = rows.filter_map(|row| row.split_once(" |")).filter(|(name, _)| *name != "Situation");
     let names: Vec<_> = names.map(|(name, _)| name.to_owned()).collect();
-    assert!(names.len() > 10, "the table has gone: {names:?}");
+    assert!(names.len() > 10, "the table is missing: {names:?}");
     names
 }
 
 #[test]
-fn what_client_go_did_is_what_every_file_says_of_it() {
+fn client_go_fields_agree_with_recorded_outcomes() {
     let folder = client_go_outcomes();
-    let again = "play it with peers/client-go/play, and set expect.clientGo";
-    let mut faults = Vec::new();
+    let hint = "play it with peers/client-go/play, and set expect.clientGo";
+    let mut failures = Vec::new();
     for file in every_scenario() {
         let name = file.name();
-        let recorded = differences(&file, Peer::ClientGo, &folder).unwrap_or_else(|fault| panic!("{fault}"));
+        let recorded = differences(&file, Peer::ClientGo, &folder).unwrap_or_else(|error| panic!("{error}"));
         match (file.client_go(), recorded) {
-            (_, None) => faults.push(format!("{name}: no outcome in {}; {again}", folder.display())),
-            (None, Some(found)) => faults.push(format!("{name}: no mark; {again}; it differs in {found:?}")),
+            (_, None) => failures.push(format!("{name}: no outcome in {}; {hint}", folder.display())),
+            (None, Some(found)) => failures.push(format!("{name}: no clientGo field; {hint}; it differs in {found:?}")),
             (Some(ClientGo::Same), Some(found)) if !found.is_empty() => {
-                faults.push(format!("{name}: marked as the same, but: {found:?}"));
+                failures.push(format!("{name}: marked as the same, but: {found:?}"));
             }
             (Some(ClientGo::Differs(why)), Some(found)) if found.is_empty() => {
-                faults.push(format!("{name}: nothing differs any more, but it is marked: {why}"));
+                failures.push(format!("{name}: nothing differs any more, but it is marked: {why}"));
             }
             (Some(_), Some(_)) => {}
         }
     }
-    assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
 }
 
 #[test]
@@ -163,11 +163,11 @@ fn every_recorded_outcome_belongs_to_a_scenario() {
 }
 
 #[test]
-fn what_kube_rs_did_reads_and_is_of_files_that_it_can_play() {
+fn kube_rs_outcomes_parse_and_belong_to_playable_scenarios() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(Peer::KubeRs.name());
     let mut read = 0;
     for file in every_scenario() {
-        let recorded = differences(&file, Peer::KubeRs, &folder).unwrap_or_else(|fault| panic!("{fault}"));
+        let recorded = differences(&file, Peer::KubeRs, &folder).unwrap_or_else(|error| panic!("{error}"));
         let Some(why) = Peer::KubeRs.cannot_play(&file) else {
             read += usize::from(recorded.is_some());
             continue;
@@ -181,11 +181,11 @@ fn what_kube_rs_did_reads_and_is_of_files_that_it_can_play() {
 fn the_cores_queue_meets_every_queue_scenario() {
     let mut played = 0;
     for file in files("scenarios") {
-        let ScenarioFile::Queue(scenario) = ScenarioFile::from_file(&file).unwrap_or_else(|fault| panic!("{fault}"))
+        let ScenarioFile::Queue(scenario) = ScenarioFile::from_file(&file).unwrap_or_else(|error| panic!("{error}"))
         else {
             continue;
         };
-        let outcome = play(&scenario).unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
+        let outcome = play(&scenario).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         assert_eq!(compare_queue(&scenario, &outcome, 0), [""; 0], "{}", scenario.name);
         played += 1;
     }

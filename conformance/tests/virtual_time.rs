@@ -1,4 +1,4 @@
-//! Every scenario file holds in virtual time with either queue, and plays the same way twice.
+//! Every scenario passes in virtual time with either queue, and is deterministic.
 
 use informer_conformance::play::{Runtime, run_file};
 use std::path::{Path, PathBuf};
@@ -15,41 +15,41 @@ fn files() -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_scenario_holds_and_plays_the_same_way_twice() {
-    let mut faults = Vec::new();
+fn every_scenario_passes_and_is_deterministic() {
+    let mut failures = Vec::new();
     let files = files();
     for file in &files {
         let name = file.file_name().unwrap().to_string_lossy();
         let played = std::panic::catch_unwind(|| [(); 2].map(|()| run_file(file, Runtime::Virtual)));
         match played {
             Ok([Ok(first), Ok(second)]) => {
-                faults.extend(first.differences.iter().map(|difference| format!("{name}: {difference}")));
+                failures.extend(first.differences.iter().map(|difference| format!("{name}: {difference}")));
                 if first != second {
-                    faults.push(format!("{name}: two outcomes:\n  {}\n  {}", first.outcome, second.outcome));
+                    failures.push(format!("{name}: two outcomes:\n  {}\n  {}", first.outcome, second.outcome));
                 }
             }
-            Ok([Err(error), _] | [_, Err(error)]) => faults.push(format!("{name}: {error}")),
-            Err(_) => faults.push(format!("{name}: the core broke its contract (see the panic above)")),
+            Ok([Err(error), _] | [_, Err(error)]) => failures.push(format!("{name}: {error}")),
+            Err(_) => failures.push(format!("{name}: the core broke its contract (see the panic above)")),
         }
     }
-    assert!(faults.is_empty(), "{} faults in {} files:\n{}", faults.len(), files.len(), faults.join("\n"));
+    assert!(failures.is_empty(), "{} failures in {} files:\n{}", failures.len(), files.len(), failures.join("\n"));
 }
 
 #[test]
-fn every_scenario_that_expects_no_order_across_objects_holds_with_the_other_queue() {
-    let mut faults = Vec::new();
+fn scenarios_that_ignore_wire_order_pass_with_delta_fifo() {
+    let mut failures = Vec::new();
     for file in files() {
         let name = file.file_stem().unwrap().to_string_lossy().into_owned();
         match run_file(&file, Runtime::VirtualDeltaFifo) {
             Ok(report) if Runtime::VirtualDeltaFifo.is_bound_by(&name) => {
-                faults.extend(report.differences.iter().map(|difference| format!("{name}: {difference}")));
+                failures.extend(report.differences.iter().map(|difference| format!("{name}: {difference}")));
             }
             Ok(report) if report.differences.is_empty() => {
-                faults.push(format!("{name}: it holds, so it need not be an exception"));
+                failures.push(format!("{name}: passes with DeltaFifo, so it need not be exempt"));
             }
             Ok(_) => {}
-            Err(error) => faults.push(format!("{name}: {error}")),
+            Err(error) => failures.push(format!("{name}: {error}")),
         }
     }
-    assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
 }

@@ -1,19 +1,18 @@
-//! [`Answer`]: one scripted answer as a client of HTTP/1.1 sees it, arrival by arrival.
+//! A scripted response as the sequence of events that an HTTP/1.1 client observes.
 //!
 //! ```text
 //! Refused ──► End::Refused
 //! Connecting ──► Connected ──► Head ──► Body … ──► End        (a hang stops anywhere on the way)
 //! ```
 //!
-//! A `Content-Length` ends the body where it says: what the script sends beyond it is not seen, and a body that falls
-//! short of it is broken.
+//! With a `Content-Length`, bytes beyond that length are discarded, and a shorter body ends with [`End::Broken`].
 
 use crate::scenario::EndKind;
 use crate::script::{self, Timeline};
 use informer_core::reflector::End;
 use informer_core::wire::Head;
 
-/// What a client sees of an answer.
+/// One network event of a response.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Arrival {
     Connected,
@@ -22,26 +21,26 @@ pub(super) enum Arrival {
     End(End),
 }
 
-pub(super) struct Answer {
+pub(super) struct Response {
     stage: Stage,
-    /// The connection can be used again once the end has arrived.
+    /// True if the connection can be reused after the response ends.
     reusable: bool,
 }
 
 enum Stage {
     Refused,
-    /// Accepted; nothing ever comes without a timeline.
+    /// The connection is accepted. Without a timeline, no response follows.
     Connecting(Option<Timeline>),
     Head(Timeline),
-    /// `left`: bytes that a `Content-Length` still promises.
+    /// `left` is the number of bytes that remain according to `Content-Length`.
     Body {
         timeline: Timeline,
         left: Option<u64>,
     },
-    Over,
+    Finished,
 }
 
-impl Answer {
+impl Response {
     pub(super) fn new(answer: script::Answer) -> Self {
         let (stage, reusable) = match answer {
             script::Answer::Refuse => (Stage::Refused, false),
@@ -52,7 +51,7 @@ impl Answer {
                 (Stage::Connecting(Some(timeline)), reusable)
             }
         };
-        Answer { stage, reusable }
+        Response { stage, reusable }
     }
 
     pub(super) fn is_refused(&self) -> bool {
@@ -63,20 +62,20 @@ impl Answer {
         self.reusable
     }
 
-    /// The next arrival, and how many ms it comes after the one before (after the sending, for the first).
+    /// Returns the next arrival, and its delay in ms after the previous one (after the request for the first).
     pub(super) fn next(&mut self) -> Option<(u64, Arrival)> {
-        let over = |delay, end| Some((delay, Stage::Over, Arrival::End(end)));
-        let (delay, stage, arrival) = match std::mem::replace(&mut self.stage, Stage::Over) {
-            Stage::Refused => over(0, End::Refused("connection refused".into())),
-            Stage::Over => None,
-            Stage::Connecting(None) => Some((0, Stage::Over, Arrival::Connected)),
+        let finish = |delay, end| Some((delay, Stage::Finished, Arrival::End(end)));
+        let (delay, stage, arrival) = match std::mem::replace(&mut self.stage, Stage::Finished) {
+            Stage::Refused => finish(0, End::Refused("connection refused".into())),
+            Stage::Finished => None,
+            Stage::Connecting(None) => Some((0, Stage::Finished, Arrival::Connected)),
             Stage::Connecting(Some(timeline)) => Some((0, Stage::Head(timeline), Arrival::Connected)),
             Stage::Head(timeline) => {
                 let delay = timeline.head_after_ms();
-                match timeline.header("content-length").map(|told| told.trim().parse::<u64>()) {
-                    Some(Err(_)) => over(delay, End::Broken("its Content-Length is no number".into())),
-                    Some(Ok(told)) => {
-                        Some((delay, Stage::Body { left: Some(told), timeline: timeline.clone() }, head(&timeline)))
+                match timeline.header("content-length").map(|declared| declared.trim().parse::<u64>()) {
+                    Some(Err(_)) => finish(delay, End::Broken("Content-Length is not a number".into())),
+                    Some(Ok(declared)) => {
+                        Some((delay, Stage::Body { left: Some(declared), timeline: timeline.clone() }, head(&timeline)))
                     }
                     None => Some((delay, Stage::Body { left: None, timeline: timeline.clone() }, head(&timeline))),
                 }
@@ -96,18 +95,18 @@ fn head(timeline: &Timeline) -> Arrival {
     Arrival::Head(head)
 }
 
-/// The next part that has bytes, or the end.
+/// Returns the next non-empty chunk, or the end of the body.
 fn body(mut timeline: Timeline, left: Option<u64>) -> Option<(u64, Stage, Arrival)> {
-    let over = |delay, end| Some((delay, Stage::Over, Arrival::End(end)));
+    let finish = |delay, end| Some((delay, Stage::Finished, Arrival::End(end)));
     if left == Some(0) {
-        return over(0, End::Closed);
+        return finish(0, End::Closed);
     }
     let mut delay = 0;
-    // Ends with the script's parts. An empty one is a delay and nothing that a client could see.
+    // An empty chunk only adds its delay.
     while let Some((after, bytes)) = timeline.next_part() {
         delay += after;
-        let promised = left.map_or(usize::MAX, |left| usize::try_from(left).unwrap_or(usize::MAX));
-        let bytes = bytes[..bytes.len().min(promised)].to_vec();
+        let limit = left.map_or(usize::MAX, |left| usize::try_from(left).unwrap_or(usize::MAX));
+        let bytes = bytes[..bytes.len().min(limit)].to_vec();
         if !bytes.is_empty() {
             let left = left.map(|left| left - bytes.len() as u64);
             return Some((delay, Stage::Body { timeline, left }, Arrival::Body(bytes)));
@@ -115,10 +114,10 @@ fn body(mut timeline: Timeline, left: Option<u64>) -> Option<(u64, Stage, Arriva
     }
     match timeline.end() {
         EndKind::Close if left.is_some() => {
-            over(delay, End::Broken("the connection ended before its Content-Length".into()))
+            finish(delay, End::Broken("the connection ended before its Content-Length".into()))
         }
-        EndKind::Close => over(delay, End::Closed),
-        EndKind::Reset => over(delay, End::Broken("connection reset".into())),
+        EndKind::Close => finish(delay, End::Closed),
+        EndKind::Reset => finish(delay, End::Broken("connection reset".into())),
         EndKind::Hang => None,
     }
 }
@@ -130,16 +129,16 @@ mod tests {
     use crate::scenario::Verb;
     use crate::script::Script;
 
-    fn answer(reply: &str) -> Answer {
+    fn response(reply: &str) -> Response {
         let scenario = served(&format!(r#"[{{"when": {{"verb": "list"}}, "reply": {reply}}}]"#));
-        Answer::new(Script::new(&scenario.server).request(0, Verb::List, &[], &[]))
+        Response::new(Script::new(&scenario.server).request(0, Verb::List, &[], &[]))
     }
 
-    /// Everything that arrives, each with its moment.
+    /// Returns every arrival with its time, and whether the connection can be reused.
     fn played(reply: &str) -> (Vec<(u64, String)>, bool) {
-        let mut answer = answer(reply);
+        let mut response = response(reply);
         let mut at = 0;
-        let all = std::iter::from_fn(|| answer.next()).map(|(delay, arrival)| {
+        let all = std::iter::from_fn(|| response.next()).map(|(delay, arrival)| {
             at += delay;
             let text = match arrival {
                 Arrival::Connected => "connected".to_owned(),
@@ -149,7 +148,7 @@ mod tests {
             };
             (at, text)
         });
-        (all.collect(), answer.is_reusable())
+        (all.collect(), response.is_reusable())
     }
 
     fn arrivals(all: &[(u64, &str)]) -> Vec<(u64, String)> {
@@ -157,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_arrive_after_their_delays_and_empty_ones_are_not_seen() {
+    fn chunks_arrive_after_their_delays_and_empty_ones_are_skipped() {
         let reply = r#"{"afterMs": 5, "status": 503, "headers": {"Retry-After": "7"},
             "body": [{"text": "a", "afterMs": 1, "repeat": 2}, {"text": "", "afterMs": 10}, {"text": "b", "afterMs": 2}]}"#;
         let want = [(0, "connected"), (5, "503 Some(\"7\")"), (6, "a"), (7, "a"), (19, "b"), (19, "Closed")];
@@ -165,32 +164,33 @@ mod tests {
     }
 
     #[test]
-    fn a_content_length_ends_the_body_or_finds_it_short() {
-        let of = |told: &str, end: &str| {
+    fn content_length_truncates_body_or_detects_short_one() {
+        let of = |declared: &str, end: &str| {
             played(&format!(
-                r#"{{"headers": {{"Content-Length": "{told}"}}, "body": [{{"text": "abc"}}], "end": "{end}"}}"#
+                r#"{{"headers": {{"Content-Length": "{declared}"}}, "body": [{{"text": "abc"}}], "end": "{end}"}}"#
             ))
         };
-        let (connected, head) = ((0, "connected"), (0, "200 None"));
+        let connected = (0, "connected");
+        let head = (0, "200 None");
         assert_eq!(of("3", "close"), (arrivals(&[connected, head, (0, "abc"), (0, "Closed")]), true));
         assert_eq!(of("2", "close"), (arrivals(&[connected, head, (0, "ab"), (0, "Closed")]), false));
         assert_eq!(of("0", "close"), (arrivals(&[connected, head, (0, "Closed")]), false));
         assert_eq!(of("3", "hang"), (arrivals(&[connected, head, (0, "abc"), (0, "Closed")]), false));
         let short = "Broken(\"the connection ended before its Content-Length\")";
         assert_eq!(of("4", "close"), (arrivals(&[connected, head, (0, "abc"), (0, short)]), false));
-        let unreadable = "Broken(\"its Content-Length is no number\")";
+        let unreadable = "Broken(\"Content-Length is not a number\")";
         assert_eq!(of("x", "close"), (arrivals(&[connected, (0, unreadable)]), false));
     }
 
     #[test]
-    fn what_is_refused_torn_or_hangs_leaves_no_connection_behind() {
+    fn refused_reset_and_hanging_connections_are_not_reusable() {
         let refused = arrivals(&[(0, "Refused(\"connection refused\")")]);
         assert_eq!(played(r#"{"refuse": true}"#), (refused, false));
         assert_eq!(played(r#"{"hang": true}"#), (arrivals(&[(0, "connected")]), false));
         let hangs = arrivals(&[(0, "connected"), (0, "200 None"), (0, "a")]);
         assert_eq!(played(r#"{"body": [{"text": "a"}], "end": "hang"}"#), (hangs, false));
-        let torn = arrivals(&[(0, "connected"), (0, "200 None"), (0, "Broken(\"connection reset\")")]);
-        assert_eq!(played(r#"{"end": "reset"}"#), (torn, false));
-        assert!(!answer(r#"{"headers": {"Connection": "close"}}"#).is_reusable());
+        let reset = arrivals(&[(0, "connected"), (0, "200 None"), (0, "Broken(\"connection reset\")")]);
+        assert_eq!(played(r#"{"end": "reset"}"#), (reset, false));
+        assert!(!response(r#"{"headers": {"Connection": "close"}}"#).is_reusable());
     }
 }

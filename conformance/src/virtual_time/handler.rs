@@ -1,4 +1,4 @@
-//! [`Handler`]: one event handler as a thread whose calls take virtual time.
+//! Simulates an event handler's thread, whose calls take virtual time.
 //!
 //! ```text
 //! added ──attach──► [ pop a notification ─► call runs for `stallMs` ─► pop … ] ──leave──► the running call ends: removed
@@ -23,7 +23,7 @@ pub(super) struct Handler<'a> {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// Gets nothing: not attached yet, or stopped.
+    /// Not attached yet, or stopped. Receives no events.
     Idle,
     Attached,
     /// Its removal waits for the running call.
@@ -62,12 +62,12 @@ impl<'a> Handler<'a> {
         }
     }
 
-    /// True if it fell behind under a policy that does not forgive this, and has not left yet.
+    /// Returns true if the handler overflowed under the `disconnect` policy and its removal has not begun.
     pub(super) fn overflowed(&self) -> bool {
         self.stage == Stage::Attached && self.ring.is_disconnected()
     }
 
-    /// Drops what is buffered and lets the removal complete as soon as no call runs.
+    /// Discards buffered notifications. The removal completes when no call is running.
     pub(super) fn leave(&mut self) {
         if self.stage != Stage::Removed {
             self.drop_buffer();
@@ -75,7 +75,7 @@ impl<'a> Handler<'a> {
         }
     }
 
-    /// The informer has stopped: what is buffered is dropped, a running call ends.
+    /// Discards buffered notifications because the informer has stopped. A running call still finishes.
     pub(super) fn stop(&mut self) {
         if self.stage == Stage::Attached {
             self.drop_buffer();
@@ -87,12 +87,12 @@ impl<'a> Handler<'a> {
         self.ring = Ring::new(translate::overflow(self.spec.overflow));
     }
 
-    /// When it must be looked at again.
+    /// Returns when `run` must be called again.
     pub(super) fn wakes_at(&self) -> Option<Time> {
         self.busy_until
     }
 
-    /// Runs calls until one takes longer than this instant or nothing is buffered.
+    /// Runs calls until one stalls or the buffer is empty.
     pub(super) fn run(&mut self, now: Time) {
         if self.busy_until.is_some_and(|until| until > now) {
             return;
@@ -103,7 +103,6 @@ impl<'a> Handler<'a> {
             self.stage = Stage::Removed;
             self.events.push(Event { at_ms, what: What::Removed });
         }
-        // Ends: nothing is pushed meanwhile, so the ring runs empty.
         while let Some(delivery) = self.ring.pop() {
             match delivery {
                 Delivery::Notification(notification) => {
@@ -114,7 +113,7 @@ impl<'a> Handler<'a> {
                     }
                 }
                 Delivery::Synced => self.events.push(Event { at_ms, what: What::Synced }),
-                other => panic!("outcomes have no word for the delivery {other:?}: give it one in outcome::What"),
+                other => panic!("unsupported delivery {other:?}: add it to outcome::What"),
             }
         }
     }
@@ -141,7 +140,7 @@ mod tests {
         store
     }
 
-    fn told(handler: Handler<'_>) -> Vec<String> {
+    fn describe(handler: Handler<'_>) -> Vec<String> {
         handler.into_events().iter().map(ToString::to_string).collect()
     }
 
@@ -157,7 +156,7 @@ mod tests {
         for ms in [0, 5, 10, 15, 20] {
             handler.run(at(ms));
         }
-        assert_eq!(told(handler), ["add ns/a 1@0ms", "add ns/b 1@10ms", "synced@20ms"]);
+        assert_eq!(describe(handler), ["add ns/a 1@0ms", "add ns/b 1@10ms", "synced@20ms"]);
     }
 
     #[test]
@@ -173,17 +172,17 @@ mod tests {
         handler.resync(store(&["a"]).snapshot());
         handler.leave();
         handler.run(at(11));
-        assert_eq!(told(handler), ["add ns/a 1@0ms", "removed@10ms"]);
+        assert_eq!(describe(handler), ["add ns/a 1@0ms", "removed@10ms"]);
     }
 
     #[test]
-    fn a_stop_drops_what_is_buffered() {
+    fn stop_discards_buffered_notifications() {
         let spec = spec(r#"{"name": "h", "stallMs": 10}"#);
         let mut handler = Handler::new(&spec);
         handler.attach(store(&["a", "b"]).snapshot());
         handler.run(at(0));
         handler.stop();
         handler.run(at(10));
-        assert_eq!(told(handler), ["add ns/a 1@0ms"]);
+        assert_eq!(describe(handler), ["add ns/a 1@0ms"]);
     }
 }

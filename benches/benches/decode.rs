@@ -1,8 +1,7 @@
-//! From bytes to objects, without machine and store: what of a sync is scanning, what is serde, and what serde alone
-//! would take for the same bytes.
+//! Decoding without the informer and store: the cost of scanning, the cost of serde, and serde alone for comparison.
 //!
-//! One page of 500 Pods (3.4 MB), and 500 watch frames of the same Pods. `bare` is serde_json without us: the whole
-//! body at once, as a client without a streaming decoder would read it.
+//! The inputs are one page of 500 Pods (3.4 MB) and 500 watch frames of the same Pods. The `bare` cases use only
+//! serde_json, on the whole body at once, as a client without a streaming decoder would.
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, Throughput};
@@ -41,7 +40,7 @@ fn scan_frames(body: &[u8]) -> RawBatch {
     let mut reader = FrameDecoder::new(Limits::default());
     let mut batch = RawBatch::new();
     for chunk in body.chunks(CHUNK) {
-        let _ = reader.feed(chunk, &mut batch).expect("the body is made of frames");
+        let _ = reader.feed(chunk, &mut batch).expect("the body contains valid frames");
     }
     batch
 }
@@ -50,28 +49,28 @@ fn build<T>(batch: &RawBatch, codec: &Codec<T>) -> Vec<T> {
     batch.iter().map(|item| codec.build(item.json).expect("the item fits the type")).collect()
 }
 
-/// Measures `work`, which must answer with as many objects as there are.
-fn items(group: &mut BenchmarkGroup<'_, WallTime>, name: &str, work: impl Fn() -> usize) {
+/// Benchmarks `work`, which must return the number of objects that it decoded.
+fn bench_items(group: &mut BenchmarkGroup<'_, WallTime>, name: &str, work: impl Fn() -> usize) {
     assert_eq!(work(), ITEMS as usize, "{name} reads everything");
     group.bench_function(name, |b| b.iter(&work));
 }
 
 fn lists(c: &mut Criterion) {
     let body = list_body::<Pod>(0..ITEMS, |_| 1);
-    let small = gzip(&body);
+    let compressed = gzip(&body);
     let typed = Codec::<Pod>::new(Pod::resource());
     let dynamic = Codec::<DynamicObject>::new(Pod::resource());
     let mut group = c.benchmark_group("decode/list");
     group.throughput(Throughput::Bytes(body.len() as u64));
-    items(&mut group, "scan", || scan_list(&body, None).len());
-    items(&mut group, "scan, gzip", || scan_list(&small, Some("gzip")).len());
-    items(&mut group, "to DynamicObject", || build(&scan_list(&body, None), &dynamic).len());
-    items(&mut group, "to Pod", || build(&scan_list(&body, None), &typed).len());
-    items(&mut group, "to Pod, gzip", || build(&scan_list(&small, Some("gzip")), &typed).len());
-    items(&mut group, "bare, to nothing", || bare::<IgnoredAny>(&body));
-    items(&mut group, "bare, to Pod", || bare::<Pod>(&body));
+    bench_items(&mut group, "scan", || scan_list(&body, None).len());
+    bench_items(&mut group, "scan, gzip", || scan_list(&compressed, Some("gzip")).len());
+    bench_items(&mut group, "to DynamicObject", || build(&scan_list(&body, None), &dynamic).len());
+    bench_items(&mut group, "to Pod", || build(&scan_list(&body, None), &typed).len());
+    bench_items(&mut group, "to Pod, gzip", || build(&scan_list(&compressed, Some("gzip")), &typed).len());
+    bench_items(&mut group, "bare, to nothing", || bare::<IgnoredAny>(&body));
+    bench_items(&mut group, "bare, to Pod", || bare::<Pod>(&body));
     let batch = scan_list(&body, None);
-    items(&mut group, "bare, to Pod item by item", || build(&batch, &typed).len());
+    bench_items(&mut group, "bare, to Pod item by item", || build(&batch, &typed).len());
     group.finish();
 }
 
@@ -84,9 +83,9 @@ fn watches(c: &mut Criterion) {
     let typed = Codec::<Pod>::new(Pod::resource());
     let mut group = c.benchmark_group("decode/watch");
     group.throughput(Throughput::Bytes(body.len() as u64));
-    items(&mut group, "scan", || scan_frames(&body).len());
-    items(&mut group, "to Pod", || build(&scan_frames(&body), &typed).len());
-    items(&mut group, "bare, to Pod", || {
+    bench_items(&mut group, "scan", || scan_frames(&body).len());
+    bench_items(&mut group, "to Pod", || build(&scan_frames(&body), &typed).len());
+    bench_items(&mut group, "bare, to Pod", || {
         let frames = serde_json::Deserializer::from_slice(&body).into_iter::<BareFrame<Pod>>();
         black_box(frames.map(|frame| frame.expect("a frame").object).collect::<Vec<_>>()).len()
     });

@@ -1,5 +1,4 @@
-//! A batch to many rings, walked by the handler of each: the price per delivery, and what a handler costs that sleeps
-//! while its ring merges.
+//! Fan-out of a batch to many handlers' rings: the cost per delivery, and the cost of coalescing for a stalled handler.
 
 use criterion::{BatchSize, Throughput};
 use informer_benches::{Widget, walk};
@@ -8,7 +7,7 @@ use informer_core::listener::{Batches, Cause, DEFAULT_LIMIT, Notification, Overf
 
 const KEYS: u64 = 10_000;
 
-/// An update of each key.
+/// Returns one update for each key.
 fn updates(before: &[Obj<Widget>], after: &[Obj<Widget>]) -> Vec<Notification<Widget>> {
     let update = |(old, new): (&Obj<Widget>, &Obj<Widget>)| Notification::Updated {
         old: old.clone(),
@@ -24,25 +23,31 @@ fn objects(version: u64) -> Vec<Obj<Widget>> {
 
 fn main() {
     let mut c = informer_benches::criterion();
-    let (first, second) = (objects(1), objects(2));
-    let (up, down) = (updates(&first, &second), updates(&second, &first));
+    let first = objects(1);
+    let second = objects(2);
+    let up = updates(&first, &second);
+    let down = updates(&second, &first);
 
-    // As a driver does it: published once, pushed to each ring, walked by each handler, and taken back.
+    // As in the driver: publish once, push to each ring, drain each ring, and reclaim the batch.
     let mut group = c.benchmark_group("fanout/a batch walked");
-    for (count, many) in [1, 10, 100].into_iter().flat_map(|count| [(count, 1), (count, 64)]) {
-        let mut rings: Vec<Ring<Widget>> = (0..count).map(|_| Ring::new(Overflow::default())).collect();
-        let (mut batches, mut memory) = (Batches::new(), Vec::new());
+    for (ring_count, batch_size) in [1, 10, 100].into_iter().flat_map(|ring_count| [(ring_count, 1), (ring_count, 64)])
+    {
+        let mut rings: Vec<Ring<Widget>> = (0..ring_count).map(|_| Ring::new(Overflow::default())).collect();
+        let mut batches = Batches::new();
+        let mut buffer = Vec::new();
         let mut next = up.iter().chain(&down).cycle();
-        group.throughput(Throughput::Elements(count * many));
-        group.bench_function(format!("{many} to {count} rings"), |b| {
+        group.throughput(Throughput::Elements(ring_count * batch_size));
+        group.bench_function(format!("{batch_size} to {ring_count} rings"), |b| {
             b.iter(|| {
-                memory.extend(next.by_ref().take(many as usize).cloned());
-                let batch = batches.publish(&mut memory).expect("there is something to tell");
-                rings.iter_mut().for_each(|ring| ring.push_batch(&batch));
+                buffer.extend(next.by_ref().take(batch_size as usize).cloned());
+                let batch = batches.publish(&mut buffer).expect("the batch is not empty");
+                for ring in &mut rings {
+                    ring.push_batch(&batch);
+                }
                 drop(batch);
-                let told: usize = rings.iter_mut().map(walk).sum();
-                assert_eq!(told as u64, count * many);
-                batches.reclaim(many as usize, |told| told.for_each(drop));
+                let delivered: usize = rings.iter_mut().map(walk).sum();
+                assert_eq!(delivered as u64, ring_count * batch_size);
+                batches.reclaim(batch_size as usize, |notifications| notifications.for_each(drop));
             });
         });
     }
@@ -54,23 +59,23 @@ fn main() {
     up.iter().for_each(|update| ring.push(update.clone()));
     let mut next = down.iter().chain(&up).cycle();
     group.bench_function("push, merged into one of 10,000 keys", |b| {
-        b.iter(|| ring.push(next.next().expect("it goes round").clone()));
+        b.iter(|| ring.push(next.next().expect("cycle never ends").clone()));
     });
-    // The first one is as good as running, and nothing is merged into it.
+    // The first update counts as in flight, so nothing is coalesced into it.
     assert!(ring.stats().merged > 0 && ring.len() as u64 == KEYS + 1, "every key has one entry: {}", ring.len());
 
     group.throughput(Throughput::Elements(KEYS));
-    let asleep = || {
+    let stalled_ring = || {
         let mut ring = Ring::new(Overflow::default());
         up.iter().for_each(|update| ring.push(update.clone()));
         ring
     };
     group.bench_function("10,000 keys pushed beyond the limit", |b| {
-        b.iter_batched(|| (), |()| asleep(), BatchSize::PerIteration);
+        b.iter_batched(|| (), |()| stalled_ring(), BatchSize::PerIteration);
     });
     group.bench_function("10,000 merged keys popped", |b| {
         b.iter_batched(
-            asleep,
+            stalled_ring,
             |mut ring| {
                 let popped = std::iter::from_fn(|| ring.pop()).count();
                 assert_eq!(popped as u64, KEYS);

@@ -1,6 +1,6 @@
-//! Reading a store of tiny objects: one key, a key that is not there, an index bucket, a namespace and a label selector
-//! as a runtime answers them (handles cloned under a lock), a scan of everything, pages. Keys go round in an order that no
-//! cache foresees.
+//! Reads from a store of tiny objects: a present key, a missing key, an index bucket, a full scan and pagination. Lists
+//! by namespace and by label selector clone handles under a lock, as a runtime does. Keys are visited in a scattered
+//! order, to defeat CPU caches.
 
 use criterion::{Criterion, Throughput};
 use informer_benches::{Sample, Widget};
@@ -12,24 +12,24 @@ use std::hint::black_box;
 use std::sync::RwLock;
 
 const OBJECTS: u64 = 100_000;
-/// Shares no factor with the number of objects: multiples of it visit every object in a scattered order.
+/// Coprime with the number of objects, so its multiples visit every object in a scattered order.
 const STRIDE: u64 = 54_321;
 
-/// Objects of one namespace, at every size of the store.
+/// Objects per namespace, for every store size.
 const IN_NAMESPACE: u64 = 500;
 
 fn main() {
     let mut c = informer_benches::criterion();
-    of_100_000(&mut c);
+    store_reads(&mut c);
     for size in [1_000, 100_000, 1_000_000] {
-        of_any_size(&mut c, size);
+        lister_reads(&mut c, size);
     }
     c.final_summary();
 }
 
-fn of_100_000(c: &mut Criterion) {
+fn store_reads(c: &mut Criterion) {
     let mut store = Store::<Widget>::new(7);
-    store.add_index(IndexDef::namespace()).expect("the name is free");
+    store.add_index(IndexDef::namespace()).expect("the index name is unused");
     for n in 0..OBJECTS {
         store.upsert(Widget::object(n, 1));
     }
@@ -39,11 +39,11 @@ fn of_100_000(c: &mut Criterion) {
     let mut group = c.benchmark_group("lookup/100,000 widgets");
     let mut next = keys.iter().cycle();
     group.bench_function("get", |b| {
-        b.iter(|| store.get(next.next().expect("it goes round").as_str()).expect("every key is there").size());
+        b.iter(|| store.get(next.next().expect("cycle never ends").as_str()).expect("every key is there").size());
     });
     let mut next = missing.iter().cycle();
     group.bench_function("get a missing key", |b| {
-        b.iter(|| assert!(store.get(next.next().expect("it goes round").as_str()).is_none()));
+        b.iter(|| assert!(store.get(next.next().expect("cycle never ends").as_str()).is_none()));
     });
 
     group.throughput(Throughput::Elements(OBJECTS / Widget::NAMESPACES));
@@ -51,14 +51,16 @@ fn of_100_000(c: &mut Criterion) {
     let mut next = namespaces.iter().cycle();
     group.bench_function("by_index, 500 objects counted", |b| {
         b.iter(|| {
-            let found = store.by_index("namespace", next.next().expect("it goes round")).expect("the index is there");
+            let found =
+                store.by_index("namespace", next.next().expect("cycle never ends")).expect("the index is there");
             assert_eq!(black_box(found).count() as u64, OBJECTS / Widget::NAMESPACES);
         });
     });
     let mut next = namespaces.iter().cycle();
     group.bench_function("by_index, 500 objects read", |b| {
         b.iter(|| {
-            let found = store.by_index("namespace", next.next().expect("it goes round")).expect("the index is there");
+            let found =
+                store.by_index("namespace", next.next().expect("cycle never ends")).expect("the index is there");
             found.map(|widget| widget.size()).sum::<u64>()
         });
     });
@@ -83,30 +85,31 @@ fn of_100_000(c: &mut Criterion) {
     group.finish();
 }
 
-/// Widget `n`, in namespaces of 500 that follow each other, as a list gives them, and with a label that every
-/// `parts`-th one has.
+/// Returns widget `n`. Each namespace has 500 consecutive widgets, as in a list, and the `part` label is `n % parts`.
 fn object(n: u64, parts: u64) -> Obj<Widget> {
-    let (object, namespace) = (Widget::object(n, 1), format!("team-{:04}", n / IN_NAMESPACE));
+    let object = Widget::object(n, 1);
+    let namespace = format!("team-{:04}", n / IN_NAMESPACE);
     let widget = Widget::sample(n, 1).with_label("part", &(n % parts).to_string());
     Obj::new(Key::new(&namespace, object.key().name()), object.uid(), object.version(), widget)
 }
 
-fn of_any_size(c: &mut Criterion, size: u64) {
+fn lister_reads(c: &mut Criterion, size: u64) {
     let namespaces = size / IN_NAMESPACE;
-    // One in twelve of 100,000, as the figures of others have it; as many of a million.
+    // A selector matches one in twelve of 100,000 objects, as in other libraries' benchmarks, and the same number of
+    // objects in larger stores.
     let parts = if size > OBJECTS { 12 * size / OBJECTS } else { 12 };
     let mut store = Store::<Widget>::new(7);
     for n in 0..size {
         store.upsert(object(n, parts));
     }
-    let bare = RwLock::new(store.clone());
+    let unindexed = RwLock::new(store.clone());
     for def in [IndexDef::namespace(), IndexDef::label("part")] {
         store.add_index(def).expect("the names differ");
     }
     let store = RwLock::new(store);
     let read = |store: &RwLock<Store<Widget>>, namespace: &str, selector: &LabelSelector| {
         let found = {
-            let store = store.read().expect("nobody panicked");
+            let store = store.read().expect("the lock is not poisoned");
             Lister::new(&store).select(namespace, selector).detach()
         };
         found.into_objects().len() as u64
@@ -114,27 +117,30 @@ fn of_any_size(c: &mut Criterion, size: u64) {
 
     let mut group = c.benchmark_group(format!("lookup/{size} objects"));
     let names: Vec<String> = (0..namespaces).map(|n| format!("team-{:04}", n * 7 % namespaces)).collect();
-    let (mut next, everything) = (names.iter().cycle(), LabelSelector::everything());
+    let mut next = names.iter().cycle();
+    let everything = LabelSelector::everything();
     group.bench_function("list of a namespace of 500", |b| {
-        b.iter(|| assert_eq!(read(&store, next.next().expect("it goes round"), &everything), IN_NAMESPACE));
+        b.iter(|| assert_eq!(read(&store, next.next().expect("cycle never ends"), &everything), IN_NAMESPACE));
     });
     let selectors: Vec<LabelSelector> =
         (0..parts).map(|n| format!("part={n}").parse().expect("it is well-formed")).collect();
     let hits = size / parts;
     let mut next = selectors.iter().cycle();
     group.bench_function(format!("label selector, {hits} hits, indexed"), |b| {
-        b.iter(|| assert!(read(&store, "", next.next().expect("it goes round")).abs_diff(hits) <= 1));
+        b.iter(|| assert!(read(&store, "", next.next().expect("cycle never ends")).abs_diff(hits) <= 1));
     });
-    let (mut next, mut name) = (selectors.iter().cycle(), names.iter().cycle());
+    let mut next = selectors.iter().cycle();
+    let mut name = names.iter().cycle();
     group.bench_function("label selector in a namespace, both indexed", |b| {
         b.iter(|| {
-            let (selector, name) = (next.next().expect("it goes round"), name.next().expect("it goes round"));
+            let selector = next.next().expect("cycle never ends");
+            let name = name.next().expect("cycle never ends");
             assert!(read(&store, name, selector) <= IN_NAMESPACE);
         });
     });
     let mut next = selectors.iter().cycle();
     group.bench_function(format!("label selector, {hits} hits, no index"), |b| {
-        b.iter(|| assert!(read(&bare, "", next.next().expect("it goes round")).abs_diff(hits) <= 1));
+        b.iter(|| assert!(read(&unindexed, "", next.next().expect("cycle never ends")).abs_diff(hits) <= 1));
     });
     group.finish();
 }

@@ -1,5 +1,5 @@
-//! The work queue: `add`, `get` and `done` of one key, alone and with 100,000 others waiting; delays among 100,000
-//! others; a failure with backoff. Keys are those of objects, `namespace/name`.
+//! The work queue: `add`, `get` and `done` of one key, alone and with 100,000 others queued; delays among 100,000
+//! others; and a failure with backoff. Keys have the form `namespace/name`.
 
 use criterion::{BatchSize, Criterion, Throughput};
 use informer_core::Key;
@@ -14,7 +14,7 @@ fn keys(from: usize, count: usize) -> Vec<Key> {
     (from..from + count).map(|n| Key::new(&format!("team-{:03}", n % 200), &format!("widget-{n:06}"))).collect()
 }
 
-/// A queue in which each of `keys` waits for some time of up to an hour.
+/// Returns a queue in which each of `keys` has a random delay of up to an hour.
 fn delayed(keys: &[Key], rng: &mut Rng) -> WorkQueue<Key> {
     let mut queue = WorkQueue::new(QueueConfig::new(7));
     for key in keys {
@@ -37,33 +37,34 @@ fn ready(c: &mut Criterion) {
         for key in &others[..waiting] {
             queue.add(Time::ZERO, key.clone());
         }
-        // The key that is done is the next one to be added: the number of keys that wait stays the same.
+        // Each finished key is added again, so the queue's length stays constant.
         let mut next = few.iter().cloned().cycle();
-        let mut key = next.next().expect("it goes round");
+        let mut key = next.next().expect("cycle never ends");
         group.bench_function(name, |b| {
             b.iter(|| {
                 queue.add(Time::ZERO, key.clone());
                 let (got, ticket) = queue.get(Time::ZERO).expect("one was just added");
                 queue.done(Time::ZERO, ticket);
-                key = if waiting == 0 { next.next().expect("it goes round") } else { got };
+                key = if waiting == 0 { next.next().expect("cycle never ends") } else { got };
             });
         });
         assert_eq!(queue.len(), waiting);
     }
     let mut queue = WorkQueue::new(QueueConfig::new(7));
-    others.iter().for_each(|key| {
+    for key in &others {
         queue.add(Time::ZERO, key.clone());
-    });
+    }
     let mut next = others.iter().rev().cycle();
     group.bench_function("add of a key that waits already", |b| {
-        b.iter(|| queue.add(Time::ZERO, next.next().expect("it goes round").clone()));
+        b.iter(|| queue.add(Time::ZERO, next.next().expect("cycle never ends").clone()));
     });
     assert_eq!(queue.len(), WAITING);
     group.finish();
 }
 
 fn delays(c: &mut Criterion) {
-    let (others, more) = (keys(0, WAITING), keys(WAITING, MORE));
+    let others = keys(0, WAITING);
+    let more = keys(WAITING, MORE);
     let mut rng = Rng::new(7);
     let mut group = c.benchmark_group("queue/100,000 delayed");
     group.throughput(Throughput::Elements(MORE as u64));
@@ -109,7 +110,7 @@ fn failures(c: &mut Criterion) {
         let mut next = few.iter().cycle();
         group.bench_function(format!("add_rate_limited, fires, get, forget, done; {name}"), |b| {
             b.iter(|| {
-                queue.add_rate_limited(now, next.next().expect("it goes round").clone());
+                queue.add_rate_limited(now, next.next().expect("cycle never ends").clone());
                 now = queue.next_deadline().expect("a key is delayed").at;
                 let (key, ticket) = queue.get(now).expect("it is due");
                 queue.forget(&key);

@@ -1,7 +1,7 @@
-//! A list of 10,000 objects that a store has already: nothing changed, or one object in a hundred. Unchanged objects
-//! are recognised by uid and version and not built, so this is the cost of finding that out. Throughput is in objects.
+//! A relist of 10,000 cached objects, of which none or one in a hundred has changed. Unchanged objects are recognised
+//! by uid and version and are not decoded, so this measures the cost of that check. Throughput is in objects.
 //!
-//! `scan` beside it reads the same body into raw items and does nothing with them: the floor.
+//! `scan` is the baseline: it only splits the same body into raw items.
 
 use criterion::{Criterion, Throughput};
 use informer_benches::{Bench, CHUNK, Pod, Sample, Widget, list_body, slow};
@@ -45,10 +45,10 @@ fn relists<T: Sample>(c: &mut Criterion, name: &str, is_slow: bool) {
     let mut next = bodies.iter().cycle().skip(1);
     group.bench_function("1 in 100 changed", |b| {
         b.iter(|| {
-            bench.relist(next.next().expect("it goes round"));
+            bench.relist(next.next().expect("cycle never ends"));
             assert_eq!(bench.drain() as u64, OBJECTS / 100);
         });
-        // The next call of this closure begins where the first one did.
+        // Restore the initial state, because criterion calls this closure again.
         bench.relist(&bodies[0]);
         bench.drain();
         next = bodies.iter().cycle().skip(1);

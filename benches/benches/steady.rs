@@ -1,8 +1,7 @@
-//! One MODIFIED event, from the bytes of its frame to the hands of 0, 1, 10 or 100 handlers: the cost of the steady
-//! state. The store holds 10,000 objects, and the events go round among 1,000 of them.
+//! The steady-state cost of one MODIFIED event, from the bytes of its frame to its delivery to 0, 1, 10 or 100
+//! handlers. The store holds 10,000 objects, and the events cycle through 1,000 of them.
 //!
-//! `burst of 64` is the same with 64 frames in one piece, per event: what a busy watch costs, where a driver reads more
-//! than one frame at a time.
+//! `burst of 64` is the cost per event with 64 frames in one chunk, as on a busy watch.
 
 use criterion::{Criterion, Throughput};
 use informer_benches::{AFTER_LIST, Bench, Sample, frames, list_body};
@@ -35,7 +34,7 @@ fn events<T: Sample>(c: &mut Criterion, name: &str) {
         let mut next = one_by_one.iter().cycle();
         group.bench_function(format!("{handlers} handlers"), |b| {
             b.iter(|| {
-                bench.event(next.next().expect("it goes round"));
+                bench.event(next.next().expect("cycle never ends"));
                 assert_eq!(bench.drain() as u64, handlers);
             });
         });
@@ -45,7 +44,7 @@ fn events<T: Sample>(c: &mut Criterion, name: &str) {
     let mut next = bursts.iter().cycle();
     group.bench_function("1 handler, burst of 64", |b| {
         b.iter(|| {
-            bench.event(next.next().expect("it goes round"));
+            bench.event(next.next().expect("cycle never ends"));
             assert_eq!(bench.drain() as u64, BURST);
         });
     });

@@ -1,8 +1,8 @@
-//! A first list of 10,000 Pods (69 MB), from its bytes to a populated store, through the whole machine.
+//! The initial list of 10,000 Pods (69 MB), through the whole informer from bytes to a populated store.
 //!
-//! The Pod type, a dynamic object, and a transform that keeps a few fields; in pages (one, as a watch cache answers) and
-//! as a streaming list. `bare` is the yardstick: serde_json reads the body at once, and a `HashMap` takes the objects.
-//! Throughput is in objects.
+//! The cases are the Pod type, a dynamic object, and a transform that keeps two fields. They use a paged list with one
+//! page, as the watch cache sends; the Pod type also runs as a streaming list. `bare` is the baseline: serde_json
+//! parses the whole body into a `HashMap`. Throughput is in objects.
 
 use criterion::{BatchSize, Criterion, Throughput};
 use informer_benches::{Bench, Pod, Widget, end_of_initial_events, frames, list_body, slow};
@@ -22,7 +22,7 @@ fn paged<T: 'static>(codec: &Codec<T>) -> Bench<T> {
     bench(codec, ListStrategy::Paged)
 }
 
-/// One handler, and the index of namespaces.
+/// Creates an informer with one handler and the namespace index.
 fn bench<T: 'static>(codec: &Codec<T>, strategy: ListStrategy) -> Bench<T> {
     let mut bench = Bench::with(codec.clone(), strategy, 1, Overflow::default());
     bench.index(IndexDef::namespace());

@@ -61,9 +61,12 @@ fn measure(side: Side, dependants: u64) -> Result<f64, Box<dyn std::error::Error
             builder.watches(&settings, mapped(move |setting: &Obj<Item>| index.keys(&setting.key().to_key())))
         }
     };
-    let ((controller, mut sources), lister) = (builder.build(&factory), settings.lister());
+    let (controller, mut sources) = builder.build(&factory);
+    let lister = settings.lister();
     let mut drain = || {
-        sources.iter_mut().for_each(|source| while source.step() == Step::Delivered {});
+        for source in &mut sources {
+            while source.step() == Step::Delivered {}
+        }
         while let Work::Run(run) = controller.next() {
             controller.reconcile(&parents, run, |key, cx| {
                 let key = setting_of(&cx.get(&key).ok_or("no parent")?);

@@ -1,9 +1,8 @@
-//! [`Bench`]: an informer, its store and its rings, driven by hand with scripted answers.
+//! [`Bench`]: an informer with its store and rings, driven by scripted responses.
 //!
-//! It is the shortest driver there is: it decodes inline, keeps everything in plain fields and lets time stand still
-//! but for a wait. What it costs is what the core costs. Anything that a run of the script does not foresee (a failure,
-//! a request that the script has no answer for) panics: a benchmark that measures an error path by mistake is worse
-//! than none.
+//! This is a minimal driver, so it measures only the core: it decodes inline, takes no locks, and advances time only to
+//! skip a backoff. Anything outside the script, such as an unexpected failure, panics, so that a benchmark cannot
+//! measure an error path by mistake.
 
 use informer_core::decode::{Codec, NoGuard};
 use informer_core::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output};
@@ -14,7 +13,7 @@ use informer_core::time::Time;
 use informer_core::wire::{Head, RequestId};
 use informer_core::{Object, Resource};
 
-/// Bytes of a body that go in at once: what a TLS connection gives when the server is fast.
+/// Size of the body chunks passed to the informer, typical of a TLS connection to a fast server.
 pub const CHUNK: usize = 64 << 10;
 
 /// An informer with its store and rings.
@@ -24,25 +23,25 @@ pub struct Bench<T> {
     store: Store<T>,
     rings: Vec<Ring<T>>,
     batches: Batches<T>,
-    /// The request that was sent last, and so the one that the script answers.
+    /// The most recent request, which the next scripted response belongs to.
     request: Option<RequestId>,
-    /// Deliveries of commits, over all rings.
+    /// Notifications pushed by commits, summed over all rings.
     delivered: u64,
     is_attached: bool,
     now: Time,
-    /// The script has a watch expire at the moment: the one failure that it foresees.
-    expired: bool,
+    /// True while the script expires a watch, which is the only expected failure.
+    expects_expiry: bool,
 }
 
 impl<T: Object> Bench<T> {
-    /// An informer of the type's own resource that lists in pages, with so many handlers.
+    /// Creates an informer for `T`'s resource, with paged lists and `handlers` handlers.
     pub fn new(handlers: u64, overflow: Overflow) -> Self {
         Bench::with(Codec::new(T::resource()), ListStrategy::Paged, handlers, overflow)
     }
 }
 
 impl<T> Bench<T> {
-    /// The same with a codec and a strategy of the caller's choice.
+    /// Like [`new`](Self::new), with the given codec and list strategy.
     pub fn with(codec: Codec<T>, strategy: ListStrategy, handlers: u64, overflow: Overflow) -> Self {
         let resource: Resource = codec.resource().clone();
         let mut config = InformerConfig::new(resource);
@@ -57,7 +56,7 @@ impl<T> Bench<T> {
             delivered: 0,
             is_attached: false,
             now: Time::ZERO,
-            expired: false,
+            expects_expiry: false,
         };
         for id in 0..handlers {
             bench.input(Input::AddHandler { id: HandlerId(id), resync: None });
@@ -71,48 +70,48 @@ impl<T> Bench<T> {
     ///
     /// If the name is taken.
     pub fn index(&mut self, def: IndexDef<T>) {
-        self.store.add_index(def).expect("a script gives each index a name of its own");
+        self.store.add_index(def).expect("index names must be unique");
     }
 
-    /// Starts, and answers the first list with `body`, to the point where the store is populated.
+    /// Starts the informer and responds to its first list with `body`, which populates the store.
     pub fn sync(&mut self, body: &[u8]) {
         self.input(Input::Start);
-        self.answer(&Head::new(200), body, Some(&End::Closed));
+        self.respond(&Head::new(200), body, Some(&End::Closed));
         assert!(self.informer.has_synced(), "the script's list is complete: {:?}", self.informer);
     }
 
-    /// Starts, and answers the streaming list with `body`, which ends with the bookmark that ends it. The stream stays
-    /// open.
+    /// Starts the informer and responds to its streaming list with `body`, which must end with the initial-events-end
+    /// bookmark. The stream stays open.
     pub fn sync_streaming(&mut self, body: &[u8]) {
         self.input(Input::Start);
-        self.answer(&Head::new(200), body, None);
+        self.respond(&Head::new(200), body, None);
         assert!(self.informer.has_synced(), "the script's stream has its end marker: {:?}", self.informer);
     }
 
-    /// Refuses the watch as expired, lets the wait pass, and answers the list that follows with `body`.
+    /// Fails the watch with 410, skips the backoff, and responds to the next list with `body`.
     pub fn relist(&mut self, body: &[u8]) {
         let lists = self.informer.stats().lists;
-        self.expired = true;
+        self.expects_expiry = true;
         if self.informer.phase() == Phase::Watching {
             self.event(br#"{"type":"ERROR","object":{"kind":"Status","reason":"Expired","code":410}}"#);
         } else {
-            self.answer(&Head::new(410), b"", Some(&End::Closed));
+            self.respond(&Head::new(410), b"", Some(&End::Closed));
         }
-        self.expired = false;
+        self.expects_expiry = false;
         let deadline = self.informer.deadline().expect("an expired watch waits before it lists");
         self.now = deadline.at;
         self.input(Input::Tick);
-        self.answer(&Head::new(200), body, Some(&End::Closed));
+        self.respond(&Head::new(200), body, Some(&End::Closed));
         assert_eq!(self.informer.stats().lists, lists + 1, "the script's list is in the store");
     }
 
-    /// Answers the watch that follows a list with 200; its body is open from here on.
+    /// Responds with 200 to the watch that follows a list, and leaves its body open.
     pub fn open_watch(&mut self) {
-        self.answer(&Head::new(200), b"", None);
+        self.respond(&Head::new(200), b"", None);
         assert_eq!(self.informer.phase(), Phase::Watching);
     }
 
-    /// Feeds `frames` to the open watch, in one piece.
+    /// Feeds `frames` to the open watch as one chunk.
     pub fn event(&mut self, frames: &[u8]) {
         let id = self.open_request();
         self.input(Input::Body { id, bytes: frames });
@@ -123,21 +122,21 @@ impl<T> Bench<T> {
         &self.store
     }
 
-    /// How many notifications commits have pushed, over all rings.
+    /// Returns the number of notifications pushed by commits, summed over all rings.
     pub fn delivered(&self) -> u64 {
         self.delivered
     }
 
-    /// Has each handler walk all that waits for it, as a runtime does it, and says how much it was.
+    /// Drains every handler's ring as a runtime does, and returns the number of deliveries.
     pub fn drain(&mut self) -> usize {
         self.rings.iter_mut().map(walk).sum()
     }
 
     fn open_request(&self) -> RequestId {
-        self.request.expect("the script answers a request, and none was sent")
+        self.request.expect("no request is in flight")
     }
 
-    fn answer(&mut self, head: &Head, body: &[u8], end: Option<&End>) {
+    fn respond(&mut self, head: &Head, body: &[u8], end: Option<&End>) {
         let id = self.open_request();
         self.input(Input::Head { id, head });
         for bytes in body.chunks(CHUNK) {
@@ -148,7 +147,7 @@ impl<T> Bench<T> {
         }
     }
 
-    /// One input, and every output that follows from it.
+    /// Passes one input to the informer and performs all the resulting outputs.
     fn input(&mut self, input: Input<'_, T>) {
         self.informer.handle(self.now, input);
         loop {
@@ -156,8 +155,8 @@ impl<T> Bench<T> {
                 Output::Send(request) => self.request = Some(request.id),
                 Output::Decode(mut job) => {
                     job.probe(&self.store);
-                    // What all have passed goes back: its objects, and its memory to a later batch.
-                    self.batches.reclaim(2 * job.len(), |told| told.for_each(drop));
+                    // Reclaim the batches that every ring has consumed: drop their objects and reuse their buffers.
+                    self.batches.reclaim(2 * job.len(), |notifications| notifications.for_each(drop));
                     let decoded = job.decode(&self.codec, &self.store.indexers(), &NoGuard);
                     self.informer.handle(self.now, Input::Decoded(decoded));
                 }
@@ -170,9 +169,11 @@ impl<T> Bench<T> {
                     self.is_attached = true;
                     self.rings[id.0 as usize].replay(self.store.snapshot());
                 }
-                Output::Notice(Notice::Failure(failure)) if !self.expired => panic!("not in the script: {failure:?}"),
+                Output::Notice(Notice::Failure(failure)) if !self.expects_expiry => {
+                    panic!("unexpected failure: {failure:?}")
+                }
                 Output::Wait(_) => break,
-                // The watch that a relist ends, phases, and the like.
+                // For example, phase changes and the cancellation of a watch before a relist.
                 Output::Cancel(_) | Output::Notice(_) | Output::Unwanted(_) => {}
                 Output::Pause(_)
                 | Output::Resume(_)
@@ -180,7 +181,7 @@ impl<T> Bench<T> {
                 | Output::Complete(_)
                 | Output::Detach(_)
                 | Output::Resync(_) => {
-                    panic!("not in the script: a body that is decoded at once is never paused, and no handler leaves")
+                    panic!("unexpected output: this driver has no flow control, saved state, handler removal or resync")
                 }
             }
         }
@@ -192,24 +193,26 @@ impl<T> Bench<T> {
         }
         let Some(batch) = self.batches.publish(notifications) else { return };
         self.delivered += (self.rings.len() * batch.len()) as u64;
-        self.rings.iter_mut().for_each(|ring| ring.push_batch(&batch));
+        for ring in &mut self.rings {
+            ring.push_batch(&batch);
+        }
         while self.batches.surplus().is_some() {}
     }
 }
 
-/// Walks all that waits in a ring, and says how much it was.
+/// Drains a ring and returns the number of deliveries.
 pub fn walk<T>(ring: &mut Ring<T>) -> usize {
-    let mut told = 0;
+    let mut deliveries = 0;
     while let Some(turn) = ring.turn() {
-        told += 1;
+        deliveries += 1;
         if let Turn::Walk(mut walk) = turn {
             while walk.advance().is_some() {
-                told += 1;
+                deliveries += 1;
             }
             ring.recall(walk.place());
         }
     }
-    told
+    deliveries
 }
 
 #[cfg(test)]
@@ -219,7 +222,7 @@ mod tests {
     use informer_core::DynamicObject;
 
     #[test]
-    fn a_streaming_list_populates_the_store_and_the_stream_goes_on() {
+    fn streaming_list_populates_the_store_and_stays_open() {
         let codec = Codec::new(Widget::resource());
         let mut bench = Bench::<Widget>::with(codec, ListStrategy::Streaming, 2, Overflow::default());
         let mut body = frames::<Widget>("ADDED", 0..100, |_| 1);
@@ -231,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_relist_tells_what_changed_and_nothing_else() {
+    fn relist_delivers_only_changed_objects() {
         let mut bench = Bench::<Widget>::new(1, Overflow::default());
         bench.sync(&list_body::<Widget>(0..300, |_| 1));
         assert_eq!(bench.drain(), 301);
@@ -242,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transform_chooses_what_is_stored() {
+    fn transform_output_is_stored() {
         let codec = Codec::<DynamicObject>::new(Pod::resource()).map(|pod| Ok(pod.json().len()));
         let mut bench = Bench::with(codec, ListStrategy::Paged, 0, Overflow::default());
         bench.index(IndexDef::namespace());

@@ -1,25 +1,26 @@
-//! What a server would send: bodies of lists and watches, plain or with gzip.
+//! Generates list and watch response bodies, plain or with gzip.
 
 use crate::Sample;
 use informer_core::Object;
 use informer_core::wire::Crc32;
 use miniz_oxide::deflate::compress_to_vec;
 
-/// The version that every list and every end of initial events stands for: one that is later than any object's.
+/// The version of every list and initial-events-end bookmark. It is newer than any listed object's.
 const LIST_VERSION: u64 = 9_000_000;
 
 /// A sample version that is newer than every list. Watch events need it: an older version makes the informer relist.
 pub const AFTER_LIST: u64 = 8_000_001;
 
-/// The body of a complete list of the objects `numbers`, each at the version that `version` says. As in a real one,
-/// items do not repeat their kind.
+/// Returns a complete list body with the objects `numbers`, where object `n` has `version(n)`. As in a real list, the
+/// items omit their kind.
 ///
 /// # Panics
 ///
 /// If an object cannot be written as JSON.
 pub fn list_body<T: Sample>(numbers: impl IntoIterator<Item = u64>, version: impl Fn(u64) -> u64) -> Vec<u8> {
     let resource = T::resource();
-    let (kind, api) = (&resource.kind, resource.api_version());
+    let kind = &resource.kind;
+    let api = resource.api_version();
     let mut body = format!(
         r#"{{"kind":"{kind}List","apiVersion":"{api}","metadata":{{"resourceVersion":"{LIST_VERSION}"}},"items":["#
     )
@@ -34,15 +35,16 @@ pub fn list_body<T: Sample>(numbers: impl IntoIterator<Item = u64>, version: imp
     body
 }
 
-/// Watch frames of one type (`ADDED`, `MODIFIED`, `DELETED`), one for each of `numbers`, with kind and version in each
-/// object as the server writes them.
+/// Returns one watch frame of type `event` (`ADDED`, `MODIFIED` or `DELETED`) for each of `numbers`. As on a real
+/// server, each object has its `kind` and `apiVersion`.
 ///
 /// # Panics
 ///
 /// If an object cannot be written as JSON.
 pub fn frames<T: Sample>(event: &str, numbers: impl IntoIterator<Item = u64>, version: impl Fn(u64) -> u64) -> Vec<u8> {
     let resource = T::resource();
-    let (kind, api) = (&resource.kind, resource.api_version());
+    let kind = &resource.kind;
+    let api = resource.api_version();
     let mut body = Vec::new();
     for n in numbers {
         let object = serde_json::to_string(&T::sample(n, version(n))).expect("samples are plain data");
@@ -58,14 +60,15 @@ pub fn frames<T: Sample>(event: &str, numbers: impl IntoIterator<Item = u64>, ve
 /// The bookmark that ends the initial events of a streaming list.
 pub fn end_of_initial_events<T: Object>() -> Vec<u8> {
     let resource = T::resource();
-    let (kind, api) = (&resource.kind, resource.api_version());
+    let kind = &resource.kind;
+    let api = resource.api_version();
     let metadata =
         format!(r#"{{"resourceVersion":"{LIST_VERSION}","annotations":{{"k8s.io/initial-events-end":"true"}}}}"#);
     let object = format!(r#"{{"kind":"{kind}","apiVersion":"{api}","metadata":{metadata}}}"#);
     format!("{{\"type\":\"BOOKMARK\",\"object\":{object}}}\n").into_bytes()
 }
 
-/// The same bytes as one gzip member, at level 4: between the API server's level 4 and this encoder's lies little.
+/// Compresses `plain` as one gzip member at level 4, which gives about the same result as the API server's level 4.
 pub fn gzip(plain: &[u8]) -> Vec<u8> {
     let mut body = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
     body.extend_from_slice(&compress_to_vec(plain, 4));
@@ -81,7 +84,7 @@ mod tests {
     use informer_core::wire::{Body, FrameDecoder, ItemKind, Limits, ListDecoder, Progress, RawBatch};
 
     #[test]
-    fn a_list_reads_as_a_list() {
+    fn list_body_decodes() {
         let mut batch = RawBatch::new();
         let mut list = ListDecoder::new(Limits::default());
         list.feed(&list_body::<Pod>(3..6, |n| n), &mut batch).unwrap();
@@ -92,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_read_as_events() {
+    fn frames_decode_as_events() {
         let mut batch = RawBatch::new();
         let mut reader = FrameDecoder::new(Limits::default());
         let progress = reader.feed(&frames::<Widget>("MODIFIED", 1..3, |_| 5), &mut batch).unwrap();
@@ -104,13 +107,13 @@ mod tests {
     }
 
     #[test]
-    fn gzip_comes_back_as_it_went_in() {
+    fn gzip_round_trips() {
         let plain = list_body::<Widget>(0..50, |_| 1);
-        let small = gzip(&plain);
-        assert!(small.len() < plain.len() / 2);
+        let compressed = gzip(&plain);
+        assert!(compressed.len() < plain.len() / 2);
         let mut body = Body::new(Some("gzip")).unwrap();
         let mut read = Vec::new();
-        body.feed(&small, &mut |piece| {
+        body.feed(&compressed, &mut |piece| {
             read.extend_from_slice(piece);
             Ok(())
         })

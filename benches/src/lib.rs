@@ -1,9 +1,7 @@
-//! What the benchmarks share: objects made by a rule, the bodies that a server would send of them, and [`Bench`], an
-//! informer that is driven by hand.
+//! Shared benchmark code: generated objects, their response bodies, and [`Bench`], an informer driven by a script.
 //!
-//! Nothing here opens a socket or reads a clock: the answers are scripted, time stands still, and equal numbers make
-//! equal bytes, so two runs measure the same work. The groups themselves are in `benches/`, one file each; the README
-//! beside them says what each one measures.
+//! Responses are scripted, time is virtual and objects are deterministic, so two runs measure the same work. Each
+//! benchmark group has a file in `benches/`, and the README describes what it measures.
 //!
 //! ```
 //! use informer_benches::{AFTER_LIST, Bench, Pod, frames, list_body};
@@ -11,7 +9,7 @@
 //!
 //! let mut bench = Bench::<Pod>::new(1, Overflow::default());
 //! bench.sync(&list_body::<Pod>(0..20, |_| 1));
-//! assert_eq!((bench.store().len(), bench.drain()), (20, 21)); // an `Added` each, and the word that this is all
+//! assert_eq!((bench.store().len(), bench.drain()), (20, 21)); // 20 `Added` and one `Synced`
 //!
 //! bench.open_watch();
 //! bench.event(&frames::<Pod>("MODIFIED", 3..4, |_| AFTER_LIST));
@@ -33,16 +31,17 @@ pub use widget::Widget;
 
 use informer_core::Object;
 
-/// A type whose objects are made by a rule: the same number and version give the same object, byte for byte.
+/// A type with deterministic sample objects: the same number and version always give the same bytes.
 pub trait Sample: Object + serde::Serialize {
-    /// Object number `n` as it was at `version`. The identity depends on `n` alone.
+    /// Returns object `n` at `version`. Its key and uid depend only on `n`.
     fn sample(n: u64, version: u64) -> Self;
 }
 
-/// A uid in the form of a UUID that is the same for every version of object `n`.
+/// Returns the UUID-formatted uid of object `n`.
 pub(crate) fn uid(n: u64) -> String {
     let mut rng = informer_core::rng::Rng::new(n);
-    let (high, low) = (rng.next(), rng.next());
+    let high = rng.next();
+    let low = rng.next();
     let hex = format!("{high:016x}{low:016x}");
     format!("{}-{}-4{}-9{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
 }

@@ -1,7 +1,7 @@
-//! [`Pod`]: a Pod as a cluster has them, about 6.9 KB of JSON, `managedFields` included.
+//! [`Pod`]: a realistic Pod of about 6.9 KB of JSON, including `managedFields`.
 //!
-//! The struct holds every field that the samples have, so decoding it costs what a generated type would cost. Its
-//! fields stand in the order in which the API server writes them.
+//! The struct has every field of the samples, so it costs as much to decode as a generated type. The fields are in the
+//! order in which the API server writes them.
 
 use crate::{Sample, uid};
 use informer_core::Key;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-type Texts = BTreeMap<String, String>;
+type StringMap = BTreeMap<String, String>;
 
 /// A Pod of a Deployment: two containers, probes, a projected token, and the fields that two managers own.
 #[derive(Debug, Deserialize, Serialize)]
@@ -20,7 +20,7 @@ pub struct Pod {
     status: Status,
 }
 
-/// Metadata with `managedFields`, which the core's own type passes over.
+/// Metadata including `managedFields`, which the core's own type skips.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Metadata {
@@ -34,9 +34,9 @@ pub struct Metadata {
     #[serde(skip_serializing_if = "Option::is_none")]
     deletion_timestamp: Option<String>,
     #[serde(default)]
-    labels: Texts,
+    labels: StringMap,
     #[serde(default)]
-    annotations: Texts,
+    annotations: StringMap,
     #[serde(default)]
     owner_references: Vec<OwnerReference>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -181,8 +181,8 @@ struct FieldRef {
 
 #[derive(Debug, Deserialize, Serialize)]
 struct Resources {
-    limits: Texts,
-    requests: Texts,
+    limits: StringMap,
+    requests: StringMap,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -305,7 +305,7 @@ impl Pod {
         &self.spec.node_name
     }
 
-    /// The sum of its restarts; the version of the sample is in it.
+    /// The sum of the containers' restart counts, which depends on the sample's version.
     pub fn restarts(&self) -> u64 {
         self.status.container_statuses.iter().map(|container| container.restart_count).sum()
     }
@@ -394,7 +394,7 @@ impl Sample for Pod {
 const MADE: &str = "2025-11-03T09:12:44Z";
 const READY: &str = "2025-11-03T09:12:51Z";
 
-fn texts(pairs: &[(&str, &str)]) -> Texts {
+fn string_map(pairs: &[(&str, &str)]) -> StringMap {
     pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
 }
 
@@ -408,13 +408,13 @@ fn metadata(n: u64, version: u64, app: &str, set: &str) -> Metadata {
         generation: Some(1),
         creation_timestamp: MADE.into(),
         deletion_timestamp: None,
-        labels: texts(&[
+        labels: string_map(&[
             ("app.kubernetes.io/name", app),
             ("app.kubernetes.io/part-of", "shop"),
             ("pod-template-hash", &set[set.len() - 10..]),
             ("tier", if n % 4 == 0 { "front" } else { "back" }),
         ]),
-        annotations: texts(&[
+        annotations: string_map(&[
             ("checksum/config", "0f343b0931126a20f133d67c2b018a3b5c1e1a6d9f7c2e4b8a0d5f6c7b8a9e0d"),
             ("prometheus.io/port", "9090"),
             ("prometheus.io/scrape", "true"),
@@ -435,7 +435,7 @@ fn metadata(n: u64, version: u64, app: &str, set: &str) -> Metadata {
                 api_version: "v1".into(),
                 time: MADE.into(),
                 fields_type: "FieldsV1".into(),
-                fields_v1: fields_of_the_controller(n),
+                fields_v1: controller_fields(n),
                 subresource: None,
             },
             ManagedFields {
@@ -444,19 +444,19 @@ fn metadata(n: u64, version: u64, app: &str, set: &str) -> Metadata {
                 api_version: "v1".into(),
                 time: READY.into(),
                 fields_type: "FieldsV1".into(),
-                fields_v1: fields_of_the_kubelet(),
+                fields_v1: kubelet_fields(),
                 subresource: Some("status".into()),
             },
         ],
     }
 }
 
-/// A set of owned fields: each name with an empty set below it.
+/// Returns a `fieldsV1` set in which each name maps to an empty set.
 fn fields(names: &[&str]) -> Map<String, Value> {
     names.iter().map(|name| (name.to_string(), json!({}))).collect()
 }
 
-fn fields_of_the_controller(n: u64) -> Value {
+fn controller_fields(n: u64) -> Value {
     let container = |port: u16| {
         let mut owned = fields(&[
             ".",
@@ -488,7 +488,7 @@ fn fields_of_the_controller(n: u64) -> Value {
     })
 }
 
-fn fields_of_the_kubelet() -> Value {
+fn kubelet_fields() -> Value {
     let condition = fields(&[".", "f:lastProbeTime", "f:lastTransitionTime", "f:status", "f:type"]);
     let mut conditions = Map::new();
     for kind in ["ContainersReady", "Initialized", "Ready"] {
@@ -539,7 +539,7 @@ fn container(name: &str, port: i32, app: &str) -> Container {
     };
     let mount = |name: &str, path: &str| Mount { name: name.into(), read_only: true, mount_path: path.into() };
     let log = EnvVar { name: "LOG_FORMAT".into(), value: Some("{\"level\":\"info\"}".into()), value_from: None };
-    // A side car has less of everything.
+    // A sidecar has fewer fields than the main container.
     let is_main = name == "main";
     let env = if is_main { vec![field("POD_NAME", "metadata.name"), log] } else { vec![log] };
     Container {
@@ -549,8 +549,8 @@ fn container(name: &str, port: i32, app: &str) -> Container {
         ports: vec![Port { name: "http".into(), container_port: port, protocol: "TCP".into() }],
         env,
         resources: Resources {
-            limits: texts(&[("memory", "512Mi")]),
-            requests: texts(&[("cpu", "100m"), ("memory", "256Mi")]),
+            limits: string_map(&[("memory", "512Mi")]),
+            requests: string_map(&[("cpu", "100m"), ("memory", "256Mi")]),
         },
         volume_mounts: vec![
             mount("config", "/etc/app"),
@@ -586,8 +586,8 @@ fn status(n: u64, version: u64, containers: &[&str]) -> Status {
         last_probe_time: None,
         last_transition_time: time.into(),
     };
-    let (host, pod) =
-        (format!("10.1.{}.{}", n % 200, 4), format!("10.{}.{}.{}", 2 + n / 60_000, n / 250 % 240, n % 250));
+    let host = format!("10.1.{}.{}", n % 200, 4);
+    let pod = format!("10.{}.{}.{}", 2 + n / 60_000, n / 250 % 240, n % 250);
     let container = |name: &&str| {
         let digest = format!("{:064x}", u128::from(n) << 64 | 0xa5a5);
         ContainerStatus {
@@ -632,7 +632,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_comes_back_from_its_json() {
+    fn pod_round_trips_through_json() {
         let json = serde_json::to_vec(&Pod::sample(42, 3)).unwrap();
         let pod = Pod::decode(&json, &Pod::resource()).unwrap();
         assert_eq!(serde_json::to_vec(&pod).unwrap(), json);

@@ -1,10 +1,11 @@
-//! How long criterion measures: enough for ratios, and short enough that all groups are done within minutes.
+//! Criterion settings: long enough to compare cases, and short enough to run all groups in minutes.
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, SamplingMode};
 use std::time::Duration;
 
-/// The settings of every group; options on the command line win. Call `final_summary` on it at the end of `main`.
+/// Returns the settings for every group, which command-line options override. Call `final_summary` on the result at the
+/// end of `main`.
 pub fn criterion() -> Criterion {
     Criterion::default()
         .warm_up_time(Duration::from_millis(300))
@@ -13,8 +14,8 @@ pub fn criterion() -> Criterion {
         .configure_from_args()
 }
 
-/// For a group whose one round takes a tenth of a second or more: the fewest samples that criterion takes, one round
-/// each.
+/// Configures a group whose iterations take 100 ms or more to use criterion's minimum of ten samples, with flat
+/// sampling.
 pub fn slow(group: &mut BenchmarkGroup<'_, WallTime>) {
     group.sample_size(10).sampling_mode(SamplingMode::Flat).warm_up_time(Duration::from_millis(1));
 }

@@ -1,10 +1,10 @@
-//! [`Widget`]: a tiny custom resource, about 190 bytes of JSON. With it the informer's own work shows, not serde's.
+//! [`Widget`]: a tiny custom resource, about 190 bytes of JSON, so that the informer's cost dominates serde's.
 
 use crate::{Sample, uid};
 use informer_core::{Key, LossyObjectMeta, Obj, Object, Resource, Uid, Version};
 use serde::{Deserialize, Serialize};
 
-/// A custom resource of metadata and one number.
+/// A custom resource with only metadata and one number.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct Widget {
     metadata: LossyObjectMeta,
@@ -25,21 +25,22 @@ impl Widget {
         Key::new(&namespace(n), &name(n))
     }
 
-    /// Object `n` at `version`, with its identity, as a store holds it.
+    /// Returns object `n` at `version`, as a store holds it.
     pub fn object(n: u64, version: u64) -> Obj<Widget> {
         let widget = Widget::sample(n, version);
-        let (uid, version) = (Uid::new(&widget.metadata.uid), Version::new(&widget.metadata.resource_version));
+        let uid = Uid::new(&widget.metadata.uid);
+        let version = Version::new(&widget.metadata.resource_version);
         Obj::new(Widget::key(n), uid, version, widget)
     }
 
-    /// The same with one more label.
+    /// Adds a label.
     #[must_use]
     pub fn with_label(mut self, name: &str, value: &str) -> Self {
         self.metadata.labels.insert(name, value);
         self
     }
 
-    /// The size: the number of the object.
+    /// Returns `spec.size`, which is the object's number.
     pub fn size(&self) -> u64 {
         self.spec.size
     }

@@ -1,7 +1,7 @@
 //! Response bodies that are produced in chunks: [`ListBody`] and [`WatchBody`].
 //!
-//! Both write at most [`CHUNK`] bytes at a time (one object more if it is large), so a list of any size takes no more
-//! memory than its objects already do.
+//! Both produce about [`CHUNK`] bytes at a time (at most one object more), so sending a list of any size needs little
+//! memory beyond that of its objects.
 
 use crate::gzip::Gzip;
 use crate::object::StoredObject;
@@ -11,13 +11,21 @@ use informer_core::time::{Duration, Time};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Size of one piece of a body. A few of the kernel's socket buffers; larger ones were no faster.
+/// Size of one body chunk: a few kernel socket buffers. Larger chunks are no faster.
 pub(crate) const CHUNK: usize = 64 * 1024;
 
-/// A bookmark comes this long before a watch times out, so that the next one starts from as late as possible (C14).
+/// A bookmark is sent this long before a watch times out, so that the next watch starts from a recent version.
 const BEFORE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A list on its way out: its objects are fixed, its text is not yet made.
+/// The continuation of a paged list.
+#[derive(Clone, Debug)]
+pub(crate) struct NextPage {
+    pub(crate) token: String,
+    /// `remainingItemCount`, which is omitted for a list with a selector.
+    pub(crate) remaining: Option<usize>,
+}
+
+/// A list response in progress. Its objects are fixed, and its text is produced on demand.
 #[derive(Debug)]
 pub(crate) struct ListBody {
     head: String,
@@ -31,32 +39,28 @@ pub(crate) struct ListBody {
 }
 
 impl ListBody {
-    /// The list of `items` at `version`; `more` is the token of the next page and how many are left, if that is told.
-    pub(crate) fn new(
-        table: &Table,
-        items: Vec<Arc<StoredObject>>,
-        version: u64,
-        more: Option<(String, Option<usize>)>,
-    ) -> Self {
-        let (kind, api_version) = (&table.shape.kind, &table.shape.api_version);
-        let token = more.as_ref().map_or("", |(token, _)| token.as_str());
-        let left = match &more {
-            Some((_, Some(left))) => format!(r#","remainingItemCount":{left}"#),
-            Some((_, None)) | None => String::new(),
+    /// Creates the list of `items` at `version`. `more` describes the next page, if there is one.
+    pub(crate) fn new(table: &Table, items: Vec<Arc<StoredObject>>, version: u64, more: Option<NextPage>) -> Self {
+        let kind = &table.shape.kind;
+        let api_version = &table.shape.api_version;
+        let token = more.as_ref().map_or("", |next| next.token.as_str());
+        let remaining_count = match more.as_ref().and_then(|next| next.remaining) {
+            Some(remaining_count) => format!(r#","remainingItemCount":{remaining_count}"#),
+            None => String::new(),
         };
-        // Custom resources are maps to the real server, so their members are sorted and empty ones stay.
+        // The real server encodes custom resources as maps, so their members are sorted and empty ones are kept.
         let (head, tail) = if table.shape.custom {
             (
                 format!(r#"{{"apiVersion":"{api_version}","items":["#),
                 format!(
-                    r#"],"kind":"{kind}List","metadata":{{"continue":"{token}"{left},"resourceVersion":"{version}"}}}}"#
+                    r#"],"kind":"{kind}List","metadata":{{"continue":"{token}"{remaining_count},"resourceVersion":"{version}"}}}}"#
                 ) + "\n",
             )
         } else {
             let token = if token.is_empty() { String::new() } else { format!(r#","continue":"{token}""#) };
             (
                 format!(
-                    r#"{{"kind":"{kind}List","apiVersion":"{api_version}","metadata":{{"resourceVersion":"{version}"{token}{left}}},"items":["#
+                    r#"{{"kind":"{kind}List","apiVersion":"{api_version}","metadata":{{"resourceVersion":"{version}"{token}{remaining_count}}},"items":["#
                 ),
                 "]}\n".to_owned(),
             )
@@ -72,14 +76,14 @@ impl ListBody {
         }
     }
 
-    /// How many bytes the whole list has.
+    /// Returns the uncompressed size of the whole list, in bytes.
     pub(crate) fn len(&self) -> usize {
         let items = self.items.as_slice();
         let texts: usize = items.iter().map(|object| object.item_len(self.custom) + 1).sum();
         self.head.len() + self.tail.len() + texts.saturating_sub(1)
     }
 
-    /// The objects that were not sent yet.
+    /// Returns the objects that have not been sent yet.
     pub(crate) fn items(&self) -> &[Arc<StoredObject>] {
         self.items.as_slice()
     }
@@ -88,10 +92,10 @@ impl ListBody {
         self.gzip = Some(Gzip::new());
     }
 
-    /// The next piece, and whether it was the last.
+    /// Returns the next chunk, and whether it is the last.
     pub(crate) fn next(&mut self) -> (Vec<u8>, bool) {
         let mut plain = Vec::with_capacity(CHUNK);
-        // Compressed, one piece may give no bytes at all; the loop ends with the items.
+        // The compressor may buffer a whole chunk, so repeat until it yields bytes or the items run out.
         loop {
             if !std::mem::replace(&mut self.begun, true) {
                 plain.extend_from_slice(self.head.as_bytes());
@@ -112,27 +116,27 @@ impl ListBody {
                 plain.extend_from_slice(self.tail.as_bytes());
             }
             let Some(gzip) = &mut self.gzip else { return (plain, last) };
-            let packed = gzip.push(&plain, last);
-            if last || !packed.is_empty() {
-                return (packed, last);
+            let compressed = gzip.push(&plain, last);
+            if last || !compressed.is_empty() {
+                return (compressed, last);
             }
             plain.clear();
         }
     }
 }
 
-/// A watch: a place in a table's log, and what is due beside it.
+/// An open watch: a cursor into a table's log, with its pending initial events, bookmarks and timeout.
 #[derive(Debug)]
 pub(crate) struct WatchBody {
     pub(crate) table: usize,
     pub(crate) selection: Selection,
-    /// Everything up to here was sent or is in `initial`.
+    /// Every change up to this version has been sent, or is in `initial` or `coalesced`.
     pub(crate) cursor: u64,
-    /// The state to begin with, in reverse order.
+    /// The objects still to send as initial events, in reverse order.
     pub(crate) initial: Vec<Arc<StoredObject>>,
-    /// The version of that state, if a bookmark is to mark its end.
+    /// The version of the initial events, if a bookmark must mark their end.
     pub(crate) end_of_initial: Option<u64>,
-    /// Unsent changes up to the cursor, which stand in for those in the log.
+    /// Unsent coalesced changes up to the cursor, which replace those in the log.
     pub(crate) coalesced: VecDeque<Change>,
     bookmarks: bool,
     bookmark_at: Option<Time>,
@@ -141,18 +145,18 @@ pub(crate) struct WatchBody {
     end: Option<WatchEnd>,
 }
 
-/// How a watch ends, once everything before is out.
+/// How a watch ends after its pending events have been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WatchEnd {
-    /// Cleanly: timeout, shutdown, the resource is gone.
+    /// Without an error: on timeout, on shutdown, or when the resource is removed.
     Clean,
-    /// With an ERROR event, 410.
+    /// With a 410 ERROR event.
     Expired,
 }
 
-/// What a watch has left after a piece.
+/// What remains of a body after a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Left {
+pub(crate) enum Remaining {
     Nothing,
     More,
     Ended,
@@ -164,7 +168,9 @@ impl WatchBody {
         selection: Selection,
         cursor: u64,
         bookmarks: bool,
-        (now, deadline, bookmark_every): (Time, Time, Duration),
+        now: Time,
+        deadline: Time,
+        bookmark_every: Duration,
     ) -> Self {
         let mut watch = WatchBody {
             table,
@@ -188,7 +194,7 @@ impl WatchBody {
         self.bookmark_at = (self.bookmarks && before_timeout > now).then(|| before_timeout.min(now + every));
     }
 
-    /// The moment and the name of its next timer.
+    /// Returns the time and description of the watch's next timer.
     pub(crate) fn timer(&self) -> Option<(Time, &'static str)> {
         if self.end.is_some() {
             return None;
@@ -199,7 +205,7 @@ impl WatchBody {
         })
     }
 
-    /// Fires what is due; true if there is something to send now.
+    /// Fires the timers that are due. Returns true if there is something to send.
     pub(crate) fn fire(&mut self, now: Time, bookmark_every: Duration) -> bool {
         if self.bookmark_at.is_some_and(|at| at <= now) {
             self.bookmark_due = true;
@@ -215,62 +221,71 @@ impl WatchBody {
         self.bookmark_due = self.bookmarks;
     }
 
-    /// Ends the watch once everything before is out.
+    /// Ends the watch after its pending events have been sent.
     pub(crate) fn end(&mut self, how: WatchEnd) {
         self.end = Some(how);
     }
 
-    /// The next piece; `version` is that of the server.
-    pub(crate) fn next(&mut self, table: &Table, version: u64) -> (Vec<u8>, Left) {
+    /// Returns the next chunk. `version` is the server's current version.
+    pub(crate) fn next(&mut self, table: &Table, version: u64) -> (Vec<u8>, Remaining) {
         let mut out = Vec::new();
         while let Some(object) = self.initial.pop() {
             object.push_frame(&mut out, "ADDED", object.version());
             if out.len() >= CHUNK {
-                return (out, Left::More);
+                return (out, Remaining::More);
             }
         }
         if let Some(version) = self.end_of_initial.take() {
-            push_bookmark(&mut out, table, version, true);
+            push_bookmark(&mut out, table, version, Bookmark::InitialEventsEnd);
         }
         while let Some(change) = self.coalesced.pop_front() {
             if let Some((kind, object)) = self.selection.event(&change, &table.shape) {
                 object.push_frame(&mut out, kind, change.version);
             }
             if out.len() >= CHUNK {
-                return (out, Left::More);
+                return (out, Remaining::More);
             }
         }
         let version = table.hold.as_ref().map_or(version, |hold| hold.version);
         for change in table.changes_after(self.cursor).take_while(|change| change.version <= version) {
             if out.len() >= CHUNK {
-                return (out, Left::More);
+                return (out, Remaining::More);
             }
             self.cursor = change.version;
             if let Some((kind, object)) = self.selection.event(change, &table.shape) {
                 object.push_frame(&mut out, kind, change.version);
             }
         }
-        // A watch from the future keeps still until its version has come.
+        // A watch from a future version sends nothing until the server reaches that version.
         if self.bookmark_due && self.cursor <= version {
-            push_bookmark(&mut out, table, version, false);
+            push_bookmark(&mut out, table, version, Bookmark::Progress);
         }
         self.cursor = self.cursor.max(version);
         self.bookmark_due = false;
         match self.end {
-            None => return (out, Left::Nothing),
+            None => return (out, Remaining::Nothing),
             Some(WatchEnd::Clean) => {}
             Some(WatchEnd::Expired) => {
                 push_error(&mut out, &Status::expired("The resourceVersion for the provided watch is too old."));
             }
         }
-        (out, Left::Ended)
+        (out, Remaining::Ended)
     }
 }
 
-/// Appends a BOOKMARK event; `ends` marks the end of the initial events (C12).
-fn push_bookmark(out: &mut Vec<u8>, table: &Table, version: u64, ends: bool) {
-    let annotations = if ends { r#""annotations":{"k8s.io/initial-events-end":"true"}"# } else { "" };
-    let comma = if ends { "," } else { "" };
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Bookmark {
+    /// Reports only the current version.
+    Progress,
+    /// Also marks the end of the initial events, with an annotation.
+    InitialEventsEnd,
+}
+
+/// Appends a BOOKMARK event.
+fn push_bookmark(out: &mut Vec<u8>, table: &Table, version: u64, bookmark: Bookmark) {
+    let ends_initial_events = bookmark == Bookmark::InitialEventsEnd;
+    let annotations = if ends_initial_events { r#""annotations":{"k8s.io/initial-events-end":"true"}"# } else { "" };
+    let comma = if ends_initial_events { "," } else { "" };
     let version = format!(r#""resourceVersion":"{version}""#);
     let metadata = if table.shape.custom {
         format!("{annotations}{comma}{version}")

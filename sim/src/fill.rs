@@ -25,7 +25,7 @@ use informer_core::time::{Duration, Time};
 use std::fmt::{self, Write};
 use std::str::FromStr;
 
-/// Namespaces that objects are spread over, as in the cluster that the measurements are about.
+/// Number of namespaces that objects are spread over, as in the benchmarks' reference cluster.
 const NAMESPACES: usize = 200;
 
 /// Nodes that Pods are spread over.
@@ -102,26 +102,26 @@ impl Fill {
             .cloned()
             .ok_or_else(|| {
                 let served: Vec<String> = server.stored_resources().map(ToString::to_string).collect();
-                FillError(format!("{name:?} is not served; served are {}", served.join(", ")))
+                FillError(format!("{name:?} is not served; available resources: {}", served.join(", ")))
             })?;
         let mut rng = Rng::derive(seed, name);
         for number in 0..self.count {
             let json = object(&resource, server.is_custom(&resource), number, self.bytes, &mut rng);
             server
                 .put(&resource, &json)
-                .map_err(|status: Status| FillError(format!("object {number} of {resource} was refused: {status}")))?;
+                .map_err(|status: Status| FillError(format!("object {number} of {resource} was rejected: {status}")))?;
         }
         Ok(resource)
     }
 }
 
-/// The object with this number; its name and namespace follow from the number alone.
+/// Generates object `number`. Its name and namespace do not depend on `rng`.
 fn object(resource: &Resource, custom: bool, number: usize, bytes: usize, rng: &mut Rng) -> String {
     let app = APPS[rng.below(APPS.len() as u64) as usize];
     let name = format!("{}-{number:06}", resource.kind.to_lowercase());
     let mut metadata = format!(r#""name":"{name}""#);
     if resource.namespaced {
-        write!(metadata, r#","namespace":"ns-{}""#, number % NAMESPACES).expect("a string takes all");
+        write!(metadata, r#","namespace":"ns-{}""#, number % NAMESPACES).expect("writing to a String cannot fail");
     }
     let hash = rng.below(1 << 36);
     let pod = resource.group.is_empty() && resource.plural == "pods";
@@ -129,14 +129,14 @@ fn object(resource: &Resource, custom: bool, number: usize, bytes: usize, rng: &
         metadata,
         r#","labels":{{"app":"{app}","app.kubernetes.io/name":"{app}","app.kubernetes.io/managed-by":"Helm","pod-template-hash":"{hash:09x}"}}"#
     )
-    .expect("a string takes all");
+    .expect("writing to a String cannot fail");
     let body = match (pod, custom) {
         (true, _) => pod_body(app, &name, rng),
         (false, true) => format!(r#""spec":{{"app":"{app}","size":{}}}"#, number % 10),
         (false, false) => format!(r#""data":{{"app":"{app}","number":"{number}"}}"#),
     };
     let managed = if pod { pod_managed_fields() } else { plain_managed_fields() };
-    // The padding is random letters, as hashes and certificates are: it must not compress to nothing.
+    // The padding is random, like hashes and certificates, so that it does not compress unrealistically well.
     let rest = metadata.len() + body.len() + managed.len() + 330;
     let padding: String =
         (rest..bytes).map(|_| char::from(b"abcdefghijklmnopqrstuvwxyz012345"[rng.below(32) as usize])).collect();
@@ -194,50 +194,50 @@ fn pod_body(app: &str, name: &str, rng: &mut Rng) -> String {
 pub struct Churn {
     resource: Resource,
     keys: Vec<Key>,
-    every: Option<Duration>,
+    interval: Option<Duration>,
     next: Time,
     rng: Rng,
-    done: u64,
+    change_count: u64,
 }
 
 impl Churn {
     /// Plans `per_second` changes a second to the objects of `resource` that exist now. With 0, nothing changes.
     pub fn new(server: &Server, resource: &Resource, per_second: u32, seed: u64) -> Self {
         let keys: Vec<Key> = server.list(resource).iter().map(|object| object.key().clone()).collect();
-        let every = Duration::from_secs(1).checked_div(per_second).filter(|_| !keys.is_empty());
-        let next = server.now() + every.unwrap_or_default();
-        Churn { resource: resource.clone(), keys, every, next, rng: Rng::derive(seed, "churn"), done: 0 }
+        let interval = Duration::from_secs(1).checked_div(per_second).filter(|_| !keys.is_empty());
+        let next = server.now() + interval.unwrap_or_default();
+        Churn { resource: resource.clone(), keys, interval, next, rng: Rng::derive(seed, "churn"), change_count: 0 }
     }
 
     /// When the next change is due; `None` if there will be none.
     pub fn next(&self) -> Option<Time> {
-        self.every.map(|_| self.next)
+        self.interval.map(|_| self.next)
     }
 
     /// Makes the changes that are due at `now`, each at its own time, and returns their number. Deleted objects are
     /// skipped.
     pub fn advance(&mut self, server: &mut Server, now: Time) -> usize {
-        let Some(every) = self.every else { return 0 };
+        let Some(interval) = self.interval else { return 0 };
         let mut count = 0;
         while self.next <= now {
             server.handle(self.next, crate::Input::Tick);
             count += usize::from(self.change(server));
-            self.next = self.next + every;
+            self.next = self.next + interval;
         }
         count
     }
 
     fn change(&mut self, server: &mut Server) -> bool {
         let key = &self.keys[self.rng.below(self.keys.len() as u64) as usize];
-        self.done += 1;
-        let done = self.done;
+        self.change_count += 1;
+        let change_count = self.change_count;
         let patch = match self.rng.below(3) {
-            0 => format!(r#"{{"metadata":{{"labels":{{"churn":"{}"}}}}}}"#, done),
-            1 => format!(r#"{{"metadata":{{"annotations":{{"example.com/churn":"{done}"}}}}}}"#),
-            _ => format!(r#"{{"status":{{"observedGeneration":{done}}}}}"#),
+            0 => format!(r#"{{"metadata":{{"labels":{{"churn":"{}"}}}}}}"#, change_count),
+            1 => format!(r#"{{"metadata":{{"annotations":{{"example.com/churn":"{change_count}"}}}}}}"#),
+            _ => format!(r#"{{"status":{{"observedGeneration":{change_count}}}}}"#),
         };
         let Some(old) = server.get(&self.resource, key) else { return false };
-        let json = crate::text::merge(old.json(), &patch).expect("both texts are JSON and flat enough");
+        let json = crate::text::merge(old.json(), &patch).expect("both are JSON within the depth limit");
         server.put(&self.resource, &json).is_ok()
     }
 }
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fill_that_no_machine_holds_is_refused() {
+    fn fill_above_memory_limit_is_rejected() {
         let error = "pods=99999999999:1".parse::<Fill>().unwrap_err().to_string();
         assert_eq!(
             error,
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_have_the_size_and_the_parts_that_were_asked_for() {
+    fn pods_have_requested_size_and_realistic_fields() {
         let (server, pods) = filled("pods=400:6900", 7);
         let all = server.list(&pods);
         assert_eq!(all.len(), 400);
@@ -312,16 +312,19 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_fill_says_what_is_wrong() {
+    fn invalid_fill_error_names_the_problem() {
         let error = "pods=x:3".parse::<Fill>().unwrap_err().to_string();
         assert_eq!(error, "\"pods=x:3\" is not of the form RESOURCE=COUNT:BYTES, as in pods=100000:6900");
         let fill = Fill { resource: "ponies".into(), count: 1, bytes: 1 };
         let error = fill.apply(&mut Server::new(Config::default()), 1).unwrap_err().to_string();
-        assert_eq!(error, "\"ponies\" is not served; served are customresourcedefinitions.apiextensions.k8s.io");
+        assert_eq!(
+            error,
+            "\"ponies\" is not served; available resources: customresourcedefinitions.apiextensions.k8s.io"
+        );
     }
 
     #[test]
-    fn churn_keeps_its_rate_and_touches_only_what_it_should() {
+    fn churn_keeps_its_rate_and_leaves_specs_unchanged() {
         let (mut server, pods) = filled("pods=50:4000", 7);
         let mut churn = Churn::new(&server, &pods, 4, 3);
         assert_eq!(churn.next(), Some(Time::from_millis(250)));
@@ -335,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn no_rate_and_no_objects_mean_no_change() {
+    fn churn_without_rate_or_objects_changes_nothing() {
         let (server, pods) = filled("pods=5:4000", 7);
         assert_eq!(Churn::new(&server, &pods, 0, 3).next(), None);
         let mut server = Server::new(Config::default());

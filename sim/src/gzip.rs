@@ -1,11 +1,11 @@
-//! [`Gzip`]: a body compressed as it streams out, as one gzip member.
+//! [`Gzip`]: streaming compression of a body as one gzip member.
 
 use informer_core::wire::Crc32;
 use miniz_oxide::deflate::core::{CompressorOxide, create_comp_flags_from_zip_params};
 use miniz_oxide::deflate::stream::deflate;
 use miniz_oxide::{MZFlush, MZStatus};
 
-/// The real server's level: fast, and most of the gain.
+/// The compression level that the real server uses.
 const LEVEL: i32 = 4;
 
 /// Ten bytes: magic, deflate, no flags, no time, no hints, unknown system.
@@ -25,7 +25,7 @@ impl Gzip {
         Gzip { compressor: Box::new(CompressorOxide::new(flags)), crc: Crc32::new(), len: 0, begun: false }
     }
 
-    /// Compresses the next piece; the answer may be empty. `last` writes the trailer.
+    /// Compresses the next chunk; the result may be empty. If `last` is set, also writes the trailer.
     pub(crate) fn push(&mut self, mut plain: &[u8], last: bool) -> Vec<u8> {
         let mut out = Vec::with_capacity(plain.len() / 4 + 64);
         if !self.begun {
@@ -35,13 +35,13 @@ impl Gzip {
         self.crc.update(plain);
         self.len = self.len.wrapping_add(plain.len() as u32);
         let flush = if last { MZFlush::Finish } else { MZFlush::None };
-        let mut room = [0; 16 * 1024];
+        let mut buffer = [0; 16 * 1024];
         loop {
-            let result = deflate(&mut self.compressor, plain, &mut room, flush);
+            let result = deflate(&mut self.compressor, plain, &mut buffer, flush);
             plain = &plain[result.bytes_consumed..];
-            out.extend_from_slice(&room[..result.bytes_written]);
+            out.extend_from_slice(&buffer[..result.bytes_written]);
             let more = match result.status {
-                Ok(MZStatus::Ok) => last || !plain.is_empty() || result.bytes_written == room.len(),
+                Ok(MZStatus::Ok) => last || !plain.is_empty() || result.bytes_written == buffer.len(),
                 // The stream has ended, or there was nothing to do.
                 Ok(MZStatus::StreamEnd | MZStatus::NeedDict) | Err(_) => false,
             };
@@ -69,11 +69,11 @@ mod tests {
     use miniz_oxide::inflate::decompress_to_vec;
 
     #[test]
-    fn what_went_in_in_pieces_comes_out_whole() {
+    fn chunked_input_round_trips() {
         let plain: Vec<u8> = (0..400_000_u32).flat_map(|i| (i / 7).to_string().into_bytes()).collect();
-        for piece in [1_000, 64 * 1024, plain.len()] {
+        for chunk_size in [1_000, 64 * 1024, plain.len()] {
             let mut gzip = Gzip::new();
-            let mut out: Vec<u8> = plain.chunks(piece).flat_map(|part| gzip.push(part, false)).collect();
+            let mut out: Vec<u8> = plain.chunks(chunk_size).flat_map(|chunk| gzip.push(chunk, false)).collect();
             out.extend(gzip.push(&[], true));
             assert!(out.len() < plain.len() / 2);
             assert_eq!(out[..10], HEADER);

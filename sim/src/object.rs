@@ -1,8 +1,8 @@
 //! [`StoredObject`]: one version of one object, kept as the JSON text that goes over the wire.
 //!
-//! The text is made once, when the object is written. A list or watch copies it; where a frame must differ from it (a
-//! list item of a built-in type has no `kind`, the object of a DELETED event has another version) offsets tell where
-//! to cut.
+//! The text is built once, when the object is written, and lists and watches copy it. Stored offsets allow the two
+//! edits that they need: a list item of a built-in type has no `kind` or `apiVersion`, and the object in a DELETED
+//! event has the version of the deletion.
 
 use crate::shape::Shape;
 use crate::text::{self, Members, members, open_member, push_string, push_strings, same};
@@ -18,9 +18,9 @@ pub struct StoredObject {
     uid: Box<str>,
     version: u64,
     text: Box<str>,
-    /// Where the digits of `resourceVersion` begin.
+    /// Offset of the digits of `resourceVersion` in `text`.
     version_at: u32,
-    /// Bytes of the type meta after the opening brace, its comma included.
+    /// Length of the `kind` and `apiVersion` members after the opening brace, including the trailing comma.
     type_meta: u32,
     labels: Box<[(Box<str>, Box<str>)]>,
     /// The values of [`Shape::fields`].
@@ -33,7 +33,7 @@ impl StoredObject {
         &self.key
     }
 
-    /// The identity of this incarnation.
+    /// The `uid`.
     pub fn uid(&self) -> &str {
         &self.uid
     }
@@ -53,7 +53,7 @@ impl StoredObject {
         self.labels.iter().find(|(have, _)| &**have == name).map(|(_, value)| &**value)
     }
 
-    /// The value of a field that selectors may name; empty if it has none.
+    /// Returns the value of a selectable field, or an empty string if it is unset.
     pub(crate) fn field(&self, shape: &Shape, path: &str) -> &str {
         match path {
             "metadata.name" => self.key.name(),
@@ -80,7 +80,7 @@ impl StoredObject {
         self.text.len() - if custom { 0 } else { self.type_meta as usize }
     }
 
-    /// Appends a watch frame of `kind`, with this version of the object or its content under another version.
+    /// Appends a watch frame of type `kind`, in which the object has `version` as its `resourceVersion`.
     pub(crate) fn push_frame(&self, out: &mut Vec<u8>, kind: &str, version: u64) {
         out.extend_from_slice(br#"{"type":""#);
         out.extend_from_slice(kind.as_bytes());
@@ -99,7 +99,7 @@ impl StoredObject {
 }
 
 impl std::fmt::Debug for StoredObject {
-    /// Identity only: an object may hold a Secret's data.
+    /// Prints only the key and version, because an object may hold a Secret's data.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}@{}", self.key, self.version)
     }
@@ -111,7 +111,7 @@ fn digits(version: u64) -> usize {
 
 type Pairs = BTreeMap<Box<str>, Box<str>>;
 
-/// An object on its way in or between two versions: taken apart, not yet stored.
+/// An object split into its members, so that it can be checked and changed before it is stored.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft<'a> {
     pub(crate) kind: String,
@@ -120,28 +120,28 @@ pub(crate) struct Draft<'a> {
     pub(crate) generate_name: String,
     pub(crate) namespace: String,
     pub(crate) uid: String,
-    /// The version that the writer named, not the one it will get.
+    /// The `resourceVersion` that the client sent, not the one that the object will get.
     pub(crate) version: String,
     pub(crate) generation: Option<i64>,
     pub(crate) created: String,
-    /// When it is to be gone; empty if nobody asked for that.
+    /// `deletionTimestamp`; empty unless the object is marked for deletion.
     pub(crate) deleted: String,
-    /// How long it may take for that, in seconds; 0 if nothing but its finalizers holds it.
+    /// `deletionGracePeriodSeconds`; 0 if only finalizers delay the removal.
     pub(crate) grace: Option<i64>,
     pub(crate) finalizers: Vec<String>,
-    /// The rest of the metadata, as written.
+    /// The other metadata members, as raw JSON.
     meta: Vec<(Cow<'a, str>, &'a str)>,
-    /// All but type and metadata, as written.
+    /// The top-level members other than `kind`, `apiVersion` and `metadata`, as raw JSON.
     body: Vec<(Cow<'a, str>, &'a str)>,
 }
 
 impl<'a> Draft<'a> {
-    /// Takes an object apart. The text should be dense ([`text::minify`]): it is sent as it stands.
+    /// Splits an object into its members. They are served unchanged, so the text should be minified ([`text::minify`]).
     pub(crate) fn read(text: &'a str) -> Result<Draft<'a>, serde_json::Error> {
         let top = members(text)?;
         let meta = top.object("metadata")?;
-        // What has the wrong type is refused and not passed over: a version that is a number would be none, and a write
-        // that is meant for one version would overwrite any.
+        // Reject values of the wrong type instead of ignoring them. Otherwise a numeric `resourceVersion` would count
+        // as absent, and make a conditional write unconditional.
         let string = |path: &str| meta.typed::<String>(path).map(Option::unwrap_or_default);
         let mut draft = Draft {
             kind: top.typed("kind")?.unwrap_or_default(),
@@ -158,13 +158,13 @@ impl<'a> Draft<'a> {
             finalizers: meta.typed("metadata.finalizers")?.unwrap_or_default(),
             ..Draft::default()
         };
-        // The others would fail where they are read, where nobody could be told.
+        // Check these types now, because the code that reads them later cannot report an error.
         for path in ["metadata.labels", "metadata.annotations"] {
             meta.typed::<Pairs>(path)?;
         }
         meta.typed::<Vec<OwnerReference>>("metadata.ownerReferences")?;
         meta.typed::<Vec<BTreeMap<String, IgnoredAny>>>("metadata.managedFields")?;
-        const OWN: [&str; 11] = [
+        const PARSED_OR_DROPPED: [&str; 11] = [
             "name",
             "generateName",
             "namespace",
@@ -177,28 +177,29 @@ impl<'a> Draft<'a> {
             "finalizers",
             "selfLink",
         ];
-        // Nothing and an empty list or map are one thing, and the server writes neither.
-        draft.meta = owned(&meta, |name, value| !OWN.contains(&name) && !matches!(value, "null" | "[]" | "{}"));
+        // The server treats null, an empty list and an empty map as absent, and omits them.
+        draft.meta =
+            owned(&meta, |name, value| !PARSED_OR_DROPPED.contains(&name) && !matches!(value, "null" | "[]" | "{}"));
         draft.body = owned(&top, |name, _| !matches!(name, "kind" | "apiVersion" | "metadata"));
         Ok(draft)
     }
 
-    /// The raw text of a member beside type and metadata.
+    /// Returns the raw JSON of a top-level member other than `kind`, `apiVersion` and `metadata`.
     pub(crate) fn get(&self, name: &str) -> Option<&'a str> {
         find(&self.body, name)
     }
 
-    /// Puts another text in the place of a member, adds it at the end, or takes it out.
+    /// Replaces or appends a top-level member, or removes it if `value` is `None`.
     pub(crate) fn set(&mut self, name: &'static str, value: Option<&'a str>) {
         replace(&mut self.body, name, value);
     }
 
-    /// The same for the metadata that the server does not manage itself.
+    /// Like [`set`](Self::set), for metadata that the server does not manage.
     pub(crate) fn set_meta(&mut self, name: &'static str, value: Option<&'a str>) {
         replace(&mut self.meta, name, value);
     }
 
-    /// Takes the metadata that the server does not manage itself from another one.
+    /// Copies the finalizers and the metadata that the server does not manage from `other`.
     pub(crate) fn set_all_meta(&mut self, other: &Draft<'a>) {
         self.meta.clone_from(&other.meta);
         self.finalizers.clone_from(&other.finalizers);
@@ -208,41 +209,42 @@ impl<'a> Draft<'a> {
         find(&self.meta, name)
     }
 
-    /// Labels or annotations, in the order of their keys.
+    /// Returns the labels or the annotations, sorted by key.
     pub(crate) fn pairs(&self, name: &str) -> Pairs {
         self.meta(name).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
     }
 
-    /// True if somebody asked for its deletion.
+    /// Returns true if the object is marked for deletion.
     pub(crate) fn is_dying(&self) -> bool {
         !self.deleted.is_empty()
     }
 
-    /// True if nothing but metadata and status differs.
+    /// Returns true if the objects are equal apart from metadata and status.
     pub(crate) fn same_spec(&self, other: &Draft<'_>) -> bool {
-        same_but(&self.body, &other.body, "status")
+        same_except(&self.body, &other.body, "status")
     }
 
-    /// True if nothing but metadata differs.
+    /// Returns true if the objects are equal apart from metadata.
     pub(crate) fn same_content(&self, other: &Draft<'_>) -> bool {
-        same_but(&self.body, &other.body, "")
+        same_except(&self.body, &other.body, "")
     }
 
-    /// True if nothing differs but the version.
+    /// Returns true if two states of one object are equal apart from their version.
     pub(crate) fn same_object(&self, other: &Draft<'_>) -> bool {
         self.generation == other.generation
             && self.generate_name == other.generate_name
             && self.deleted == other.deleted
             && self.grace == other.grace
             && self.finalizers == other.finalizers
-            && same_but(&self.meta, &other.meta, "")
+            && same_except(&self.meta, &other.meta, "")
             && self.same_content(other)
     }
 
-    /// The object as it will be stored under `version`.
+    /// Builds the stored object with `version`.
     pub(crate) fn finish(&self, shape: &Shape, version: u64) -> StoredObject {
-        let room: usize = self.meta.iter().chain(&self.body).map(|(name, value)| name.len() + value.len() + 4).sum();
-        let mut out = String::with_capacity(room + 320);
+        let capacity: usize =
+            self.meta.iter().chain(&self.body).map(|(name, value)| name.len() + value.len() + 4).sum();
+        let mut out = String::with_capacity(capacity + 320);
         out.push('{');
         out.push_str(&shape.type_meta());
         let type_meta = out.len(); // minus the brace, plus the comma that follows
@@ -302,16 +304,18 @@ impl<'a> Draft<'a> {
 
     /// The values of [`Shape::fields`].
     fn fields(&self, shape: &Shape) -> Box<[Box<str>]> {
-        // Most fields of a shape have one parent, and a spec is long: each is taken apart once.
-        let mut parent = ("", Members::default());
+        // Most selectable fields share a parent, and a spec is long, so reuse the last parsed parent.
+        let mut parent_name = "";
+        let mut parent = Members::default();
         let mut values = Vec::with_capacity(shape.fields.len());
         for path in &shape.fields {
             let (top, rest) = path.split_once('.').unwrap_or((path, ""));
-            if parent.0 != top {
-                parent = (top, self.get(top).and_then(|text| members(text).ok()).unwrap_or_default());
+            if parent_name != top {
+                parent_name = top;
+                parent = self.get(top).and_then(|text| members(text).ok()).unwrap_or_default();
             }
             let mut names = rest.split('.');
-            let mut value = names.next().and_then(|name| parent.1.get(name));
+            let mut value = names.next().and_then(|name| parent.get(name));
             for name in names {
                 value = value.and_then(|text| members(text).ok()).and_then(|level| level.get(name));
             }
@@ -321,7 +325,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-/// A value as selectors compare it: a string's content, any other scalar's text, else nothing.
+/// Returns a value as field selectors compare it: a string's content, the text of a number or boolean, or else "".
 fn scalar(value: Option<&str>) -> Box<str> {
     match value {
         None | Some("null") => "".into(),
@@ -353,7 +357,7 @@ fn replace<'a>(list: &mut Vec<(Cow<'a, str>, &'a str)>, name: &'static str, valu
     }
 }
 
-fn same_but(a: &[(Cow<'_, str>, &str)], b: &[(Cow<'_, str>, &str)], except: &str) -> bool {
+fn same_except(a: &[(Cow<'_, str>, &str)], b: &[(Cow<'_, str>, &str)], except: &str) -> bool {
     let counted = |list: &[(Cow<'_, str>, &str)]| list.iter().filter(|(name, _)| name != except).count();
     counted(a) == counted(b)
         && a.iter()
@@ -368,7 +372,7 @@ fn push_all(out: &mut String, list: &[(Cow<'_, str>, &str)]) {
     }
 }
 
-/// The text of a request's body, dense. Whether it is JSON turns out when it is read.
+/// Returns a request body as minified text. It checks only for UTF-8; parsing detects invalid JSON later.
 pub(crate) fn dense(body: &[u8]) -> Result<Cow<'_, str>, String> {
     std::str::from_utf8(body).map(text::minify).map_err(|error| error.to_string())
 }
@@ -383,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stored_object_keeps_its_bytes_and_knows_its_parts() {
+    fn stored_object_keeps_its_bytes_and_exposes_key_labels_and_fields() {
         let text = r#"{"metadata":{"name":"a","namespace":"n","labels":{"x":"y"}},"spec":{"nodeName":"n1","z":1},"status":{"phase":"Running"}}"#;
         let mut draft = Draft::read(text).unwrap();
         draft.uid = "u".into();
@@ -401,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn items_lose_their_type_and_frames_take_another_version() {
+    fn list_item_omits_type_and_frame_overrides_version() {
         let object = Draft::read(r#"{"metadata":{"name":"a"}}"#).unwrap().finish(&pods(), 9);
         let mut item = Vec::new();
         object.push_item(&mut item, false);
@@ -416,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_matters_makes_a_difference() {
+    fn comparison_ignores_member_order_and_separates_spec_from_status() {
         let draft = |text: &'static str| Draft::read(text).unwrap();
         let old = draft(r#"{"metadata":{"name":"a"},"spec":{"x":1,"y":2},"status":{"s":1}}"#);
         assert!(old.same_object(&draft(r#"{"status":{"s":1},"metadata":{"name":"a"},"spec":{"y":2,"x":1}}"#)));
@@ -426,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_empty_is_not_written() {
+    fn empty_metadata_is_omitted() {
         let text =
             r#"{"metadata":{"name":"a","labels":{},"annotations":null,"finalizers":[],"deletionTimestamp":null}}"#;
         let object = Draft::read(text).unwrap().finish(&pods(), 9);
@@ -434,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn the_marks_of_a_deletion_are_read_and_written() {
+    fn deletion_metadata_round_trips() {
         let text = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a","resourceVersion":"9","deletionTimestamp":"2026-01-01T00:00:00Z","deletionGracePeriodSeconds":0,"labels":{"x":"y"},"finalizers":["a/b","c/d"]}}"#;
         let draft = Draft::read(text).unwrap();
         assert!(draft.is_dying());
@@ -443,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_that_are_no_strings_are_refused() {
+    fn non_string_labels_annotations_and_finalizers_are_rejected() {
         assert!(Draft::read(r#"{"metadata":{"name":"a","labels":{"x":1}}}"#).is_err());
         assert!(Draft::read(r#"{"metadata":{"name":"a","annotations":{"x":1}}}"#).is_err());
         assert!(Draft::read(r#"{"metadata":{"name":"a","finalizers":[1]}}"#).is_err());
@@ -451,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_has_as_many_digits_as_it_prints() {
+    fn digits_matches_printed_length() {
         for version in [0, 1, 9, 10, 99, 100, u64::MAX] {
             assert_eq!(digits(version), version.to_string().len());
         }

@@ -30,7 +30,8 @@ pub(crate) fn to_json(body: &[u8]) -> Result<Value, String> {
 }
 
 fn message(bytes: &[u8], of: &Struct) -> Result<Map<String, Value>, String> {
-    let (wire, mut out) = (split(bytes)?, Map::new());
+    let wire = split(bytes)?;
+    let mut out = Map::new();
     for field in &of.fields {
         let found: Vec<Raw<'_>> = wire.iter().filter(|(number, _)| *number == field.number).map(|raw| raw.1).collect();
         let Some(&last) = found.last() else { continue };

@@ -1,11 +1,11 @@
-//! The query of a list or watch: [`ListOptions`], read and checked as the real server does.
+//! [`ListOptions`]: the query of a list or watch, parsed and validated as on the real server.
 
 use crate::select::{self, Fields};
 use crate::status::{Cause, Named, Status};
 use informer_core::selector::LabelSelector;
 use informer_core::wire::query_pairs;
 
-/// What a list or watch asks for.
+/// The parameters of a list or watch.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ListOptions {
     pub(crate) watch: bool,
@@ -15,7 +15,7 @@ pub(crate) struct ListOptions {
     pub(crate) matching: Match,
     pub(crate) send_initial_events: Option<bool>,
     pub(crate) bookmarks: bool,
-    /// 0 is no limit.
+    /// 0 means no limit.
     pub(crate) limit: usize,
     pub(crate) resume: String,
     pub(crate) timeout_seconds: Option<u64>,
@@ -31,7 +31,7 @@ pub(crate) enum Match {
 }
 
 impl ListOptions {
-    /// Reads a query.
+    /// Parses and validates a query.
     pub(crate) fn parse(query: &str) -> Result<Self, Status> {
         let pairs: Vec<_> = query_pairs(query).collect();
         let get = |name: &str| pairs.iter().find(|(have, _)| have == name).map(|(_, value)| value.as_str());
@@ -63,7 +63,7 @@ impl ListOptions {
         Ok(options)
     }
 
-    /// The mixes that are refused (W7).
+    /// Parses `resourceVersionMatch`, and rejects invalid combinations of options with 422.
     fn check(&self, matching: &str) -> Result<Match, Status> {
         const MATCH: &str = "resourceVersionMatch";
         let mut causes = Vec::new();
@@ -113,21 +113,21 @@ impl ListOptions {
     }
 }
 
-/// The version of a query as the server reads it: decimal, `None` if it is empty; `Err` says what is wrong.
+/// Parses the decimal `resourceVersion` of a query. Returns `None` if it is empty.
 pub(crate) fn parse_version(text: &str) -> Result<Option<u64>, String> {
     version_of_object(text).map_err(|why| format!("resourceVersion: Invalid value: {text:?}: {why}"))
 }
 
-/// The same for the version in an object.
+/// Like [`parse_version`], for the version in an object, whose error message has no prefix.
 pub(crate) fn version_of_object(text: &str) -> Result<Option<u64>, String> {
-    let wrong = |why| format!("strconv.ParseUint: parsing {text:?}: {why}");
+    let invalid = |why| format!("strconv.ParseUint: parsing {text:?}: {why}");
     if text.is_empty() {
         return Ok(None);
     }
     if !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(wrong("invalid syntax"));
+        return Err(invalid("invalid syntax"));
     }
-    text.parse().map(Some).map_err(|_| wrong("value out of range"))
+    text.parse().map(Some).map_err(|_| invalid("value out of range"))
 }
 
 #[cfg(test)]
@@ -156,8 +156,8 @@ mod tests {
         assert_eq!(parse_version("007"), Ok(Some(7)));
         let text = r#"resourceVersion: Invalid value: "abc": strconv.ParseUint: parsing "abc": invalid syntax"#;
         assert_eq!(parse_version("abc"), Err(text.into()));
-        for wrong in ["+5", "-1", "1 ", "184467440737095516160"] {
-            assert!(parse_version(wrong).is_err(), "{wrong}");
+        for invalid in ["+5", "-1", "1 ", "184467440737095516160"] {
+            assert!(parse_version(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -1,9 +1,8 @@
-//! What the server adds to the selectors of the core: which fields a resource knows, and the words of a refusal.
+//! Adapts the core's selectors to the server: checks a resource's selectable fields, and translates parse errors.
 //!
-//! The grammar and which objects are chosen is `informer_core::selector`. The core says what is wrong in words for
-//! people; the real server says it in those of apimachinery, which clients may have come to know, so they are put
-//! together here from the parts of the core's error. Two refusals are not word for word: of several wrong values of one
-//! requirement, or several wrong fields, only the first one is named, and a value in a set is always `values[0]`.
+//! `informer_core::selector` does the parsing and matching. Its errors are converted here to apimachinery's messages,
+//! because clients may depend on those. They differ from the real server's in two ways: of several invalid values in a
+//! requirement, or several invalid fields, only the first is named; and a value in a set is always called `values[0]`.
 
 use crate::names::{key_refusals, value_refusals};
 use crate::shape::Shape;
@@ -11,41 +10,41 @@ use informer_core::selector::{
     Expected, FieldSelector, LabelError, LabelPart, LabelSelector, SelectorError, SelectorProblem,
 };
 
-/// Reads `labelSelector`.
+/// Parses `labelSelector`.
 pub(crate) fn labels(text: &str) -> Result<LabelSelector, String> {
-    text.parse().map_err(|error| label_refusal(&error))
+    text.parse().map_err(|error| label_selector_message(&error))
 }
 
-/// A field selector of a request, before it is known whether the resource has these fields.
+/// A request's field selector, before its fields are checked against the resource.
 #[derive(Clone, Debug)]
 pub(crate) enum Fields {
-    Readable(FieldSelector),
-    /// It names a field that no object can have. The core refuses it at once, the server only with all other fields
-    /// that the resource does not know.
-    Impossible(String),
+    Parsed(FieldSelector),
+    /// The selector has a malformed field name. The core rejects that while parsing, but the real server reports it
+    /// later, like any other unknown field.
+    MalformedField(String),
 }
 
 impl Default for Fields {
     fn default() -> Self {
-        Fields::Readable(FieldSelector::everything())
+        Fields::Parsed(FieldSelector::everything())
     }
 }
 
 impl Fields {
-    /// Reads `fieldSelector`.
+    /// Parses `fieldSelector`.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let error = match text.parse() {
-            Ok(selector) => return Ok(Fields::Readable(selector)),
+            Ok(selector) => return Ok(Fields::Parsed(selector)),
             Err(error) => error,
         };
-        field_refusal(&error).map(Fields::Impossible)
+        malformed_field(&error).map(Fields::MalformedField)
     }
 
-    /// The selector, if objects of this shape have all its fields.
+    /// Returns the selector, or an error if it names a field that is not selectable in `shape`.
     pub(crate) fn of(&self, shape: &Shape) -> Result<FieldSelector, String> {
         let unknown = match self {
-            Fields::Impossible(field) => field,
-            Fields::Readable(selector) => {
+            Fields::MalformedField(field) => field,
+            Fields::Parsed(selector) => {
                 match selector.requirements().map(|one| one.field()).find(|field| !shape.has_field(field)) {
                     None => return Ok(selector.clone()),
                     Some(field) => field,
@@ -60,15 +59,15 @@ impl Fields {
     }
 }
 
-fn label_refusal(error: &SelectorError) -> String {
+fn label_selector_message(error: &SelectorError) -> String {
     let (found, expected) = match error.problem() {
         SelectorProblem::Unexpected { found, expected } => (found, *expected),
-        SelectorProblem::Label(wrong) => {
-            return format!("unable to parse requirement: {}", label_part_refusal(error.requirement(), wrong));
+        SelectorProblem::Label(invalid) => {
+            return format!("unable to parse requirement: {}", label_part_message(error.requirement(), invalid));
         }
         _ => return error.to_string(),
     };
-    // The server's words depend on whether this is the first of several.
+    // The real server's message depends on whether a comma precedes the error.
     let is_first = !error.text()[..error.position()].trim_end().ends_with(',');
     let expected = match expected {
         Expected::Requirement if is_first => {
@@ -77,7 +76,7 @@ fn label_refusal(error: &SelectorError) -> String {
         Expected::Requirement => return format!("found '{found}', expected: identifier after ','"),
         Expected::EndOfRequirement => return format!("found '{found}', expected: ',' or 'end of string'"),
         Expected::Number if matches!(&**found, "" | ",") => {
-            return format!("unable to parse requirement: {}", number_refusal(""));
+            return format!("unable to parse requirement: {}", number_message(""));
         }
         Expected::Key | Expected::Value | Expected::Number => ", expected: identifier",
         Expected::Operator => ", expected: in, notin, =, ==, !=, gt, lt",
@@ -85,7 +84,7 @@ fn label_refusal(error: &SelectorError) -> String {
         Expected::ValueOfSet if is_first => ", expected: ',', ')' or identifier",
         Expected::ValueOfSet => ", expected: ',', or identifier",
         Expected::EndOfValue => ", expected: ',' or ')'",
-        // These are of field selectors.
+        // These occur only in field selectors.
         Expected::Field | Expected::FieldOperator | Expected::Escape | Expected::EscapedEquals | _ => {
             return error.to_string();
         }
@@ -93,12 +92,12 @@ fn label_refusal(error: &SelectorError) -> String {
     format!("unable to parse requirement: found '{found}'{expected}")
 }
 
-fn label_part_refusal(requirement: &str, wrong: &LabelError) -> String {
-    let text = wrong.text();
-    match wrong.part() {
+fn label_part_message(requirement: &str, invalid: &LabelError) -> String {
+    let text = invalid.text();
+    match invalid.part() {
         LabelPart::Key => format!("<nil>: Invalid value: {text:?}: {}", key_refusals(text).join("; ")),
-        // A negative number is a number, but no value of a label.
-        LabelPart::Number if text.parse::<i64>().is_err() => number_refusal(text),
+        // A negative number parses as an integer, but is not a valid label value.
+        LabelPart::Number if text.parse::<i64>().is_err() => number_message(text),
         LabelPart::Number | LabelPart::Value | LabelPart::Set | _ => {
             let key = requirement.split(|c: char| c.is_ascii_whitespace() || "=!<>".contains(c)).next().unwrap_or("");
             let why = value_refusals(text).join("; ");
@@ -107,14 +106,15 @@ fn label_part_refusal(requirement: &str, wrong: &LabelError) -> String {
     }
 }
 
-fn number_refusal(text: &str) -> String {
+fn number_message(text: &str) -> String {
     format!("values[0]: Invalid value: {text:?}: for 'Gt', 'Lt' operators, the value must be an integer")
 }
 
-/// The words of a refusal, or the name of the field that no object can have.
-fn field_refusal(error: &SelectorError) -> Result<String, String> {
+/// Returns the malformed field name if that caused `error`, and otherwise the real server's message as `Err`.
+fn malformed_field(error: &SelectorError) -> Result<String, String> {
     const INVALID: &str = "invalid field selector";
-    let (text, term) = (error.text(), error.requirement());
+    let text = error.text();
+    let term = error.requirement();
     let SelectorProblem::Unexpected { found, expected } = error.problem() else { return Err(error.to_string()) };
     if *expected == Expected::Escape {
         return Err(format!("{INVALID}: invalid escape sequence: {found}"));
@@ -133,9 +133,9 @@ mod tests {
     use super::*;
     use informer_core::object::Resource;
 
-    /// What a real server of version 1.36 answers.
+    /// The messages are those of kube-apiserver 1.36.
     #[test]
-    fn label_selectors_are_refused_in_the_words_of_the_real_server() {
+    fn label_selector_errors_match_the_real_server() {
         const NAME: &str = "name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end \
                             with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for \
                             validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
@@ -148,15 +148,15 @@ mod tests {
                              'my_value',  or '12345', regex used for validation is \
                              '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
         let long = "n".repeat(64);
-        for (text, refusal) in [
+        for (text, message) in [
             ("=b", "found '=', expected: !, identifier, or 'end of string'".to_owned()),
             ("a,", "found '', expected: identifier after ','".into()),
             ("a=b=c", "found '=', expected: ',' or 'end of string'".into()),
             ("!a=b", "found '=', expected: ',' or 'end of string'".into()),
         ] {
-            assert_eq!(labels(text).unwrap_err(), refusal, "{text}");
+            assert_eq!(labels(text).unwrap_err(), message, "{text}");
         }
-        for (text, refusal) in [
+        for (text, message) in [
             ("a===b", "found '=', expected: identifier".to_owned()),
             ("a>=1", "found '=', expected: identifier".into()),
             ("!", "found '', expected: identifier".into()),
@@ -181,32 +181,32 @@ mod tests {
             ),
             ("A_/x", format!("<nil>: Invalid value: \"A_/x\": {PREFIX}")),
         ] {
-            assert_eq!(labels(text).unwrap_err(), format!("unable to parse requirement: {refusal}"), "{text}");
+            assert_eq!(labels(text).unwrap_err(), format!("unable to parse requirement: {message}"), "{text}");
         }
         assert!(labels("a/b/c").unwrap_err().contains("a valid label key must consist of"));
     }
 
     #[test]
-    fn field_selectors_are_refused_in_the_words_of_the_real_server() {
-        for (text, refusal) in [
+    fn field_selector_errors_match_the_real_server() {
+        for (text, message) in [
             ("foo", "invalid selector: 'foo'; can't understand 'foo'"),
             ("b=c,!a", "invalid selector: 'b=c,!a'; can't understand '!a'"),
             ("a=b=c", "invalid field selector: unescaped character in value: 61"),
             (r"a=\x", r"invalid field selector: invalid escape sequence: \x"),
             (r"a=\", r"invalid field selector: invalid escape sequence: \"),
         ] {
-            assert_eq!(Fields::parse(text).unwrap_err(), refusal);
+            assert_eq!(Fields::parse(text).unwrap_err(), message);
         }
     }
 
     #[test]
-    fn fields_that_a_resource_does_not_know_are_refused() {
+    fn unknown_selector_fields_are_rejected() {
         let pods = Shape::new(&Resource::namespaced("", "v1", "pods", "Pod"), false);
         let configmaps = Shape::new(&Resource::namespaced("", "v1", "configmaps", "ConfigMap"), false);
         let of = |text: &str, shape| Fields::parse(text).unwrap().of(shape).map(|selector| selector.to_string());
         assert_eq!(of(",spec.nodeName==n,metadata.name!=b", &pods).unwrap(), "metadata.name!=b,spec.nodeName=n");
         assert_eq!(of("metadata.namespace=a", &configmaps).unwrap(), "metadata.namespace=a");
-        // The last three are fields to the real server, and nobody has them.
+        // The real server parses the last three as field names, which no resource has.
         for (text, field) in [("spec.foo=x", "spec.foo"), ("=x", ""), ("a!b!=c", "a!b"), (r"a\,b=c", r"a\,b")] {
             assert_eq!(of(text, &pods).unwrap_err(), format!("field label not supported: {field}"));
         }

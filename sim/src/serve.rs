@@ -2,13 +2,13 @@
 //!
 //! ```text
 //!  accept thread ─► per connection: reader thread ──request──► state (one lock: server, calls, clock)
-//!                                   writer thread ◄──buffer─── outputs, put there by whoever held the lock
+//!                                   writer thread ◄──buffer─── outputs, added by the thread holding the lock
 //!  ticker thread ── sleeps until the server's deadline ──► state
 //! ```
 //!
-//! Nobody writes to a socket under the lock. A connection whose buffer is full pauses its call in the server, so a
-//! client that does not read costs at most [`HIGH_WATER`] bytes and delays nobody; what piles up for a writer goes out
-//! in one write.
+//! No thread writes to a socket while it holds the lock. A connection whose buffer exceeds [`HIGH_WATER`] pauses its
+//! call in the server, so a client that does not read uses bounded memory and delays no other client. The writer sends
+//! everything that is buffered in one write.
 //!
 //! ```no_run
 //! use informer_sim::{Config, Fill, Served, Server};
@@ -28,7 +28,7 @@ mod connection;
 use crate::fill::Churn;
 use crate::message::{CallId, Input, Output};
 use crate::server::Server;
-use connection::Connection;
+use connection::{Connection, OpenConnection};
 use informer_core::time::{Deadline, Duration, Time};
 use std::collections::HashMap;
 use std::io;
@@ -37,19 +37,19 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
-/// Unsent bytes of one connection above which its call is paused. Enough to keep a fast client busy.
+/// A connection's call is paused when more than this many bytes are unsent. Enough to keep a fast client busy.
 pub const HIGH_WATER: usize = 1024 * 1024;
 
-/// Unsent bytes below which a paused call goes on.
+/// A paused call resumes when fewer than this many bytes are unsent.
 const LOW_WATER: usize = 256 * 1024;
 
-/// Timers run at most so often. A fast churn is done in batches, and the lock is free in between.
-const TICK: Duration = Duration::from_millis(1);
+/// Minimum interval between timer runs. Fast churn is applied in batches, and the lock is released in between.
+const MIN_TICK_INTERVAL: Duration = Duration::from_millis(1);
 
-/// How long clients have to take what is left for them when the server goes down.
-const FLUSH: Duration = Duration::from_millis(500);
+/// How long clients get to read their buffered responses when the server goes down.
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A server on a port of this machine. Dropping it stops it.
+/// A server listening on a local port. Dropping it stops the server.
 pub struct Served {
     addr: SocketAddr,
     shared: Arc<Shared>,
@@ -57,10 +57,10 @@ pub struct Served {
     ticker: Option<JoinHandle<()>>,
 }
 
-/// What all threads share.
+/// The state that all threads share.
 struct Shared {
     state: Mutex<State>,
-    /// The deadline moved, or it is time to stop.
+    /// Notified when the deadline changes or the server stops.
     changed: Condvar,
     epoch: Instant,
 }
@@ -68,19 +68,19 @@ struct Shared {
 struct State {
     server: Server,
     calls: HashMap<CallId, Arc<Connection>>,
-    connections: Vec<(Arc<Connection>, [JoinHandle<()>; 2])>,
+    connections: Vec<OpenConnection>,
     churns: Vec<Churn>,
     next_id: u64,
-    /// When the ticker has to run.
+    /// When the ticker must run next.
     deadline: Option<Deadline>,
-    /// Connections are taken.
+    /// True while new connections and requests are accepted.
     listening: bool,
     stopped: bool,
 }
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic of the closure given to `with` is the caller's; the state is still whole.
+        // A panic in the closure passed to `with` leaves the state consistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -88,7 +88,7 @@ impl Shared {
         Time::ZERO + self.epoch.elapsed()
     }
 
-    /// Carries out what the server has to say. Every change of the server ends here.
+    /// Performs the server's outputs and updates the ticker's deadline. Call it after every change to the server.
     fn drain(&self, state: &mut State) {
         let deadline = loop {
             match state.server.poll_output() {
@@ -123,14 +123,14 @@ impl Shared {
         }
     }
 
-    /// One input, at the time it is.
+    /// Passes one input to the server at the current time.
     fn feed(&self, input: Input) {
         let mut state = self.lock();
         state.server.handle(self.now(), input);
         self.drain(&mut state);
     }
 
-    /// Hands a request to the server; `None` if it is going down.
+    /// Passes a request to the server. Returns `None` if the server is going down.
     fn request(&self, connection: &Arc<Connection>, request: crate::HttpRequest) -> Option<CallId> {
         let mut state = self.lock();
         if !state.listening {
@@ -145,7 +145,7 @@ impl Shared {
         Some(id)
     }
 
-    /// The client is gone, or does not take what we send.
+    /// Closes a call whose client disconnected or stopped reading.
     fn closed(&self, id: CallId) {
         let mut state = self.lock();
         if state.calls.remove(&id).is_some() {
@@ -156,11 +156,11 @@ impl Shared {
 }
 
 impl Served {
-    /// Puts `server` on `addr` (port 0 picks a free one) and starts its threads.
+    /// Serves `server` on `addr` (port 0 picks a free one) and starts its threads.
     ///
     /// # Errors
     ///
-    /// If the address cannot be listened on.
+    /// If binding the address or spawning a thread fails.
     pub fn start(server: Server, addr: SocketAddr) -> io::Result<Served> {
         let listener = TcpListener::bind(addr)?;
         let addr = listener.local_addr()?;
@@ -185,7 +185,7 @@ impl Served {
         Ok(served)
     }
 
-    /// The base of its URLs, as in `http://127.0.0.1:43210`.
+    /// Returns the base URL, such as `http://127.0.0.1:43210`.
     pub fn url(&self) -> String {
         format!("http://{}", self.reachable())
     }
@@ -224,7 +224,8 @@ impl Served {
         self.up()
     }
 
-    /// Goes down: watches end cleanly, connections close, and new ones are refused. Nothing happens if it is down.
+    /// Takes the server down: watches end cleanly, connections close, and new ones are refused. Does nothing if it is
+    /// already down.
     pub fn down(&mut self) {
         {
             let mut state = self.shared.lock();
@@ -236,27 +237,29 @@ impl Served {
             self.shared.drain(&mut state);
         }
         if let Some(accept) = self.accept.take() {
-            // Wakes the thread that waits for a connection. If it cannot, the thread is gone already.
+            // Connect to wake the accept thread. If that fails, the thread has already exited.
             drop(TcpStream::connect(self.reachable()));
             join(accept);
         }
         let connections = std::mem::take(&mut self.shared.lock().connections);
-        for (connection, _) in &connections {
+        for OpenConnection { connection, .. } in &connections {
             connection.close_when_flushed();
         }
-        let patience = Instant::now() + FLUSH;
-        for (connection, threads) in connections {
-            connection.wait_closed(patience);
+        let flush_deadline = Instant::now() + FLUSH_TIMEOUT;
+        for OpenConnection { connection, threads } in connections {
+            connection.wait_closed(flush_deadline);
             connection.shut();
-            threads.into_iter().for_each(join);
+            for thread in threads {
+                join(thread);
+            }
         }
     }
 
-    /// Comes back after [`down`](Served::down), on the same port. Nothing happens if it is up or stopped.
+    /// Listens again on the same port after [`down`](Served::down). Does nothing if the server is up or stopped.
     ///
     /// # Errors
     ///
-    /// If the port cannot be listened on.
+    /// If the port cannot be bound again.
     pub fn up(&mut self) -> io::Result<()> {
         {
             let mut state = self.shared.lock();
@@ -289,7 +292,7 @@ impl Served {
         Ok(())
     }
 
-    /// Where a client of this machine finds it: an unspecified address is no destination.
+    /// Returns an address that local clients can connect to, replacing an unspecified IP address with loopback.
     fn reachable(&self) -> SocketAddr {
         let mut addr = self.addr;
         match addr {
@@ -313,7 +316,7 @@ impl std::fmt::Debug for Served {
     }
 }
 
-/// A thread that panicked has said so on standard error; the others must still be joined.
+/// Joins a thread and ignores its panic, which was already printed, so that the other threads are still joined.
 fn join(thread: JoinHandle<()>) {
     drop(thread.join());
 }
@@ -324,8 +327,8 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
         if !state.listening {
             return;
         }
-        state.connections.retain(|(_, threads)| !threads.iter().all(JoinHandle::is_finished));
-        // A client that is gone before we look costs nothing; nor does one too many for the descriptors we have.
+        state.connections.retain(|open| !open.threads.iter().all(JoinHandle::is_finished));
+        // Skip connections that fail, for example because the client has left or file descriptors ran out.
         let Ok(opened) = stream.and_then(|stream| connection::open(shared, stream)) else { continue };
         state.connections.push(opened);
     }
@@ -343,10 +346,10 @@ fn tick(shared: &Shared) {
                 }
                 server.handle(now, Input::Tick);
                 shared.drain(&mut state);
-                TICK
+                MIN_TICK_INTERVAL
             }
-            Some(deadline) => deadline.at.since(now).max(TICK),
-            // Woken when there is a deadline.
+            Some(deadline) => deadline.at.since(now).max(MIN_TICK_INTERVAL),
+            // `drain` wakes this thread when it sets a deadline.
             None => Duration::from_secs(3_600),
         };
         state = shared.changed.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0;

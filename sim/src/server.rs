@@ -4,7 +4,7 @@
 //! ```text
 //!  Request ──► route ──┬─► read ──► list body ─┐
 //!                      │      └──► watch body ─┼─► ready queue ─► poll_output: Head, Body…, End
-//!                      │      └──► waiting ────┘ (a version that has not come yet, at most 3 s)
+//!                      │      └──► waiting ────┘ (for a future version, at most 3 s)
 //!                      └─► write ──► commit ──► log of the table ──► its watches become ready
 //! ```
 //!
@@ -28,7 +28,7 @@ mod subresource;
 mod versions;
 mod write;
 
-use crate::body::{Left, ListBody, WatchBody, WatchEnd, push_error};
+use crate::body::{ListBody, Remaining, WatchBody, WatchEnd, push_error};
 use crate::common::{BUILTINS, Tier};
 use crate::config::{Config, Options};
 use crate::fault::{Rules, is_background};
@@ -45,17 +45,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// How long a list waits for a version that has not come yet, before 504 (W5).
-const FRESH_WAIT: Duration = Duration::from_secs(3);
+/// How long a read waits for a future resource version before it fails with 504.
+const FUTURE_VERSION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Largest body that a request may have, as the real server has it.
+/// Maximum size of a request body, as on the real server.
 pub(crate) const MAX_BODY: usize = 3 * 1024 * 1024;
 
-/// Above this an answer is compressed for those who accept it, as the real server has it.
+/// Lists above this size are compressed for clients that accept gzip, as on the real server.
 const COMPRESS_ABOVE: usize = 128 * 1024;
 
-/// Up to this a list carries its length; Go's HTTP server buffers so much before it turns to chunks.
-const LENGTH_KNOWN: usize = 2048;
+/// Lists up to this size have a `Content-Length`. Go's HTTP server buffers this much before it switches to chunks.
+const MAX_UNCHUNKED: usize = 2048;
 
 /// A Kubernetes API server without clock, threads and sockets.
 ///
@@ -97,7 +97,7 @@ pub struct Server {
 struct Call {
     work: Work,
     paused: bool,
-    /// In the ready queue.
+    /// True while the call is in the ready queue.
     queued: bool,
 }
 
@@ -105,12 +105,12 @@ struct Call {
 enum Work {
     List(ListBody),
     Watch(WatchBody),
-    /// Held back by a fault rule.
+    /// Delayed by a fault rule.
     Delayed {
         request: HttpRequest,
         until: Time,
     },
-    /// Asked again when the server has reached `version`, refused at `until`.
+    /// Retried when the server reaches `version`, or failed with 504 at `until`.
     Waiting {
         request: HttpRequest,
         version: u64,
@@ -119,7 +119,7 @@ enum Work {
     },
 }
 
-/// What a request led to.
+/// The result of handling a request.
 enum Answer {
     Json {
         status: u16,
@@ -131,7 +131,7 @@ enum Answer {
     },
     List(ListBody),
     Watch(WatchBody),
-    /// 200 and one ERROR event: how most failures of a watch arrive (C18).
+    /// Status 200 with a single ERROR event, which is how most watch failures are reported.
     WatchError(Status),
     Wait {
         version: u64,
@@ -173,14 +173,14 @@ impl Server {
     ///
     /// # Panics
     ///
-    /// If it is served already.
+    /// If the resource is already served.
     pub fn register(&mut self, resource: Resource, options: Options) {
         if let Some(at) = self.table_of(&resource).filter(|at| self.replaceable.remove(at)) {
             self.tables[at].reshape(Shape::new(&resource, options.custom), options.status_subresource);
             self.tables[at].resource = resource;
             return;
         }
-        assert!(self.table_of(&resource).is_none(), "register: {resource} is served already; register it once");
+        assert!(self.table_of(&resource).is_none(), "register: {resource} is already served; register it only once");
         let shape = Shape::new(&resource, options.custom);
         let route = route::of(&resource.group, &resource.version, &resource.plural);
         self.routes.insert(route, self.tables.len());
@@ -191,8 +191,8 @@ impl Server {
     ///
     /// # Panics
     ///
-    /// If one of the most common ones, such as pods, deployments or configmaps, is served already. The others may also be
-    /// [registered](Self::register) before or after this call.
+    /// If one of the most common ones, such as pods, deployments or configmaps, is already served. The others may also
+    /// be [registered](Self::register) before or after this call.
     pub fn register_common(&mut self) {
         self.register_tier(Tier::Fixed);
         self.register_tier(Tier::Replaceable);
@@ -201,9 +201,11 @@ impl Server {
 
     /// Returns the tables that it added.
     fn register_tier(&mut self, tier: Tier) -> Range<usize> {
-        let (first, replaceable) = (self.tables.len(), matches!(tier, Tier::Replaceable | Tier::Rare));
+        let first = self.tables.len();
+        let replaceable = matches!(tier, Tier::Replaceable | Tier::Rare);
         for builtin in BUILTINS.iter().filter(|builtin| builtin.tier == tier) {
-            let (resource, at) = (&builtin.resource, self.tables.len());
+            let resource = &builtin.resource;
+            let at = self.tables.len();
             if replaceable && self.table_of(resource).is_some() {
                 continue;
             }
@@ -254,7 +256,7 @@ impl Server {
         self.routes.get(&route::of(&resource.group, &resource.version, &resource.plural)).copied()
     }
 
-    // ---- The machine ----
+    // ---- The state machine ----
 
     /// Fires the timers that are due at `now`, then handles one input.
     ///
@@ -266,7 +268,7 @@ impl Server {
         self.fire(now);
         match input {
             Input::Request { id, request } => {
-                assert!(!self.calls.contains_key(&id), "handle: {id:?} is still open; mint a new id for each request");
+                assert!(!self.calls.contains_key(&id), "handle: {id:?} is still open; use a new id for each request");
                 self.receive(id, request);
             }
             Input::Closed { id } => {
@@ -301,17 +303,17 @@ impl Server {
         }
     }
 
-    /// Makes the next piece of one body.
+    /// Produces the next chunk of one call's body.
     fn produce(&mut self, id: CallId) {
         let Some(call) = self.calls.get_mut(&id) else { return };
         call.queued = false;
         if call.paused {
             return;
         }
-        let (bytes, left) = match &mut call.work {
+        let (bytes, remaining) = match &mut call.work {
             Work::List(list) => {
                 let (bytes, last) = list.next();
-                (bytes, if last { Left::Ended } else { Left::More })
+                (bytes, if last { Remaining::Ended } else { Remaining::More })
             }
             Work::Watch(watch) => watch.next(&self.tables[watch.table], self.version),
             Work::Waiting { .. } | Work::Delayed { .. } => return,
@@ -319,10 +321,10 @@ impl Server {
         if !bytes.is_empty() {
             self.outputs.push_back(Output::Body { id, bytes });
         }
-        match left {
-            Left::Nothing => {}
-            Left::More => self.make_ready(id),
-            Left::Ended => {
+        match remaining {
+            Remaining::Nothing => {}
+            Remaining::More => self.make_ready(id),
+            Remaining::Ended => {
                 self.outputs.push_back(Output::End { id });
                 self.forget(id);
             }
@@ -360,7 +362,7 @@ impl Server {
         }
     }
 
-    /// The only place where a timer is set.
+    /// Returns the earliest timer of all open calls.
     fn next_deadline(&self) -> Option<Deadline> {
         let timers = self.calls.values().filter_map(|call| match &call.work {
             Work::List(_) => None,
@@ -399,16 +401,17 @@ impl Server {
                 self.make_ready(id);
                 continue;
             };
-            let (status, watch) = (Status::too_large(*version, self.version), *watch);
+            let status = Status::too_large(*version, self.version);
+            let watch = *watch;
             self.forget(id);
-            self.answer(id, &HttpRequest::default(), if watch { Ok(Answer::WatchError(status)) } else { Err(status) });
+            self.respond(id, &HttpRequest::default(), if watch { Ok(Answer::WatchError(status)) } else { Err(status) });
         }
     }
 
-    /// Asks again what waited for a version that has come.
+    /// Runs the garbage collector, then retries the requests whose awaited version has been reached.
     fn settle(&mut self) {
         self.write_as(observe::Author::GarbageCollector, Server::collect_garbage);
-        let ripe: Vec<CallId> = self
+        let reached: Vec<CallId> = self
             .waiting
             .iter()
             .filter(|id| {
@@ -416,7 +419,7 @@ impl Server {
             })
             .copied()
             .collect();
-        for id in ripe {
+        for id in reached {
             self.waiting.remove(&id);
             if let Some(Call { work: Work::Waiting { request, .. }, .. }) = self.calls.remove(&id) {
                 self.serve(id, request);
@@ -426,10 +429,10 @@ impl Server {
 
     fn serve(&mut self, id: CallId, request: HttpRequest) {
         if self.rejects(&request) {
-            return self.answer(id, &request, Err(Status::injected(500)));
+            return self.respond(id, &request, Err(Status::injected(500)));
         }
         let before = self.version;
-        let answer = self.write_as(observe::Author::Client, |server| server.route(&request));
+        let response = self.write_as(observe::Author::Client, |server| server.route(&request));
         self.dry_run = false;
         if self.version > before {
             let background = self.target(&request.path).is_ok_and(|it| is_background(&self.tables[it.table].resource));
@@ -438,46 +441,46 @@ impl Server {
                 return;
             }
         }
-        self.answer(id, &request, answer);
+        self.respond(id, &request, response);
     }
 
-    fn answer(&mut self, id: CallId, request: &HttpRequest, answer: Result<Answer, Status>) {
+    fn respond(&mut self, id: CallId, request: &HttpRequest, response: Result<Answer, Status>) {
         const JSON: &str = "application/json";
-        let head = |status, kind: &str, more: Vec<(&'static str, String)>| {
+        let head = |status, kind: &str, extra_headers: Vec<(&'static str, String)>| {
             let mut headers = vec![("cache-control", "no-cache, private".into()), ("content-type", kind.into())];
-            headers.extend(more);
+            headers.extend(extra_headers);
             Output::Head { id, status, headers }
         };
-        let mut whole = |status, kind, text: String, more: Vec<(&'static str, String)>| {
-            let mut more = more;
-            more.extend(self.warnings.drain(..).map(|text| ("warning", format!("299 - {text:?}"))));
-            more.push(("content-length", text.len().to_string()));
-            self.outputs.push_back(head(status, kind, more));
+        let mut send_whole = |status, kind, text: String, extra_headers: Vec<(&'static str, String)>| {
+            let mut extra_headers = extra_headers;
+            extra_headers.extend(self.warnings.drain(..).map(|text| ("warning", format!("299 - {text:?}"))));
+            extra_headers.push(("content-length", text.len().to_string()));
+            self.outputs.push_back(head(status, kind, extra_headers));
             self.outputs.push_back(Output::Body { id, bytes: text.into_bytes() });
             self.outputs.push_back(Output::End { id });
         };
-        match answer {
+        match response {
             Err(status) => {
                 let retry = status.retry_after().map(|seconds| ("retry-after", seconds.to_string()));
-                whole(status.code(), JSON, status.json() + "\n", retry.into_iter().collect());
+                send_whole(status.code(), JSON, status.json() + "\n", retry.into_iter().collect());
             }
-            Ok(Answer::Json { status, text }) => whole(status, JSON, text + "\n", Vec::new()),
-            Ok(Answer::Text { status, text }) => whole(
+            Ok(Answer::Json { status, text }) => send_whole(status, JSON, text + "\n", Vec::new()),
+            Ok(Answer::Text { status, text }) => send_whole(
                 status,
                 "text/plain; charset=utf-8",
                 text.into(),
                 vec![("x-content-type-options", "nosniff".into())],
             ),
             Ok(Answer::List(mut list)) => {
-                let mut more = Vec::new();
+                let mut extra_headers = Vec::new();
                 let len = list.len();
                 if self.config.gzip && len > COMPRESS_ABOVE && accepts_gzip(request) {
                     list.compress();
-                    more = vec![("content-encoding", "gzip".into()), ("vary", "Accept-Encoding".into())];
-                } else if len <= LENGTH_KNOWN {
-                    more.push(("content-length", len.to_string()));
+                    extra_headers = vec![("content-encoding", "gzip".into()), ("vary", "Accept-Encoding".into())];
+                } else if len <= MAX_UNCHUNKED {
+                    extra_headers.push(("content-length", len.to_string()));
                 }
-                self.outputs.push_back(head(200, JSON, more));
+                self.outputs.push_back(head(200, JSON, extra_headers));
                 self.open(id, Work::List(list));
             }
             Ok(Answer::Watch(watch)) => {
@@ -492,13 +495,13 @@ impl Server {
                 self.outputs.push_back(Output::End { id });
             }
             Ok(Answer::Wait { version, watch }) => {
-                let until = self.clock.now() + FRESH_WAIT;
+                let until = self.clock.now() + FUTURE_VERSION_TIMEOUT;
                 self.open(id, Work::Waiting { request: request.clone(), version, until, watch });
             }
         }
     }
 
-    /// Writes one version of one object, or its deletion, into its table, and wakes who watches.
+    /// Commits a new state of an object, or its deletion, under the next version, and wakes the watches.
     fn commit(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         self.version += 1;
         self.mirror_event(at, key, new.as_ref());
@@ -534,16 +537,16 @@ impl Server {
             Some(Call { work: Work::Watch(watch), paused: false, .. }) => Some(watch.cursor),
             _ => None,
         });
-        let reading = cursors.min().unwrap_or(u64::MAX);
+        let oldest_cursor = cursors.min().unwrap_or(u64::MAX);
         let table = &mut self.tables[at];
         table.expire_snapshots(self.clock.now());
-        table.commit(self.version, key, new.clone(), self.config.history, reading);
+        table.commit(self.version, key, new.clone(), self.config.history, oldest_cursor);
         let mut slow = Vec::new();
         for &id in &table.watches {
             let Some(call) = self.calls.get_mut(&id) else { continue };
             let Work::Watch(watch) = &call.work else { continue };
             if call.paused {
-                if table.overtook(watch.cursor, self.config.watch_backlog) {
+                if table.is_too_far_behind(watch.cursor, self.config.watch_backlog) {
                     slow.push(id);
                 }
             } else if !call.queued {
@@ -570,7 +573,7 @@ impl Server {
         self.commit(at, &key, Some(object)).expect("an object was written")
     }
 
-    /// What the wall shows, in seconds since 1970.
+    /// Returns the simulated wall-clock time in Unix seconds.
     fn now_seconds(&self) -> u64 {
         let driven = self.config.wall_clock.saturating_add(self.clock.now().as_millis() / 1_000);
         if self.follows_system_clock { driven.max(cluster::system_seconds()) } else { driven }
@@ -621,7 +624,9 @@ impl Server {
     /// versions get 410. Open watches continue.
     pub fn compact(&mut self) {
         let version = self.version;
-        self.tables.iter_mut().for_each(|table| table.compact(version));
+        for table in &mut self.tables {
+            table.compact(version);
+        }
     }
 
     /// Simulates a restart of the API server: every call ends, and watches from older versions get 410. Objects,
@@ -634,7 +639,9 @@ impl Server {
             self.outputs.push_back(if delayed { Output::Abort { id } } else { Output::End { id } });
             self.forget(id);
         }
-        self.tables.iter_mut().for_each(|table| table.forget_watch_cache(version));
+        for table in &mut self.tables {
+            table.forget_watch_cache(version);
+        }
     }
 
     /// Closes every watch cleanly, after it has sent its pending events.

@@ -17,7 +17,7 @@ pub(crate) struct Shape {
     pub(crate) custom: bool,
     /// Whether the server counts generations.
     pub(crate) generations: bool,
-    /// Paths of the fields, beside name and namespace, that field selectors may name.
+    /// Paths of the selectable fields, other than name and namespace.
     pub(crate) fields: Vec<String>,
     pub(crate) names: OtherNames,
     pub(crate) scale: Option<ScalePaths>,
@@ -98,7 +98,8 @@ impl Shape {
 
     /// `"kind":…,"apiVersion":…`: custom resources are sorted by name, built-in ones are not.
     pub(crate) fn type_meta(&self) -> String {
-        let (kind, api_version) = (("kind", &self.kind), ("apiVersion", &self.api_version));
+        let kind = ("kind", &self.kind);
+        let api_version = ("apiVersion", &self.api_version);
         let order = if self.custom { [api_version, kind] } else { [kind, api_version] };
         let mut out = String::from("{");
         for (name, value) in order {

@@ -32,7 +32,7 @@ pub(crate) struct Details {
     pub(crate) retry_after_seconds: Option<u32>,
 }
 
-/// One field that is wrong, or one finer reason.
+/// An entry of `details.causes`: an invalid field, or a more specific reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Cause {
     reason: &'static str,
@@ -73,7 +73,7 @@ impl Cause {
         Cause::new("FieldValueForbidden", field, format!("Forbidden: {why}"))
     }
 
-    /// `value` as JSON.
+    /// `value` must be formatted as JSON.
     pub(crate) fn unsupported(field: impl Into<Cow<'static, str>>, value: impl fmt::Display, supported: &str) -> Self {
         let message = format!("Unsupported value: {value}: supported values: {supported}");
         Cause::new("FieldValueNotSupported", field, message)
@@ -180,7 +180,7 @@ impl Status {
         Status::new(400, "BadRequest", message)
     }
 
-    /// An error without a reason, as one that the server did not expect.
+    /// A 500 without a reason, as the real server sends for an unexpected error.
     pub(crate) fn internal(message: impl Into<String>) -> Self {
         Status::new(500, "", message)
     }
@@ -189,12 +189,12 @@ impl Status {
         Status::new(401, "Unauthorized", "Unauthorized")
     }
 
-    /// The resource does not exist; an object that does not is [`Status::missing`].
+    /// The 404 for an unknown resource. For an unknown object, use [`Status::missing`].
     pub(crate) fn not_found() -> Self {
         Status::new(404, "NotFound", "the server could not find the requested resource").with(Details::default())
     }
 
-    /// The same, for who holds the server in hand.
+    /// The 404 for an unknown resource in a direct call to the server.
     pub(crate) fn unregistered(resource: &Resource) -> Self {
         Status::new(404, "NotFound", format!("{resource} is not served: Server::register it first"))
     }
@@ -208,10 +208,10 @@ impl Status {
         Status::new(404, "NotFound", format!("{of} not found")).with(of.details())
     }
 
-    /// `dying` says that it is marked for deletion.
-    pub(crate) fn exists(of: &Named, dying: bool) -> Self {
-        let but = if dying { "object is being deleted: " } else { "" };
-        Status::new(409, "AlreadyExists", format!("{but}{of} already exists")).with(of.details())
+    /// `is_terminating` is true if the existing object is marked for deletion.
+    pub(crate) fn exists(of: &Named, is_terminating: bool) -> Self {
+        let prefix = if is_terminating { "object is being deleted: " } else { "" };
+        Status::new(409, "AlreadyExists", format!("{prefix}{of} already exists")).with(of.details())
     }
 
     pub(crate) fn forbidden(of: &Named, why: &str) -> Self {
@@ -230,7 +230,7 @@ impl Status {
     }
 
     pub(crate) fn invalid(of: &Named, causes: Vec<Cause>) -> Self {
-        // The message says nothing twice, the causes do.
+        // The message omits duplicates, but `details.causes` keeps them.
         let mut list: Vec<String> = Vec::with_capacity(causes.len());
         for cause in &causes {
             let line = format!("{}: {}", cause.field, cause.message);
@@ -246,7 +246,7 @@ impl Status {
         Status::new(410, "Expired", message)
     }
 
-    /// W4: an expired continue token, and one that goes on at the latest version.
+    /// The 410 for an expired continue token. `resume` is a new token that continues at the latest version.
     pub(crate) fn page_expired(resume: String) -> Self {
         let mut status = Status::expired(
             "The provided continue parameter is too old to display a consistent list result. You can start a new list \
@@ -259,7 +259,7 @@ impl Status {
         status
     }
 
-    /// W5 and W6: a version that this server has not reached.
+    /// The 504 for a version that the server has not reached.
     pub(crate) fn too_large(wanted: u64, current: u64) -> Self {
         Status::new(504, "Timeout", format!("Timeout: Too large resource version: {wanted}, current: {current}")).with(
             Details {
@@ -293,7 +293,7 @@ impl Status {
         serde_json::to_string(&wire).expect("strings and numbers are always JSON")
     }
 
-    /// The answer to a deletion.
+    /// Returns the JSON response to a completed delete.
     pub(crate) fn success(of: &Named, uid: &str) -> String {
         let details = Details { uid: uid.into(), ..of.details() };
         let wire = Wire {
@@ -367,13 +367,13 @@ mod tests {
     }
 
     #[test]
-    fn a_status_that_main_returns_is_printed_in_words() {
+    fn debug_prints_the_message() {
         let named = Named { group: "apps".into(), kind: "deployments".into(), name: "d".into() };
         assert_eq!(format!("{:?}", Status::missing(&named)), "deployments.apps \"d\" not found");
     }
 
     #[test]
-    fn several_causes_stand_in_brackets() {
+    fn several_causes_are_listed_in_brackets() {
         let named = Named { group: "meta.k8s.io".into(), kind: "ListOptions".into(), name: String::new() };
         let causes = vec![Cause::forbidden("a", "no"), Cause::required("b", "")];
         assert_eq!(

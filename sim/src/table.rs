@@ -8,8 +8,8 @@
 //!    a watch may start anywhere from here on; older ones get 410
 //! ```
 //!
-//! Watches hold no queues: each is a cursor into the log. Entries that a reading watch still needs stay beyond the
-//! bound, so that draining a driver late only delays.
+//! A watch has no queue, only a cursor into the log. Entries that an unpaused watch still needs are kept beyond the
+//! bound, so a driver that polls late delays events but loses none.
 
 use crate::message::CallId;
 use crate::object::{Draft, StoredObject};
@@ -23,10 +23,10 @@ use std::sync::Arc;
 
 pub(crate) type Objects = BTreeMap<Key, Arc<StoredObject>>;
 
-/// Views kept for continue tokens, for each resource. Sixteen lists may be paged while objects change.
-const SNAPSHOTS: usize = 16;
+/// Maximum number of snapshots kept for continue tokens, per resource.
+const MAX_SNAPSHOTS: usize = 16;
 
-/// How long a view is kept: as long as etcd keeps old revisions with the compaction interval of the API server.
+/// How long a snapshot is kept. This is the API server's etcd compaction interval.
 const SNAPSHOT_AGE: Duration = Duration::from_secs(300);
 
 /// One write.
@@ -37,7 +37,7 @@ pub(crate) struct Change {
     pub(crate) new: Option<Arc<StoredObject>>,
 }
 
-/// Which objects a list or watch is about.
+/// The objects that a list or watch selects.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Selection {
     /// Empty for all namespaces.
@@ -57,13 +57,14 @@ impl Selection {
         !self.labels.is_everything() || !self.fields.is_everything()
     }
 
-    /// What a change is to a watch with this selection (C9): the frame's type, and the object whose content it shows.
+    /// Returns the event type and object that a watch with this selection receives for `change`. An object that enters
+    /// the selection is ADDED, and one that leaves it is DELETED.
     pub(crate) fn event<'a>(&self, change: &'a Change, shape: &Shape) -> Option<(&'static str, &'a StoredObject)> {
-        let chosen = |object: &'a Option<Arc<StoredObject>>| object.as_deref().filter(|o| self.matches(o, shape));
-        match (chosen(&change.old), chosen(&change.new)) {
+        let selected = |object: &'a Option<Arc<StoredObject>>| object.as_deref().filter(|o| self.matches(o, shape));
+        match (selected(&change.old), selected(&change.new)) {
             (None, Some(new)) => Some(("ADDED", new)),
             (Some(_), Some(new)) => Some(("MODIFIED", new)),
-            // Gone from the selection or from the store: the previous content, under the version of this change.
+            // The caller sends the previous content with the version of this change.
             (Some(old), None) => Some(("DELETED", old)),
             (None, None) => None,
         }
@@ -74,8 +75,16 @@ impl Selection {
 #[derive(Debug)]
 pub(crate) struct Hold {
     pub(crate) version: u64,
-    /// The state at that version, if new informers are to start from it.
+    /// The state at that version, if new informers must start from it.
     pub(crate) objects: Option<Arc<Objects>>,
+}
+
+/// The objects at one version, kept for the continue tokens of a list.
+#[derive(Debug)]
+struct Snapshot {
+    version: u64,
+    taken: Time,
+    objects: Arc<Objects>,
 }
 
 /// The objects of one resource.
@@ -88,18 +97,18 @@ pub(crate) struct Table {
     log: VecDeque<Change>,
     /// The oldest version from which a watch may start.
     floor: u64,
-    /// The oldest version whose state is known: older than `floor` after a restart, which empties only the watch
-    /// cache.
+    /// The oldest version whose state can be listed. It is older than `floor` after a restart, which empties only the
+    /// watch cache.
     known: u64,
-    /// The version of the newest change that left the log: a cursor before it would miss some.
+    /// The version of the newest change removed from the log. A watch with an older cursor would miss changes.
     trimmed: u64,
     last: u64,
-    snapshots: VecDeque<(u64, Time, Arc<Objects>)>,
+    snapshots: VecDeque<Snapshot>,
     pub(crate) watches: BTreeSet<CallId>,
-    /// The resource was taken away; what is left is for watches that have not read to the end.
+    /// The resource is no longer served. Its data is kept until its watches have ended.
     pub(crate) gone: bool,
     pub(crate) hold: Option<Hold>,
-    /// For a version that is not the storage version, the table of that one.
+    /// For a version other than the storage version, the table of the storage version.
     pub(crate) view_of: Option<usize>,
     /// The tables that show these objects in other versions.
     pub(crate) views: Vec<usize>,
@@ -132,7 +141,7 @@ impl Table {
         all.into_iter().filter_map(|(name, served)| served.then_some(name))
     }
 
-    /// Takes the type information of a changed CRD.
+    /// Applies the type information of a changed CRD.
     pub(crate) fn reshape(&mut self, shape: Shape, status_subresource: bool) {
         if shape.fields != self.shape.fields {
             for object in Arc::make_mut(&mut self.objects).values_mut() {
@@ -140,7 +149,8 @@ impl Table {
                 *object = Arc::new(draft.finish(&shape, object.version()));
             }
         }
-        (self.shape, self.status_subresource) = (shape, status_subresource);
+        self.shape = shape;
+        self.status_subresource = status_subresource;
     }
 
     /// Replaces all objects without logging a change.
@@ -168,16 +178,17 @@ impl Table {
         self.floor
     }
 
-    /// Applies one write; `keep` is the bound of the log, `reading` the smallest cursor of a watch that reads.
+    /// Applies one write. The log keeps the last `history` changes, and all changes after `oldest_cursor`, the smallest
+    /// cursor of an unpaused watch.
     pub(crate) fn commit(
         &mut self,
         version: u64,
         key: &Key,
         new: Option<Arc<StoredObject>>,
-        keep: usize,
-        reading: u64,
+        history: usize,
+        oldest_cursor: u64,
     ) {
-        // While a page view shares the map, this is the one copy for all of them.
+        // If snapshots share the map, this copies it once.
         let objects = Arc::make_mut(&mut self.objects);
         let old = match &new {
             Some(object) => objects.insert(key.clone(), Arc::clone(object)),
@@ -185,19 +196,19 @@ impl Table {
         };
         self.log.push_back(Change { version, old, new });
         self.last = version;
-        if let Some(beyond) = self.log.len().checked_sub(keep + 1) {
+        if let Some(beyond) = self.log.len().checked_sub(history + 1) {
             self.floor = self.floor.max(self.log[beyond].version);
             self.known = self.known.max(self.floor);
         }
-        while let Some(change) = self.log.front().filter(|change| change.version <= self.known.min(reading)) {
+        while let Some(change) = self.log.front().filter(|change| change.version <= self.known.min(oldest_cursor)) {
             self.trimmed = change.version;
             self.log.pop_front();
         }
     }
 
-    /// True if a paused watch at `cursor` lags more than `most` changes, or would miss some.
-    pub(crate) fn overtook(&self, cursor: u64, most: usize) -> bool {
-        cursor < self.trimmed || self.changes_after(cursor).len() > most
+    /// Returns true if a paused watch at `cursor` is more than `max_backlog` changes behind, or would miss changes.
+    pub(crate) fn is_too_far_behind(&self, cursor: u64, max_backlog: usize) -> bool {
+        cursor < self.trimmed || self.changes_after(cursor).len() > max_backlog
     }
 
     /// The changes after `version`, oldest first.
@@ -211,19 +222,20 @@ impl Table {
         for change in self.changes_after(version) {
             let identity = change.old.as_ref().or(change.new.as_ref()).map(|object| (object.key(), object.uid()));
             let net = by_object.entry(identity).or_insert_with(|| change.clone());
-            (net.version, net.new) = (change.version, change.new.clone());
+            net.version = change.version;
+            net.new = change.new.clone();
         }
         let mut changes: Vec<Change> = by_object.into_values().collect();
         changes.sort_by_key(|change| change.version);
         changes
     }
 
-    /// The objects as they were at `version`, if that is still known.
+    /// Returns the objects at `version`, or `None` if that state is no longer known.
     pub(crate) fn at(&self, version: u64) -> Option<Arc<Objects>> {
         if version >= self.last {
             return Some(Arc::clone(&self.objects));
         }
-        if let Some((.., objects)) = self.snapshots.iter().find(|(at, ..)| *at == version) {
+        if let Some(Snapshot { objects, .. }) = self.snapshots.iter().find(|snapshot| snapshot.version == version) {
             return Some(Arc::clone(objects));
         }
         if version < self.known {
@@ -244,35 +256,35 @@ impl Table {
         Some(Arc::new(objects))
     }
 
-    /// Keeps a view for the pages that follow.
+    /// Keeps a snapshot for the later pages of a list.
     pub(crate) fn keep_snapshot(&mut self, version: u64, objects: Arc<Objects>, now: Time) {
-        if self.snapshots.iter().any(|(at, ..)| *at == version) {
+        if self.snapshots.iter().any(|snapshot| snapshot.version == version) {
             return;
         }
-        if self.snapshots.len() == SNAPSHOTS {
+        if self.snapshots.len() == MAX_SNAPSHOTS {
             self.snapshots.pop_front();
         }
-        self.snapshots.push_back((version, now, objects));
+        self.snapshots.push_back(Snapshot { version, taken: now, objects });
     }
 
-    /// Drops the views that are too old.
+    /// Drops the snapshots that have reached [`SNAPSHOT_AGE`].
     pub(crate) fn expire_snapshots(&mut self, now: Time) {
-        self.snapshots.retain(|(_, taken, _)| now.since(*taken) < SNAPSHOT_AGE);
+        self.snapshots.retain(|snapshot| now.since(snapshot.taken) < SNAPSHOT_AGE);
     }
 
-    /// Forgets what a restart of the API server forgets: no watch may start before `version`.
+    /// Simulates an API server restart: no watch may start before `version`.
     pub(crate) fn forget_watch_cache(&mut self, version: u64) {
         self.floor = version;
     }
 
-    /// Forgets what a compaction of etcd forgets: no state before `version` is known.
+    /// Simulates an etcd compaction: no state before `version` is known.
     pub(crate) fn compact(&mut self, version: u64) {
         self.floor = version;
         self.known = version;
         self.snapshots.clear();
     }
 
-    /// Lets go of everything; for a resource that is gone and that nobody watches any more.
+    /// Frees all data, for a removed resource that has no watches left.
     pub(crate) fn clear(&mut self) {
         self.objects = Arc::default();
         self.log.clear();
@@ -280,7 +292,7 @@ impl Table {
     }
 }
 
-/// The objects of one namespace, or all if it is empty, from the key `start` (relative to the namespace) on.
+/// Iterates over the objects of `namespace` (all if it is empty), from the key `start`, relative to the namespace.
 pub(crate) fn range<'a>(
     objects: &'a Objects,
     namespace: &str,
@@ -289,7 +301,7 @@ pub(crate) fn range<'a>(
     let (from, to) = if namespace.is_empty() {
         (start.to_owned(), Bound::Unbounded)
     } else {
-        // '0' is what follows '/'.
+        // '0' follows '/' in ASCII.
         (format!("{namespace}/{start}"), Bound::Excluded(format!("{namespace}0")))
     };
     let to = match &to {
@@ -309,13 +321,13 @@ mod tests {
         Table::new(resource, shape, false, 1)
     }
 
-    fn put(table: &mut Table, version: u64, key: &str, keep: usize, reading: u64) {
+    fn put(table: &mut Table, version: u64, key: &str, history: usize, oldest_cursor: u64) {
         let key: Key = key.parse().unwrap();
         let mut draft = Draft::read(r#"{"metadata":{}}"#).unwrap();
         draft.name = key.name().into();
         draft.namespace = key.namespace().into();
         let object = Arc::new(draft.finish(&table.shape, version));
-        table.commit(version, &key, Some(object), keep, reading);
+        table.commit(version, &key, Some(object), history, oldest_cursor);
     }
 
     fn names(objects: &Objects) -> Vec<String> {
@@ -323,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_state_is_rebuilt_from_the_log_until_it_falls_out() {
+    fn old_state_is_rebuilt_from_the_log_until_it_is_trimmed() {
         let mut table = table();
         put(&mut table, 2, "a/x", 3, u64::MAX);
         put(&mut table, 3, "a/y", 3, u64::MAX);
@@ -338,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reading_watch_holds_the_log_but_not_the_floor() {
+    fn unpaused_watch_retains_log_entries_without_lowering_the_floor() {
         let mut table = table();
         for version in 2..=9 {
             put(&mut table, version, "a/x", 2, 4);
@@ -366,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_is_one_namespace_and_no_neighbour() {
+    fn range_excludes_neighbouring_namespaces() {
         let mut table = table();
         for (at, key) in ["a/x", "a/y", "a-b/x", "a0/x", "b/x"].iter().enumerate() {
             put(&mut table, at as u64 + 2, key, 9, u64::MAX);

@@ -1,8 +1,8 @@
-//! JSON as text: objects are stored and sent as the bytes that came in, so this file takes them apart and puts them
-//! together again without building a tree.
+//! Operations on JSON text. Objects are stored and served as the bytes received, so this module splits and joins them
+//! without building a tree.
 //!
-//! [`members`] reads one level of an object, [`minify`] drops white space outside strings, [`same`] compares by
-//! meaning, and [`merge`] is the merge patch of RFC 7386.
+//! [`members`] parses one level of an object, [`minify`] removes whitespace outside strings, [`same`] compares by
+//! value, and [`merge`] applies a merge patch (RFC 7386).
 
 use serde::Deserialize;
 use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
@@ -10,12 +10,12 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
-/// Deepest nesting that a merge patch may have. The core reads 128 levels as well, and each level is a stack frame.
+/// Maximum nesting of a merge patch, since each level takes a stack frame. The core also accepts 128 levels.
 pub(crate) const MAX_DEPTH: usize = 128;
 
 /// One level of a JSON object: names and the raw text of their values, in the order in which they were written.
 ///
-/// A name that comes twice counts with its last value, as Go's decoder has it.
+/// If a name occurs twice, its last value applies, as in Go's decoder.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Members<'a>(Vec<(Cow<'a, str>, &'a str)>);
 
@@ -25,20 +25,20 @@ impl<'a> Members<'a> {
         self.0.iter().find(|(have, _)| have == name).map(|(_, value)| *value)
     }
 
-    /// A member's value, if it is a string that holds something.
+    /// Returns a member's value if it is a non-empty string.
     pub(crate) fn string(&self, name: &str) -> Option<String> {
         self.get(name).and_then(|value| serde_json::from_str::<String>(value).ok()).filter(|text| !text.is_empty())
     }
 
-    /// A member's value as a `T`; nothing if there is none or it is `null`. The error names `path`, which ends with the
-    /// member's name.
+    /// Parses a member as a `T`, or returns `None` if it is absent or `null`. The last segment of `path` is the
+    /// member's name, and errors name the whole path.
     pub(crate) fn typed<T: Deserialize<'a>>(&self, path: &str) -> Result<Option<T>, serde_json::Error> {
         let name = path.rsplit('.').next().unwrap_or(path);
         let wrong = |error| serde_json::Error::custom(format_args!("{path}: {error}"));
         self.get(name).map_or(Ok(None), |text| serde_json::from_str(text).map_err(wrong))
     }
 
-    /// A member's value as an object; empty if there is none or it is `null`.
+    /// Parses a member as an object, which is empty if the member is absent or `null`.
     pub(crate) fn object(&self, name: &str) -> Result<Members<'a>, serde_json::Error> {
         match self.get(name) {
             None | Some("null") => Ok(Members::default()),
@@ -58,7 +58,7 @@ impl<'a> Members<'a> {
     }
 }
 
-/// Reads one level of an object.
+/// Parses one level of an object.
 pub(crate) fn members(text: &str) -> Result<Members<'_>, serde_json::Error> {
     struct OneLevel;
 
@@ -109,8 +109,9 @@ impl<'de> Deserialize<'de> for Name<'de> {
 /// Drops white space outside strings; borrows if there is none. The text must be JSON.
 pub(crate) fn minify(text: &str) -> Cow<'_, str> {
     let bytes = text.as_bytes();
-    let mut dense = String::new();
-    let (mut at, mut kept) = (0, 0);
+    let mut minified = String::new();
+    let mut at = 0;
+    let mut kept = 0;
     while at < bytes.len() {
         match bytes[at] {
             b'"' => {
@@ -121,7 +122,7 @@ pub(crate) fn minify(text: &str) -> Cow<'_, str> {
                 at += 1;
             }
             b' ' | b'\t' | b'\n' | b'\r' => {
-                dense.push_str(&text[kept..at]);
+                minified.push_str(&text[kept..at]);
                 at += 1;
                 kept = at;
             }
@@ -131,11 +132,11 @@ pub(crate) fn minify(text: &str) -> Cow<'_, str> {
     if kept == 0 {
         return Cow::Borrowed(text);
     }
-    dense.push_str(&text[kept..]);
-    Cow::Owned(dense)
+    minified.push_str(&text[kept..]);
+    Cow::Owned(minified)
 }
 
-/// True if both texts mean the same value: the order of members and the way strings are escaped do not count.
+/// Returns true if both texts encode the same value, ignoring member order and string escapes.
 pub(crate) fn same(a: &str, b: &str) -> bool {
     let value = serde_json::from_str::<serde_json::Value>;
     a == b || matches!((value(a), value(b)), (Ok(a), Ok(b)) if a == b)
@@ -182,7 +183,7 @@ impl fmt::Display for MergeError {
     }
 }
 
-/// Applies a merge patch (RFC 7386). What the patch does not name keeps its bytes and its place.
+/// Applies a merge patch (RFC 7386). Members that the patch does not name keep their bytes and order.
 pub(crate) fn merge(target: &str, patch: &str) -> Result<String, MergeError> {
     let mut out = String::with_capacity(target.len() + patch.len());
     merge_into(&mut out, target, patch, 0)?;
@@ -237,21 +238,21 @@ mod tests {
     }
 
     #[test]
-    fn white_space_goes_outside_strings_only() {
+    fn minify_keeps_whitespace_inside_strings() {
         let pretty = "{\n  \"a b\" : \"c \\\" d\\\\\" , \"é\" : [ 1 ,\t2 ]\r\n}";
         assert_eq!(minify(pretty), "{\"a b\":\"c \\\" d\\\\\",\"é\":[1,2]}");
         assert!(matches!(minify(r#"{"a b":1}"#), Cow::Borrowed(_)));
     }
 
     #[test]
-    fn texts_are_compared_by_meaning() {
+    fn same_compares_by_value() {
         assert!(same(r#"{"a":1,"b":"A"}"#, r#"{"b":"\u0041","a":1}"#));
         assert!(!same(r#"{"a":[1,2]}"#, r#"{"a":[2,1]}"#));
     }
 
     /// The examples of RFC 7386, appendix A.
     #[test]
-    fn merge_patches_do_what_the_rfc_says() {
+    fn merge_matches_rfc_7386_examples() {
         for (target, patch, result) in [
             (r#"{"a":"b"}"#, r#"{"a":"c"}"#, r#"{"a":"c"}"#),
             (r#"{"a":"b"}"#, r#"{"b":"c"}"#, r#"{"a":"b","b":"c"}"#),
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_patch_that_nests_too_deep_is_refused() {
+    fn merge_rejects_excessive_nesting() {
         let deep = |levels: usize| r#"{"a":"#.repeat(levels) + "1" + &"}".repeat(levels);
         assert!(merge("{}", &deep(MAX_DEPTH - 1)).is_ok());
         assert!(matches!(merge("{}", &deep(MAX_DEPTH)), Err(MergeError::TooDeep)));

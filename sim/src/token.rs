@@ -4,13 +4,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
-/// Where a list goes on, and at which version.
+/// The position and version at which a list continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Token {
-    /// `None` (-1 on the wire) is the latest version, with which an expired token goes on.
+    /// `None` (-1 on the wire) means the latest version. The replacement for an expired token uses it.
     pub(crate) version: Option<u64>,
-    /// The first key that was not sent, relative to the namespace or cluster that is listed. It ends with a NUL, so
-    /// that it is the smallest key after the last one sent.
+    /// The key to continue from, relative to the listed namespace or cluster. It is the last key sent plus a NUL, which
+    /// is the smallest key after that one.
     pub(crate) start: String,
 }
 
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_that_of_the_real_server() {
+    fn token_matches_the_real_servers_format() {
         let token = Token { version: Some(228), start: "default/g-7bzv4\0".into() };
         let text = token.encode();
         let json = String::from_utf8(URL_SAFE_NO_PAD.decode(&text).unwrap()).unwrap();
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_tokens_are_named() {
+    fn invalid_tokens_are_rejected() {
         for json in ["{}", "nope", r#"{"v":"meta.k8s.io/v1","rv":0,"start":"a"}"#, r#"{"v":"meta.k8s.io/v1","rv":1}"#] {
             let error = Token::decode(&URL_SAFE_NO_PAD.encode(json)).unwrap_err();
             assert!(error.starts_with("invalid continue token: continue key is not valid"), "{error}");

@@ -38,7 +38,7 @@ fn fields_of(name: &str) -> &'static str {
     }
 }
 
-/// What does not fit the type of a CRD.
+/// The fields of a CRD that are unknown or have the wrong type.
 #[derive(Default)]
 pub(crate) struct Misfits {
     /// The paths of unknown fields.
@@ -80,7 +80,8 @@ impl Misfits {
         } else if let Value::Object(fields) = value {
             fields.retain(|name, value| {
                 let declared = || fields_of(kind).split(' ').find_map(|it| it.strip_prefix(&**name)?.strip_prefix(':'));
-                let (kind, path) = (kind.strip_prefix("{}").or_else(declared), format!("{path}.{name}"));
+                let kind = kind.strip_prefix("{}").or_else(declared);
+                let path = format!("{path}.{name}");
                 match kind {
                     Some(kind) => self.visit(value, kind, &path),
                     None => self.unknown.push(path),

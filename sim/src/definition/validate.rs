@@ -90,7 +90,8 @@ fn identifier(path: String, value: &str, causes: &mut Vec<Cause>) {
 
 /// Checks one of `spec.names`, if it is set.
 fn declared_name(names: &Value, field: &str, causes: &mut Vec<Cause>) {
-    let (value, is_kind) = (text(&names[field]), matches!(field, "kind" | "listKind"));
+    let value = text(&names[field]);
+    let is_kind = matches!(field, "kind" | "listKind");
     let why = identifier_refusals(&if is_kind { value.to_lowercase() } else { value.to_owned() });
     if !value.is_empty() && !why.is_empty() {
         let but = if is_kind { "may have mixed case, but should otherwise match: " } else { "" };
@@ -139,8 +140,8 @@ fn versions(all: &[Value], causes: &mut Vec<Cause>) {
             selectable_fields(items(&version["selectableFields"]), schema, &path, causes);
         }
         if version["deprecationWarning"].is_string() && version["deprecated"] != true {
-            let (path, why) =
-                (format!("spec.versions[{at}].deprecationWarning"), "can only be set for deprecated versions");
+            let path = format!("spec.versions[{at}].deprecationWarning");
+            let why = "can only be set for deprecated versions";
             causes.push(Cause::invalid(path, &version["deprecationWarning"], why));
         }
     }
@@ -155,7 +156,8 @@ fn scale(scale: &Value, path: &str, causes: &mut Vec<Cause>) {
         ("statusReplicasPath", &[".status"], true),
         ("labelSelectorPath", &[".spec", ".status"], false),
     ] {
-        let (value, path) = (text(&scale[field]), format!("{path}.scale.{field}"));
+        let value = text(&scale[field]);
+        let path = format!("{path}.scale.{field}");
         if value.is_empty() {
             causes.extend(required.then(|| Cause::missing(path)));
         } else if !parents.iter().any(|parent| value.starts_with(&format!("{parent}."))) {
@@ -187,7 +189,8 @@ fn column(column: &Value, path: &str, causes: &mut Vec<Cause>) {
 fn selectable_fields(fields: &[Value], schema: &Value, path: &str, causes: &mut Vec<Cause>) {
     let mut seen = BTreeSet::new();
     for (at, field) in fields.iter().enumerate() {
-        let (value, path) = (text(&field["jsonPath"]), format!("{path}[{at}].jsonPath"));
+        let value = text(&field["jsonPath"]);
+        let path = format!("{path}[{at}].jsonPath");
         let steps = value.split('.').skip(1);
         let found = steps.fold(schema, |at, name| at["properties"].get(name).unwrap_or(&at["additionalProperties"]));
         let why = if value.is_empty() {
@@ -213,7 +216,8 @@ fn selectable_fields(fields: &[Value], schema: &Value, path: &str, causes: &mut 
 fn conversion(conversion: &Value, causes: &mut Vec<Cause>) {
     const CLIENT: &str = "spec.conversion.webhookClientConfig";
     const REVIEWS: &str = "spec.conversion.conversionReviewVersions";
-    let (strategy, client) = (&conversion["strategy"], &conversion["webhook"]["clientConfig"]);
+    let strategy = &conversion["strategy"];
+    let client = &conversion["webhook"]["clientConfig"];
     let reviews = &conversion["webhook"]["conversionReviewVersions"];
     match text(strategy) {
         "Webhook" => {

@@ -77,9 +77,10 @@ impl Changes {
                 pairs.entry(step).or_insert(([None; 2], schema)).0[side] = Some(value);
             }
         }
-        let (no_fields, no_items) = (json!({}), json!([]));
+        let no_fields = json!({});
+        let no_items = json!([]);
         for (step, ([before, after], schema)) in pairs {
-            // Go writes such structs and lists even when they are empty, so nobody adds or removes them.
+            // Go serialises such structs and lists even when they are empty, so they never count as added or removed.
             let is_required_list = schema.text("x-kubernetes-patch-strategy") == "merge" && !schema.flag(OMIT_EMPTY);
             let empty = schema.flag(ALWAYS).then_some(&no_fields).or(is_required_list.then_some(&no_items));
             let implied = |parent: Option<&Value>| parent.and(empty);
@@ -92,8 +93,10 @@ impl Changes {
 pub(crate) fn merge(live: &mut Value, applied: &Value, schema: Schema<'_>) {
     if children(live, schema).is_none() {
         live.clone_from(applied);
-    } else if let (true, Some(fields)) = (live.is_object(), applied.as_object()) {
-        fields.iter().for_each(|(name, value)| merge(&mut live[name], value, schema.field(name)));
+    } else if let Some(fields) = applied.as_object().filter(|_| live.is_object()) {
+        for (name, value) in fields {
+            merge(&mut live[name], value, schema.field(name));
+        }
     } else if live.is_array() && applied.is_array() {
         *live = merge_lists(items(live), items(applied), schema).into();
     } else if !applied.is_null() {
@@ -111,7 +114,8 @@ fn merge_lists(live: &[Value], applied: &[Value], schema: Schema<'_>) -> Vec<Val
         merge(&mut item, &applied[at], schema.items());
         item
     };
-    let (mut out, mut next) = (Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut next = 0;
     for (position, item) in live {
         match position {
             None => out.push(item.clone()),

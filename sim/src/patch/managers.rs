@@ -134,7 +134,9 @@ impl Managers {
     }
 
     fn check_conflicts(&self, written: &FieldSet, api_version: &str) -> Result<(), Status> {
-        let (mut causes, mut sections, mut single) = (Vec::new(), Vec::new(), String::new());
+        let mut causes = Vec::new();
+        let mut sections = Vec::new();
+        let mut single = String::new();
         for (manager, entry) in &self.0 {
             let paths: Vec<String> = entry.fields.intersection(written).map(|path| fields::display(path)).collect();
             let Some(first) = paths.first() else { continue };
@@ -161,8 +163,11 @@ impl Managers {
 
 /// The error for an applied configuration that does not fit the schema. A real server sends 500 for it too.
 pub(crate) fn untyped(config: &Value, why: &str) -> Status {
-    let (metadata, version, kind) = (&config["metadata"], text(&config["apiVersion"]), text(&config["kind"]));
-    let (namespace, name) = (text(&metadata["namespace"]), text(&metadata["name"]));
+    let metadata = &config["metadata"];
+    let version = text(&config["apiVersion"]);
+    let kind = text(&config["kind"]);
+    let namespace = text(&metadata["namespace"]);
+    let name = text(&metadata["name"]);
     let slash = if version.contains('/') { "" } else { "/" };
     let object = format!("{namespace}/{name}; {slash}{version}, Kind={kind}");
     Status::internal(format!("failed to create typed patch object ({object}): {why}"))

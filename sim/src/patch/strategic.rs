@@ -76,7 +76,8 @@ fn reorder(list: Vec<Value>, order: &[Value], live: &[Value], schema: Schema<'_>
         list.into_iter().partition(|item| position(order, item, schema).is_some());
     named.sort_by_cached_key(|item| position(order, item, schema));
     others.sort_by_cached_key(|item| position(live, item, schema));
-    let (mut out, mut others) = (Vec::new(), others.into_iter().peekable());
+    let mut out = Vec::new();
+    let mut others = others.into_iter().peekable();
     for item in named {
         let at = position(live, &item, schema);
         out.extend(std::iter::from_fn(|| others.next_if(|other| position(live, other, schema) < at)));

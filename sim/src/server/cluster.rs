@@ -20,7 +20,8 @@ impl Server {
         server.follows_system_clock = true;
         server.register_common();
         let at = server.table_of(&Resource::cluster("", "v1", "namespaces", "Namespace")).expect("it is built in");
-        let (now, mut rng) = (server.now_text(), Rng::derive(server.config.seed, "namespaces"));
+        let now = server.now_text();
+        let mut rng = Rng::derive(server.config.seed, "namespaces");
         let table = &mut server.tables[at];
         let namespaces = NAMESPACES.map(|name| {
             let mut namespace = json!({"metadata": {"name": name, "uid": new_uid(&mut rng), "creationTimestamp": now}});

@@ -1,10 +1,10 @@
-//! Custom resource definitions: creating one serves its resource, deleting one takes it and its objects away.
+//! CustomResourceDefinitions: creating one serves its resource, and deleting one removes the resource and its objects.
 //!
 //! ```text
-//! DELETE ─► marked, with a finalizer of the server: no object may be created
-//!           └► its objects are deleted (DELETED); those with finalizers hold it
-//!              └► the last one is gone: the finalizer is taken away; others of the definition hold it
-//!                 └► the definition is gone: its watches end once they have told so, its path answers 404
+//! DELETE ─► the CRD is marked and gets the cleanup finalizer; creates are rejected
+//!           └► its objects are deleted; those with finalizers block the cleanup
+//!              └► no objects remain: the cleanup finalizer is removed; other finalizers still block
+//!                 └► the CRD is removed: watches end after their pending events, and requests get 404
 //! ```
 
 use super::Server;
@@ -18,19 +18,19 @@ use informer_core::object::Key;
 use serde_json::json;
 use std::sync::Arc;
 
-/// Holds a definition as long as there are objects of it.
+/// The finalizer that keeps a CRD until all its objects are deleted.
 const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
 
 impl Server {
-    /// The table of the definitions.
+    /// Returns the index of the table of CRDs.
     pub(super) fn crds(&self) -> usize {
         0
     }
 
-    /// Serves the resource of a new definition and says so in its status.
+    /// Serves the resource of a new CRD, and marks the CRD as established.
     pub(super) fn establish(&mut self, key: &Key, mut definition: Definition) {
         let storage = definition.versions[0].resource.version.clone();
-        // What `register` serves already stays as it is.
+        // Do not replace a resource that `register` already serves.
         if self.table_of(&definition.versions[0].resource).is_none() {
             definition.versions.retain(|version| self.table_of(&version.resource).is_none());
             self.serve_versions(definition, None);
@@ -42,7 +42,7 @@ impl Server {
             condition("Established", "InitialNamesAccepted", "the initial names have been accepted"),
         ];
         let old = self.tables[self.crds()].get(key.as_str()).cloned().expect("the definition is stored");
-        let mut draft = Draft::read(old.json()).expect("what is stored is JSON");
+        let mut draft = Draft::read(old.json()).expect("stored objects are JSON");
         let spec = parse(draft.get("spec").unwrap_or_default().as_bytes()).expect("the spec was parsed before");
         let status = json!({"conditions": conditions, "acceptedNames": spec["names"], "storedVersions": [storage]});
         let status = status.to_string();
@@ -52,10 +52,12 @@ impl Server {
 
     /// Applies the versions, schemas and subresources of an updated definition to later requests.
     pub(super) fn redefine(&mut self, new: &Draft<'_>, before: &Draft<'_>, old: &StoredObject) -> Result<(), Status> {
-        let (definition, previous) = (Definition::read(new)?, Definition::read(before)?);
+        let definition = Definition::read(new)?;
+        let previous = Definition::read(before)?;
         self.warnings.extend(definition.warnings.iter().filter(|it| !previous.warnings.contains(it)).cloned());
         let Some(at) = self.defined_by(old) else { return Ok(()) };
-        let (from, to) = (&self.tables[at].resource, &definition.versions[0].resource);
+        let from = &self.tables[at].resource;
+        let to = &definition.versions[0].resource;
         if (&from.kind, from.namespaced) != (&to.kind, to.namespaced) {
             return Err(Status::bad_request(format!("the kind and scope of {from} cannot change")));
         }
@@ -68,18 +70,22 @@ impl Server {
         Ok(())
     }
 
-    /// Begins to delete a definition. Answers it as it is marked, also if it is gone by then.
+    /// Starts deleting a CRD. Returns it as marked for deletion, even if it has already been removed.
     pub(super) fn delete_definition(&mut self, old: &Arc<StoredObject>) -> Deleted {
-        let mut draft = Draft::read(old.json()).expect("what is stored is JSON");
+        let mut draft = Draft::read(old.json()).expect("stored objects are JSON");
         draft.deleted = self.now_text();
         draft.finalizers.retain(|name| name != CLEANUP);
         draft.finalizers.push(CLEANUP.to_owned());
-        let status =
-            self.terminating(&draft, "True", "InstanceDeletionPending", "CustomResourceDefinition marked for deletion");
+        let status = self.terminating_status(
+            &draft,
+            "True",
+            "InstanceDeletionPending",
+            "CustomResourceDefinition marked for deletion",
+        );
         draft.set("status", Some(&status));
         let marked = self.store(self.crds(), &draft);
         match self.defined_by(&marked) {
-            None => self.cleaned_up(&marked),
+            None => self.finish_cleanup(&marked),
             Some(at) => {
                 let objects: Vec<Arc<StoredObject>> = self.tables[at].objects().values().cloned().collect();
                 for object in objects {
@@ -88,19 +94,20 @@ impl Server {
                 self.clean_up(at);
             }
         }
-        Deleted::Waits(marked)
+        Deleted::Marked(marked)
     }
 
-    /// The table that a definition serves, by the names that no update changes; none if the resource was there without it.
+    /// Returns the storage table of a CRD, found by its immutable group and plural. Returns `None` for a built-in
+    /// resource.
     fn defined_by(&self, definition: &StoredObject) -> Option<usize> {
         let (plural, group) = definition.key().name().split_once('.')?;
-        let is_it = |table: &Table| {
+        let matches_crd = |table: &Table| {
             !table.gone && table.shape.custom && table.resource.group == group && table.resource.plural == plural
         };
-        self.tables.iter().position(|table| is_it(table) && table.view_of.is_none())
+        self.tables.iter().position(|table| matches_crd(table) && table.view_of.is_none())
     }
 
-    /// The definition of a table, if it waits until this is empty.
+    /// Returns the CRD of table `at`, if its deletion is waiting for the table to become empty.
     fn waiting_definition(&self, at: usize) -> Option<&Arc<StoredObject>> {
         let Table { resource, shape, .. } = &self.tables[at];
         let name = || format!("{}.{}", resource.plural, resource.group);
@@ -109,45 +116,47 @@ impl Server {
         (draft.is_dying() && draft.finalizers.iter().any(|name| name == CLEANUP)).then_some(definition)
     }
 
-    /// True if no object may be made in a table, because its definition is about to go.
+    /// Returns true if creates in table `at` are rejected because its CRD is being deleted.
     pub(super) fn is_terminating(&self, at: usize) -> bool {
         self.waiting_definition(at).is_some()
     }
 
-    /// Goes on with the deletion of the definition of a table, if it waited for that.
+    /// Continues the deletion of the CRD of table `at`, if it was waiting and the table is now empty.
     pub(super) fn clean_up(&mut self, at: usize) {
         if self.tables[at].objects().is_empty() {
             if let Some(definition) = self.waiting_definition(at).cloned() {
-                self.cleaned_up(&definition);
+                self.finish_cleanup(&definition);
             }
         }
     }
 
-    fn cleaned_up(&mut self, definition: &Arc<StoredObject>) {
-        let mut draft = Draft::read(definition.json()).expect("what is stored is JSON");
+    fn finish_cleanup(&mut self, definition: &Arc<StoredObject>) {
+        let mut draft = Draft::read(definition.json()).expect("stored objects are JSON");
         draft.finalizers.retain(|name| name != CLEANUP);
         if draft.finalizers.is_empty() {
             self.remove(self.crds(), definition);
             return;
         }
-        let status = self.terminating(&draft, "False", "InstanceDeletionCompleted", "removed all instances");
+        let status = self.terminating_status(&draft, "False", "InstanceDeletionCompleted", "removed all instances");
         draft.set("status", Some(&status));
         self.store(self.crds(), &draft);
     }
 
-    /// Takes away what a definition that is gone has served.
+    /// Stops serving the resource of a removed CRD, and deletes its remaining objects.
     pub(super) fn retire(&mut self, definition: &StoredObject) {
         let Some(at) = self.defined_by(definition) else { return };
-        // There are some if finalizers of the definition held it longer than the server's own did.
+        // Objects can be created while other finalizers keep the CRD after the cleanup.
         let keys: Vec<Key> = self.tables[at].objects().keys().cloned().collect();
         for key in keys {
             self.commit(at, &key, None);
         }
-        self.versions_of(at).into_iter().for_each(|table| self.drop_table(table));
+        for table in self.versions_of(at) {
+            self.drop_table(table);
+        }
     }
 
-    /// The status of a definition with another condition `Terminating`.
-    fn terminating(&self, definition: &Draft<'_>, status: &str, reason: &str, message: &str) -> String {
+    /// Returns the CRD's status with its `Terminating` condition set.
+    fn terminating_status(&self, definition: &Draft<'_>, status: &str, reason: &str, message: &str) -> String {
         let mut all: serde_json::Value =
             definition.get("status").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let condition = serde_json::json!({

@@ -1,7 +1,7 @@
 //! Deletion: options, finalizers, grace periods and responses.
 //!
 //! ```text
-//!            nothing holds it                                     gone: DELETED
+//!            no finalizers or grace period                        removed: DELETED
 //! DELETE ──┬───────────────────────────────────────────────────────────────────────────►
 //!          │ finalizers, its own or those        marked, grace 0     an update without finalizers
 //!          ├ that the options add ─────────────► MODIFIED ───────────────────────────────────────►
@@ -9,8 +9,8 @@
 //!          └ period ───────────────────────────► MODIFIED ───────────────────────────────────────►
 //! ```
 //!
-//! An object that is marked stays so, and gets no new finalizers. There is no kubelet, and the garbage collector is
-//! optional, so a test may have to play their part.
+//! A deletion mark is permanent, and updates cannot add finalizers to a marked object. There is no kubelet, and the
+//! garbage collector is optional, so a test may have to act in their place.
 
 use super::route::Target;
 use super::{Answer, Server};
@@ -25,38 +25,38 @@ use informer_core::wire::{query_pairs, rfc3339, rfc3339_seconds};
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// How long a Pod may take to stop, if neither it nor the request says anything.
-const GRACE: i64 = 30;
+/// The grace period of a Pod in seconds, if neither the Pod nor the request sets one.
+const DEFAULT_GRACE_SECONDS: i64 = 30;
 
-/// What a request to delete says.
+/// The validated options of a delete request.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeleteOptions {
-    /// Seconds that a Pod may take to stop.
+    /// The requested grace period for a Pod, in seconds.
     grace: Option<i64>,
-    /// What becomes of the objects that it owns.
+    /// The propagation policy.
     dependents: Option<Dependents>,
-    /// The older way to ask for [`Dependents`]: it wants to be told if the object is still there.
-    tells: bool,
+    /// The request has the deprecated `orphanDependents=false`, so the status is 202 if the object still exists.
+    legacy_cascade: bool,
     uid: Option<String>,
     version: Option<String>,
-    /// No Pod has time to stop, nor is it marked where nothing else holds it.
-    at_once: bool,
+    /// Skip a Pod's graceful deletion: without finalizers, it is removed without being marked first.
+    immediate: bool,
     dry_run: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dependents {
-    /// They go first, and a finalizer holds the owner until then.
+    /// Dependents are deleted first. A finalizer keeps the owner until then.
     Foreground,
     Background,
-    /// They stay, and a finalizer holds the owner until they have let go of it.
+    /// Dependents are kept. A finalizer keeps the owner until their references to it are removed.
     Orphan,
 }
 
-/// The options as they are sent, in a body or, but for preconditions, a query.
+/// The options as sent in the body or, except for preconditions, in the query.
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase", default)]
-struct Sent {
+struct WireOptions {
     kind: Option<String>,
     api_version: Option<String>,
     grace_period_seconds: Option<i64>,
@@ -73,18 +73,18 @@ struct Preconditions {
     resource_version: Option<String>,
 }
 
-/// What became of an object that was to be deleted.
+/// The result of deleting an object.
 pub(super) enum Deleted {
-    /// As it was stored last; its deletion is the newest version.
-    Gone(Arc<StoredObject>),
-    /// As it is now.
-    Waits(Arc<StoredObject>),
+    /// The object was removed, and this is its last stored state. The server's version is that of the deletion.
+    Removed(Arc<StoredObject>),
+    /// The object is marked for deletion, and this is its current state.
+    Marked(Arc<StoredObject>),
 }
 
 impl DeleteOptions {
-    /// As a tool deletes: nothing but the finalizers of others holds the object.
-    fn at_once() -> Self {
-        DeleteOptions { at_once: true, dependents: Some(Dependents::Background), ..DeleteOptions::default() }
+    /// The options for [`Server::delete`]: only finalizers other than the garbage collector's delay the removal.
+    fn immediate() -> Self {
+        DeleteOptions { immediate: true, dependents: Some(Dependents::Background), ..DeleteOptions::default() }
     }
 
     pub(super) fn propagating(dependents: Dependents) -> Self {
@@ -92,15 +92,18 @@ impl DeleteOptions {
     }
 
     fn parse(request: &HttpRequest) -> Result<Self, Status> {
-        let sent =
-            if request.body.is_empty() { Sent::of_query(&request.query)? } else { Sent::of_body(&request.body)? };
+        let wire = if request.body.is_empty() {
+            WireOptions::from_query(&request.query)?
+        } else {
+            WireOptions::from_body(&request.body)?
+        };
         let mut causes = Vec::new();
-        let policy = sent.propagation_policy;
-        if let (Some(policy), Some(_)) = (&policy, sent.orphan_dependents) {
+        let policy = wire.propagation_policy;
+        if let (Some(policy), Some(_)) = (&policy, wire.orphan_dependents) {
             let why = "orphanDependents and deletionPropagation cannot be both set";
             causes.push(Cause::invalid("propagationPolicy", format_args!("{policy:?}"), why));
         }
-        let mut dependents = match sent.orphan_dependents {
+        let mut dependents = match wire.orphan_dependents {
             Some(true) => Some(Dependents::Orphan),
             Some(false) => Some(Dependents::Background),
             None => None,
@@ -115,7 +118,7 @@ impl DeleteOptions {
                 causes.push(Cause::unsupported("propagationPolicy", format_args!("{other:?}"), supported));
             }
         }
-        let dry_run = sent.dry_run.unwrap_or_default();
+        let dry_run = wire.dry_run.unwrap_or_default();
         if dry_run.iter().any(|value| value != "All") {
             let value = serde_json::to_string(&dry_run).expect("strings are always JSON");
             causes.push(Cause::unsupported("dryRun", value, r#""All""#));
@@ -125,9 +128,17 @@ impl DeleteOptions {
             return Err(Status::invalid(&options, causes));
         }
         let dry_run = !dry_run.is_empty();
-        let Preconditions { uid, resource_version: version } = sent.preconditions.unwrap_or_default();
-        let tells = sent.orphan_dependents == Some(false);
-        Ok(DeleteOptions { grace: sent.grace_period_seconds, dependents, tells, uid, version, at_once: false, dry_run })
+        let Preconditions { uid, resource_version: version } = wire.preconditions.unwrap_or_default();
+        let legacy_cascade = wire.orphan_dependents == Some(false);
+        Ok(DeleteOptions {
+            grace: wire.grace_period_seconds,
+            dependents,
+            legacy_cascade,
+            uid,
+            version,
+            immediate: false,
+            dry_run,
+        })
     }
 
     fn check(&self, old: &StoredObject, named: &Named) -> Result<(), Status> {
@@ -150,40 +161,40 @@ impl DeleteOptions {
     }
 }
 
-impl Sent {
-    fn of_body(body: &[u8]) -> Result<Self, Status> {
-        let refuse = |error: &dyn std::fmt::Display| {
+impl WireOptions {
+    fn from_body(body: &[u8]) -> Result<Self, Status> {
+        let bad_request = |error: &dyn std::fmt::Display| {
             Status::bad_request(format!("couldn't get version/kind; json parse error: {error}"))
         };
-        let text = dense(body).map_err(|error| refuse(&error))?;
-        members(&text).map_err(|error| refuse(&error))?;
-        let sent: Sent = serde_json::from_str(&text).map_err(|error| Status::bad_request(error.to_string()))?;
-        match sent.kind.as_deref().unwrap_or_default() {
-            "" | "DeleteOptions" => Ok(sent),
+        let text = dense(body).map_err(|error| bad_request(&error))?;
+        members(&text).map_err(|error| bad_request(&error))?;
+        let wire: WireOptions = serde_json::from_str(&text).map_err(|error| Status::bad_request(error.to_string()))?;
+        match wire.kind.as_deref().unwrap_or_default() {
+            "" | "DeleteOptions" => Ok(wire),
             other => {
-                let version = sent.api_version.as_deref().filter(|version| !version.is_empty()).unwrap_or("v1");
+                let version = wire.api_version.as_deref().filter(|version| !version.is_empty()).unwrap_or("v1");
                 Err(Status::bad_request(format!("no kind {other:?} is registered for version {version:?}")))
             }
         }
     }
 
-    fn of_query(query: &str) -> Result<Self, Status> {
-        let mut sent = Sent::default();
+    fn from_query(query: &str) -> Result<Self, Status> {
+        let mut wire = WireOptions::default();
         for (name, value) in query_pairs(query) {
             match &*name {
                 "gracePeriodSeconds" => {
                     let why = |_| Status::bad_request(format!("strconv.ParseInt: parsing {value:?}: invalid syntax"));
-                    sent.grace_period_seconds = Some(value.parse().map_err(why)?);
+                    wire.grace_period_seconds = Some(value.parse().map_err(why)?);
                 }
-                "propagationPolicy" => sent.propagation_policy = Some(value.to_string()),
+                "propagationPolicy" => wire.propagation_policy = Some(value.to_string()),
                 "orphanDependents" => {
-                    sent.orphan_dependents = Some(value != "0" && !value.eq_ignore_ascii_case("false"));
+                    wire.orphan_dependents = Some(value != "0" && !value.eq_ignore_ascii_case("false"));
                 }
-                "dryRun" => sent.dry_run.get_or_insert_default().push(value.to_string()),
+                "dryRun" => wire.dry_run.get_or_insert_default().push(value.to_string()),
                 _ => {}
             }
         }
-        Ok(sent)
+        Ok(wire)
     }
 }
 
@@ -198,58 +209,58 @@ impl Server {
             return Err(Status::forbidden(&self.by_plural(target), "this namespace may not be deleted"));
         }
         options.check(&old, &self.by_kind(target))?;
-        let answers_object = answers_with_object(&self.tables[target.table].resource);
+        let returns_object = responds_with_object(&self.tables[target.table].resource);
         let (status, text) = match self.delete_object(target.table, &old, &options) {
-            Deleted::Waits(object) if options.tells => (202, object.json().to_owned()),
-            Deleted::Waits(object) => (200, object.json().to_owned()),
-            Deleted::Gone(object) if answers_object && self.dry_run => (200, object.json().to_owned()),
-            Deleted::Gone(object) if answers_object => {
-                let last = Draft::read(object.json()).expect("what is stored is JSON");
+            Deleted::Marked(object) if options.legacy_cascade => (202, object.json().to_owned()),
+            Deleted::Marked(object) => (200, object.json().to_owned()),
+            Deleted::Removed(object) if returns_object && self.dry_run => (200, object.json().to_owned()),
+            Deleted::Removed(object) if returns_object => {
+                let last = Draft::read(object.json()).expect("stored objects are JSON");
                 (200, last.finish(&self.tables[target.table].shape, self.version).json().to_owned())
             }
-            Deleted::Gone(object) => (200, Status::success(&self.by_plural(target), object.uid())),
+            Deleted::Removed(object) => (200, Status::success(&self.by_plural(target), object.uid())),
         };
         Ok(Answer::Json { status, text })
     }
 
-    /// Deletes what a list with the same query would show, and answers with that list. The first object whose deletion is
-    /// refused ends it.
+    /// Deletes the objects that a list with the same query returns, and responds with that list. Stops at the first
+    /// object that fails a precondition.
     pub(super) fn delete_collection(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
         let delete = DeleteOptions::parse(request)?;
         self.set_dry_run(delete.dry_run);
-        let answer = self.list_page(target, ListOptions::parse(&request.query)?)?;
-        if let Answer::List(list) = &answer {
+        let response = self.list_page(target, ListOptions::parse(&request.query)?)?;
+        if let Answer::List(list) = &response {
             for object in list.items() {
                 let named = self.by_kind(&Target { name: object.key().name().into(), ..target.clone() });
                 delete.check(object, &named)?;
                 self.delete_object(target.table, object, &delete);
             }
         }
-        Ok(answer)
+        Ok(response)
     }
 
-    /// Deletes an object as far as nothing holds it. Preconditions are the caller's.
+    /// Removes an object, or marks it if finalizers or a grace period delay that. The caller checks preconditions.
     pub(super) fn delete_object(&mut self, at: usize, old: &Arc<StoredObject>, options: &DeleteOptions) -> Deleted {
-        let mut draft = Draft::read(old.json()).expect("what is stored is JSON");
+        let mut draft = Draft::read(old.json()).expect("stored objects are JSON");
         if at == self.crds() && !draft.is_dying() {
             return self.delete_definition(old);
         }
         let resource = &self.tables[at].resource;
-        let graceful = if resource.group.is_empty() && resource.plural == "pods" && !options.at_once {
-            match self.stop_pod(&mut draft, options) {
-                Stop::Pending => return Deleted::Waits(Arc::clone(old)),
-                Stop::Within(seconds) => Some(seconds),
-                Stop::Over => None,
+        let graceful = if resource.group.is_empty() && resource.plural == "pods" && !options.immediate {
+            match self.set_grace_period(&mut draft, options) {
+                Grace::Unchanged => return Deleted::Marked(Arc::clone(old)),
+                Grace::Seconds(seconds) => Some(seconds),
+                Grace::Expired => None,
             }
         } else {
             None
         };
-        self.hold_for_dependents(at, &mut draft, options.dependents);
-        let held = !draft.finalizers.is_empty();
+        self.set_gc_finalizers(at, &mut draft, options.dependents);
+        let has_finalizers = !draft.finalizers.is_empty();
         if graceful.is_none() {
-            if !held {
+            if !has_finalizers {
                 self.remove(at, old);
-                return Deleted::Gone(Arc::clone(old));
+                return Deleted::Removed(Arc::clone(old));
             }
             let now = self.now_text();
             if !draft.is_dying() {
@@ -263,60 +274,65 @@ impl Server {
                 draft.set("status", Some(r#"{"phase":"Terminating"}"#));
             }
         }
-        let before = Draft::read(old.json()).expect("what is stored is JSON");
+        let before = Draft::read(old.json()).expect("stored objects are JSON");
         let marked = if draft.same_object(&before) { Arc::clone(old) } else { self.store(at, &draft) };
-        if held || graceful.is_some_and(|seconds| seconds > 0) {
-            Deleted::Waits(marked)
+        if has_finalizers || graceful.is_some_and(|seconds| seconds > 0) {
+            Deleted::Marked(marked)
         } else {
-            // A Pod is marked first also where nothing holds it.
+            // A Pod is marked before its removal, even if nothing delays that.
             self.remove(at, &marked);
-            Deleted::Gone(marked)
+            Deleted::Removed(marked)
         }
     }
 
-    /// Marks a Pod, which has a while to stop.
-    fn stop_pod(&self, pod: &mut Draft<'_>, options: &DeleteOptions) -> Stop {
-        // Less than nothing is as little as is possible.
-        let at_least = |seconds: i64| if seconds < 0 { 1 } else { seconds };
-        let asked = options.grace.map(at_least);
+    /// Sets or shortens a Pod's grace period and deletion timestamp.
+    fn set_grace_period(&self, pod: &mut Draft<'_>, options: &DeleteOptions) -> Grace {
+        // A negative grace period becomes one second.
+        let normalize = |seconds: i64| if seconds < 0 { 1 } else { seconds };
+        let requested = options.grace.map(normalize);
         let now = self.now_seconds();
         if pod.is_dying() {
-            let Some(granted) = pod.grace.filter(|&seconds| seconds != 0) else { return Stop::Over };
-            // It may only be shortened, and counts from the first request.
-            let Some(mut seconds) = asked.filter(|&seconds| seconds < granted) else { return Stop::Pending };
-            let asked_at = rfc3339_seconds(&pod.deleted).map_or(now, |at| at.saturating_sub(granted.unsigned_abs()));
-            let mut by = asked_at + seconds.unsigned_abs();
-            if by < now {
-                by = now;
+            let Some(granted) = pod.grace.filter(|&seconds| seconds != 0) else { return Grace::Expired };
+            // The period can only be shortened, and counts from the first delete request.
+            let Some(mut seconds) = requested.filter(|&seconds| seconds < granted) else { return Grace::Unchanged };
+            let requested_at =
+                rfc3339_seconds(&pod.deleted).map_or(now, |at| at.saturating_sub(granted.unsigned_abs()));
+            let mut deadline = requested_at + seconds.unsigned_abs();
+            if deadline < now {
+                deadline = now;
                 seconds = seconds.min(1);
             }
-            pod.deleted = rfc3339(by);
+            pod.deleted = rfc3339(deadline);
             pod.grace = Some(seconds);
-            return Stop::Within(seconds);
+            return Grace::Seconds(seconds);
         }
         let spec = pod.get("spec").and_then(|text| members(text).ok()).unwrap_or_default();
         let status = pod.get("status").and_then(|text| members(text).ok()).unwrap_or_default();
-        let own = || spec.get("terminationGracePeriodSeconds").and_then(|text| text.parse().ok()).unwrap_or(GRACE);
-        let runs = spec.string("nodeName").is_some()
+        let from_spec = || {
+            spec.get("terminationGracePeriodSeconds")
+                .and_then(|text| text.parse().ok())
+                .unwrap_or(DEFAULT_GRACE_SECONDS)
+        };
+        let is_running = spec.string("nodeName").is_some()
             && !matches!(status.string("phase").as_deref(), Some("Failed" | "Succeeded"));
-        let seconds = if runs { at_least(asked.unwrap_or_else(own)) } else { 0 };
+        let seconds = if is_running { normalize(requested.unwrap_or_else(from_spec)) } else { 0 };
         pod.deleted = rfc3339(now + seconds.unsigned_abs());
         pod.grace = Some(seconds);
         raise_generation(pod);
-        Stop::Within(seconds)
+        Grace::Seconds(seconds)
     }
 
-    /// Gives or takes the finalizers of the garbage collector.
-    fn hold_for_dependents(&self, at: usize, draft: &mut Draft<'_>, asked: Option<Dependents>) {
+    /// Adds or removes the garbage collector's finalizers according to the propagation policy.
+    fn set_gc_finalizers(&self, at: usize, draft: &mut Draft<'_>, requested: Option<Dependents>) {
         let has = |name: &str| draft.finalizers.iter().any(|have| have == name);
         let resource = &self.tables[at].resource;
         let dependents = match (&*resource.group, &*resource.plural) {
-            // They own nothing.
+            // Events have no dependents.
             ("", "events") => Dependents::Background,
-            _ if asked.is_some() => asked.unwrap_or(Dependents::Background),
+            _ if requested.is_some() => requested.unwrap_or(Dependents::Background),
             _ if has(ORPHAN) => Dependents::Orphan,
             _ if has(FOREGROUND) => Dependents::Foreground,
-            // So they were before there was a garbage collector.
+            // These default to orphaning, for compatibility with versions that had no garbage collector.
             ("batch", "jobs") | ("", "replicationcontrollers") if resource.version == "v1" => Dependents::Orphan,
             _ => Dependents::Background,
         };
@@ -330,7 +346,7 @@ impl Server {
         draft.finalizers.extend(wanted.filter(|_| !has_wanted).map(str::to_owned));
     }
 
-    /// Takes an object out of its table, and what its end leads to.
+    /// Removes an object from its table, and continues any CRD deletion that depends on that.
     pub(super) fn remove(&mut self, at: usize, old: &StoredObject) {
         if self.dry_run {
             return self.rejection.note_skipped_write();
@@ -351,14 +367,14 @@ impl Server {
     pub fn delete(&mut self, resource: &Resource, key: &Key) -> Option<u64> {
         let table = self.table_of(resource)?;
         let old = self.tables[table].get(key.as_str()).cloned()?;
-        self.delete_object(table, &old, &DeleteOptions::at_once());
+        self.delete_object(table, &old, &DeleteOptions::immediate());
         self.settle();
         Some(self.tables[table].get(key.as_str()).map_or(self.version, |object| object.version()))
     }
 }
 
-/// Which resources answer with the last state of what is gone, and not with a Status.
-fn answers_with_object(resource: &Resource) -> bool {
+/// Returns true if a completed delete of this resource responds with the object's last state instead of a Status.
+fn responds_with_object(resource: &Resource) -> bool {
     match &*resource.group {
         "" => matches!(
             &*resource.plural,
@@ -376,17 +392,17 @@ fn answers_with_object(resource: &Resource) -> bool {
     }
 }
 
-/// How long a Pod may still run.
-enum Stop {
-    /// As long as was said before.
-    Pending,
-    /// So many seconds.
-    Within(i64),
-    /// Its time is up.
-    Over,
+/// The effect of a delete request on a Pod's grace period.
+enum Grace {
+    /// The existing grace period still applies.
+    Unchanged,
+    /// The grace period is now this many seconds.
+    Seconds(i64),
+    /// The Pod is already marked and has no grace period left.
+    Expired,
 }
 
-/// That an object is to go is news for who counts generations.
+/// Increments the generation, if the object has one. Marking an object for deletion counts as a change.
 fn raise_generation(draft: &mut Draft<'_>) {
     draft.generation = draft.generation.map(|generation| generation.saturating_add((generation > 0).into()));
 }

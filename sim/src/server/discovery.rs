@@ -25,7 +25,8 @@ impl Server {
             }
             ["apis", group] => {
                 let mut group = self.group(group)?;
-                (group["kind"], group["apiVersion"]) = ("APIGroup".into(), "v1".into());
+                group["kind"] = "APIGroup".into();
+                group["apiVersion"] = "v1".into();
                 group
             }
             ["api", "v1"] => resource_list("v1", &self.served_in("v1").unwrap_or_default()),
@@ -74,10 +75,12 @@ fn preference(version: &str) -> impl Ord + use<> {
 fn resource_list(api_version: &str, tables: &[&Table]) -> Value {
     let mut resources = Vec::new();
     for table in tables {
-        let (resource, names) = (&table.resource, &table.shape.names);
+        let resource = &table.resource;
+        let names = &table.shape.names;
         let entry = |name: &str, singular: &str, verbs: &str| {
             let verbs: Value = verbs.split(' ').collect();
-            let (namespaced, kind) = (resource.namespaced, &resource.kind);
+            let namespaced = resource.namespaced;
+            let kind = &resource.kind;
             json!({"name": name, "singularName": singular, "namespaced": namespaced, "kind": kind, "verbs": verbs})
         };
         let singular = names.singular.clone().unwrap_or_else(|| resource.kind.to_lowercase());
@@ -96,7 +99,9 @@ fn resource_list(api_version: &str, tables: &[&Table]) -> Value {
             };
             let mut entry = entry(&format!("{}/{name}", resource.plural), "", verbs);
             if let Some((group, kind)) = other_type {
-                (entry["group"], entry["version"], entry["kind"]) = (group.into(), "v1".into(), kind.into());
+                entry["group"] = group.into();
+                entry["version"] = "v1".into();
+                entry["kind"] = kind.into();
             }
             resources.push(entry);
         }

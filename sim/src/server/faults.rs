@@ -8,6 +8,20 @@ use crate::status::Status;
 use crate::table::Hold;
 use informer_core::Resource;
 
+/// Which of the changes that it missed a released watch receives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Replay {
+    All,
+    Coalesced,
+}
+
+/// When the fault rules are consulted for a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    OnArrival,
+    AfterWrite,
+}
+
 impl Server {
     /// Adds a fault rule. If several rules are due for one request, the oldest applies and the others stay due.
     pub fn inject(&mut self, fault: Fault) {
@@ -61,23 +75,23 @@ impl Server {
 
     /// Ends all holds and stale views. Watches receive every change that they missed.
     pub fn release_watches(&mut self) {
-        self.release(false);
+        self.release(Replay::All);
     }
 
     /// Ends all holds and stale views. Watches receive only the net change of each object, which is what handlers see
     /// after a relist. An object that was created and deleted meanwhile is never seen.
     pub fn release_watches_coalesced(&mut self) {
-        self.release(true);
+        self.release(Replay::Coalesced);
     }
 
-    fn release(&mut self, coalesce: bool) {
+    fn release(&mut self, replay: Replay) {
         for at in 0..self.tables.len() {
             if self.tables[at].hold.take().is_none() {
                 continue;
             }
             for id in self.tables[at].watches.clone() {
                 if let Some(Work::Watch(watch)) =
-                    self.calls.get_mut(&id).filter(|_| coalesce).map(|call| &mut call.work)
+                    self.calls.get_mut(&id).filter(|_| replay == Replay::Coalesced).map(|call| &mut call.work)
                 {
                     watch.coalesced.extend(self.tables[at].net_changes_after(watch.cursor));
                     watch.cursor = watch.cursor.max(self.version);
@@ -89,8 +103,8 @@ impl Server {
 
     /// Handles a new request under the fault rules.
     pub(super) fn receive(&mut self, id: CallId, request: HttpRequest) {
-        match self.due_fault(&request, false) {
-            Some(Effect::Fail(code)) => self.answer(id, &request, Err(Status::injected(code))),
+        match self.due_fault(&request, Stage::OnArrival) {
+            Some(Effect::Fail(code)) => self.respond(id, &request, Err(Status::injected(code))),
             Some(Effect::Delay(delay)) => self.open(id, Work::Delayed { request, until: self.clock.now() + delay }),
             Some(Effect::LoseResponse { .. }) | None => self.serve(id, request),
         }
@@ -98,13 +112,13 @@ impl Server {
 
     /// Aborts the response to a request that changed something, if a rule says so.
     pub(super) fn lose_response(&mut self, id: CallId, request: &HttpRequest) -> bool {
-        let Some(Effect::LoseResponse { .. }) = self.due_fault(request, true) else { return false };
+        let Some(Effect::LoseResponse { .. }) = self.due_fault(request, Stage::AfterWrite) else { return false };
         self.warnings.clear();
         self.outputs.push_back(Output::Abort { id });
         true
     }
 
-    fn due_fault(&mut self, request: &HttpRequest, after_write: bool) -> Option<Effect> {
+    fn due_fault(&mut self, request: &HttpRequest, stage: Stage) -> Option<Effect> {
         if self.faults.is_empty() {
             return None;
         }
@@ -112,7 +126,9 @@ impl Server {
         if target.name.is_empty() {
             target.name = Draft::read(&String::from_utf8_lossy(&request.body)).unwrap_or_default().name;
         }
-        let (resource, subresource) = (&self.tables[target.table].resource, target.subresource);
+        let resource = &self.tables[target.table].resource;
+        let subresource = target.subresource;
+        let after_write = stage == Stage::AfterWrite;
         self.faults.due(Subject { method: &request.method, resource, subresource, name: &target.name }, after_write)
     }
 }

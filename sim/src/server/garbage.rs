@@ -75,10 +75,13 @@ impl Server {
         }
     }
 
-    /// Deletes an object that has no owner left, or drops its references to the owners that are going.
+    /// Deletes an object that has no owner left, or drops its references to owners that are gone or are deleting their
+    /// dependents.
     fn collect(&mut self, place: &Place) {
         let Some(object) = self.object_at(place).filter(|object| !draft(object).is_dying()) else { return };
-        let (all, mut kept, mut foreground) = (references(&object), Vec::new(), false);
+        let all = references(&object);
+        let mut kept = Vec::new();
+        let mut foreground = false;
         for reference in &all {
             // An owner that cannot be looked up is not known to be gone.
             let Some(owner) = self.place_of(reference, object.key()) else { return };

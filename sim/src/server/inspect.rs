@@ -16,11 +16,11 @@ const MAX_CALL_WARNINGS: usize = 1_000;
 impl Server {
     /// Carries out a request for one object, without the fault rules.
     pub fn call(&mut self, request: &HttpRequest) -> Result<String, Status> {
-        let answer = self.route(request);
+        let response = self.route(request);
         self.dry_run = false;
         self.keep_warnings();
         self.settle();
-        if let Answer::Json { text, .. } = answer? { Ok(text) } else { Err(Status::not_found()) }
+        if let Answer::Json { text, .. } = response? { Ok(text) } else { Err(Status::not_found()) }
     }
 
     /// Keeps the warnings of a write that has no HTTP response.

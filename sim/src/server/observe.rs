@@ -88,7 +88,8 @@ impl Server {
         let table = &self.tables[at];
         let change = table.changes_after(self.version - 1).next().filter(|_| !is_background(&table.resource));
         if let Some(change) = change.cloned() {
-            let (author, resource) = (self.observation.author, table.resource.clone());
+            let author = self.observation.author;
+            let resource = table.resource.clone();
             observer(self, Write { author, resource, old: change.old, new: change.new });
         }
         self.observation.observer.0 = Some(observer);

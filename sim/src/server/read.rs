@@ -2,7 +2,7 @@
 
 use super::route::Target;
 use super::{Answer, Server};
-use crate::body::{ListBody, WatchBody};
+use crate::body::{ListBody, NextPage, WatchBody};
 use crate::message::HttpRequest;
 use crate::object::StoredObject;
 use crate::query::{ListOptions, Match, parse_version};
@@ -15,11 +15,11 @@ use informer_core::time::Duration;
 use informer_core::wire::query_pairs;
 use std::sync::Arc;
 
-/// What stands in one page, and the token and remaining count of the next.
-type Page = (Vec<Arc<StoredObject>>, Option<(String, Option<usize>)>);
+/// The items of one page, and the continuation if there are more.
+type Page = (Vec<Arc<StoredObject>>, Option<NextPage>);
 
-/// A watch without `timeoutSeconds` lasts this long, and up to as long again (C16).
-const WATCH_AT_LEAST: Duration = Duration::from_secs(1_800);
+/// A watch without `timeoutSeconds` lasts a random time between this and twice this.
+const MIN_WATCH_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 impl Server {
     pub(super) fn get_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
@@ -53,7 +53,7 @@ impl Server {
             match parse_version(&options.version).map_err(bad_version)? {
                 None => (Arc::clone(table.objects()), current),
                 Some(0) => {
-                    // "Any" is served from the cache, which ignores the limit.
+                    // Version 0 means "any". It is served from the watch cache, which ignores the limit.
                     options.limit = 0;
                     table.cached(current)
                 }
@@ -61,7 +61,7 @@ impl Server {
                 Some(version) => match options.matching {
                     Match::NotOlderThan => (Arc::clone(table.objects()), current),
                     Match::Unset if options.limit == 0 => (Arc::clone(table.objects()), current),
-                    // Without a match, a limit turns "not older than" into "exactly": an old trap that stays.
+                    // As on the real server, a limit without `resourceVersionMatch` selects exactly this version.
                     Match::Unset | Match::Exact => {
                         let objects = table
                             .at(version)
@@ -87,10 +87,10 @@ impl Server {
             view
         };
 
-        let one = selection.fields.value_of("metadata.name");
-        let one = one.filter(|_| !(table.resource.namespaced && selection.namespace.is_empty()));
-        let (items, more) = match one {
-            // One name in one place is looked up, and has no next page.
+        let single_name = selection.fields.value_of("metadata.name");
+        let single_name = single_name.filter(|_| !(table.resource.namespaced && selection.namespace.is_empty()));
+        let (items, more) = match single_name {
+            // A selector for one name in one namespace is a single lookup, and has no next page.
             Some(name) => {
                 let object = objects.get(Key::new(&selection.namespace, name).as_str());
                 (object.filter(|object| selection.matches(object, &table.shape)).cloned().into_iter().collect(), None)
@@ -106,34 +106,43 @@ impl Server {
 
     pub(super) fn watch(&mut self, target: &Target, mut options: ListOptions) -> Result<Answer, Status> {
         let selection = self.selection(target, &mut options)?;
-        // A bad version in a watch is 500 without a reason, in a list it is 400 (W8).
+        // As on the real server, an invalid version is 500 without a reason in a watch, but 400 in a list.
         let version = parse_version(&options.version).map_err(Status::internal)?.filter(|&version| version > 0);
         let now = self.clock.now();
         let timeout = match options.timeout_seconds {
             Some(seconds) => Duration::from_secs(seconds),
-            None => WATCH_AT_LEAST + self.rng.span(WATCH_AT_LEAST),
+            None => MIN_WATCH_TIMEOUT + self.rng.span(MIN_WATCH_TIMEOUT),
         };
         let table = &self.tables[target.table];
-        // A stale view is never older than the client asks for.
+        // Use a stale view only if it is at least as new as the requested version.
         let cached = Some(table.cached(self.version)).filter(|(_, at)| version <= Some(*at));
         let (objects, current) = cached.unwrap_or_else(|| (Arc::clone(table.objects()), self.version));
-        // Without version and option a watch begins with the state, too.
-        let with_state = options.send_initial_events.unwrap_or(version.is_none());
+        // A watch without a version sends initial events by default.
+        let send_initial = options.send_initial_events.unwrap_or(version.is_none());
         let cursor = match version {
             None => current,
-            Some(version) if with_state && version > current => return Ok(Answer::Wait { version, watch: true }),
-            Some(_) if with_state => current,
+            Some(version) if send_initial && version > current => return Ok(Answer::Wait { version, watch: true }),
+            Some(_) if send_initial => current,
             Some(version) if version < table.floor() => {
                 let text = format!("too old resource version: {version} ({})", table.floor());
                 return Ok(Answer::WatchError(Status::expired(text)));
             }
             Some(version) => version,
         };
-        let times = (now, now + timeout, self.config.bookmark_every);
-        let mut watch = WatchBody::new(target.table, selection, cursor, options.bookmarks, times);
-        if with_state {
-            let chosen = range(&objects, &watch.selection.namespace, "");
-            watch.initial = chosen.filter(|object| watch.selection.matches(object, &table.shape)).cloned().collect();
+        let deadline = now + timeout;
+        let mut watch = WatchBody::new(
+            target.table,
+            selection,
+            cursor,
+            options.bookmarks,
+            now,
+            deadline,
+            self.config.bookmark_every,
+        );
+        if send_initial {
+            let candidates = range(&objects, &watch.selection.namespace, "");
+            watch.initial =
+                candidates.filter(|object| watch.selection.matches(object, &table.shape)).cloned().collect();
             watch.initial.reverse();
             watch.end_of_initial = options.bookmarks.then_some(current);
         }
@@ -150,7 +159,7 @@ fn page(objects: &Objects, selection: &Selection, shape: &Shape, start: &str, li
             let key = last.key();
             let start = if selection.namespace.is_empty() { key.as_str() } else { key.name() };
             let token = Token { version: Some(version), start: format!("{start}\0") };
-            Some((token.encode(), (!selection.has_selector()).then_some(left)))
+            Some(NextPage { token: token.encode(), remaining: (!selection.has_selector()).then_some(left) })
         }
         _ => None,
     };

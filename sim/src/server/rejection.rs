@@ -42,7 +42,8 @@ impl Server {
         if !is_candidate {
             return false;
         }
-        (self.dry_run, self.rejection.would_write) = (true, Some(false));
+        self.dry_run = true;
+        self.rejection.would_write = Some(false);
         _ = self.route(request);
         self.dry_run = false;
         self.warnings.clear();

@@ -14,17 +14,17 @@ pub(super) fn of(group: &str, version: &str, plural: &str) -> String {
     format!("{group}/{version}/{plural}")
 }
 
-/// A path, taken apart.
+/// A parsed request path.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Target {
     pub(super) table: usize,
-    /// Empty for all namespaces, or none.
+    /// Empty for all namespaces, and for a cluster-scoped resource.
     pub(super) namespace: String,
     /// Empty for a collection.
     pub(super) name: String,
     /// Empty for the object itself.
     pub(super) subresource: &'static str,
-    /// `/watch/` stood in the path, an older way to ask for one.
+    /// The path contains `/watch/`, the deprecated way to request a watch.
     pub(super) watch: bool,
 }
 
@@ -34,14 +34,15 @@ impl Target {
     }
 }
 
-/// The path leads nowhere.
-pub(super) enum Lost {
-    /// In a built-in group that is served, in whatever version: JSON.
-    Resource,
-    /// Anywhere else: plain text, as also for a custom resource that is gone (W15).
-    Page,
-    /// With an error of its own.
-    Refused(Status),
+/// Why a path could not be resolved.
+pub(super) enum RouteError {
+    /// An unknown resource in any version of a served built-in group, or an invalid path within a resource: 404 with a
+    /// JSON Status.
+    UnknownResource,
+    /// Any other unknown path, including that of a removed custom resource: 404 in plain text.
+    UnknownPath,
+    /// The request fails with this Status.
+    Rejected(Status),
 }
 
 impl Server {
@@ -64,9 +65,9 @@ impl Server {
         }
         let target = match self.target(&request.path) {
             Ok(target) => target,
-            Err(Lost::Refused(status)) => return Err(status),
-            Err(Lost::Resource) => return Err(Status::not_found()),
-            Err(Lost::Page) => return Ok(Answer::Text { status: 404, text: "404 page not found\n" }),
+            Err(RouteError::Rejected(status)) => return Err(status),
+            Err(RouteError::UnknownResource) => return Err(Status::not_found()),
+            Err(RouteError::UnknownPath) => return Ok(Answer::Text { status: 404, text: "404 page not found\n" }),
         };
         if !accepts_json(request) {
             let text = "only the following media types are accepted: application/json, application/json;stream=watch";
@@ -77,15 +78,15 @@ impl Server {
         let writes = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
         let options = if writes { WriteOptions::parse(&target, request)? } else { WriteOptions::default() };
         self.set_dry_run(options.dry_run);
-        let everywhere = self.tables[target.table].resource.namespaced && target.namespace.is_empty();
+        let all_namespaces = self.tables[target.table].resource.namespaced && target.namespace.is_empty();
         match (request.method.as_str(), target.name.is_empty(), target.subresource) {
             ("GET", true, _) => {
                 let mut options = ListOptions::parse(&request.query)?;
                 options.watch |= target.watch;
                 if options.watch { self.watch(&target, options) } else { self.list_page(&target, options) }
             }
-            ("POST", true, _) if !everywhere => self.create(&target, &request.body, options),
-            ("DELETE", true, _) if !everywhere => self.delete_collection(&target, request),
+            ("POST", true, _) if !all_namespaces => self.create(&target, &request.body, options),
+            ("DELETE", true, _) if !all_namespaces => self.delete_collection(&target, request),
             ("GET", false, "" | "status") => self.get_one(&target, request),
             ("PUT", false, "" | "status") => self.update(&target, request, options),
             ("PATCH", false, "" | "status") => self.patch(&target, request, options),
@@ -118,13 +119,13 @@ impl Server {
         }
     }
 
-    pub(super) fn target(&self, path: &str) -> Result<Target, Lost> {
+    pub(super) fn target(&self, path: &str) -> Result<Target, RouteError> {
         let parts: Vec<String> = path.split('/').skip(1).map(percent_decode).collect();
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
         let (group, version, mut rest) = match parts.as_slice() {
             ["api", version, rest @ ..] => ("", *version, rest),
             ["apis", group, version, rest @ ..] if !group.is_empty() => (*group, *version, rest),
-            _ => return Err(Lost::Page),
+            _ => return Err(RouteError::UnknownPath),
         };
         let mut target = Target::default();
         if let ["watch", after @ ..] = rest {
@@ -133,7 +134,7 @@ impl Server {
         }
         let mut in_namespace = false;
         match rest {
-            // A namespace has subresources of its own.
+            // These are subresources of a Namespace, not resources in it.
             ["namespaces", _, "status" | "finalize"] => {}
             ["namespaces", namespace, after @ ..] if !after.is_empty() => {
                 in_namespace = true;
@@ -142,15 +143,19 @@ impl Server {
             }
             _ => {}
         }
-        let [plural, rest @ ..] = rest else { return Err(Lost::Page) };
+        let [plural, rest @ ..] = rest else { return Err(RouteError::UnknownPath) };
         let Some(&table) = self.routes.get(&of(group, version, plural)) else {
             if crate::common::is_computed(group, plural) {
-                return Err(Lost::Refused(Status::not_simulated(format_args!("the resource {plural}"))));
+                return Err(RouteError::Rejected(Status::not_simulated(format_args!("the resource {plural}"))));
             }
             let served = |table: &Table| !table.gone && !table.shape.custom && table.resource.group == group;
-            return Err(if self.tables.iter().any(served) { Lost::Resource } else { Lost::Page });
+            return Err(if self.tables.iter().any(served) {
+                RouteError::UnknownResource
+            } else {
+                RouteError::UnknownPath
+            });
         };
-        self.check_convertible(table).map_err(Lost::Refused)?;
+        self.check_convertible(table).map_err(RouteError::Rejected)?;
         target.table = table;
         let table = &self.tables[table];
         match rest {
@@ -161,21 +166,25 @@ impl Server {
                 target.subresource = match table.subresources().find(|served| served == subresource) {
                     Some(served) => served,
                     // A real server reports the custom object as missing, even if it exists.
-                    None if table.shape.custom => return Err(Lost::Refused(Status::missing(&self.by_plural(&target)))),
-                    None if is_real_subresource(plural, subresource) => {
-                        return Err(Lost::Refused(Status::not_simulated(format_args!("{plural}/{subresource}"))));
+                    None if table.shape.custom => {
+                        return Err(RouteError::Rejected(Status::missing(&self.by_plural(&target))));
                     }
-                    None => return Err(Lost::Resource),
+                    None if is_real_subresource(plural, subresource) => {
+                        return Err(RouteError::Rejected(Status::not_simulated(format_args!(
+                            "{plural}/{subresource}"
+                        ))));
+                    }
+                    None => return Err(RouteError::UnknownResource),
                 };
             }
-            _ => return Err(Lost::Resource),
+            _ => return Err(RouteError::UnknownResource),
         }
         let needs_namespace = table.resource.namespaced && !target.name.is_empty();
         if (in_namespace && !table.resource.namespaced)
             || (needs_namespace && target.namespace.is_empty())
             || (target.watch && !target.name.is_empty())
         {
-            return Err(Lost::Resource);
+            return Err(RouteError::UnknownResource);
         }
         Ok(target)
     }
@@ -193,7 +202,7 @@ fn is_real_subresource(plural: &str, subresource: &str) -> bool {
     )
 }
 
-/// True if plain JSON is among what the client takes; tables and partial metadata are other representations.
+/// Returns true if the client accepts plain JSON. Tables and partial metadata (`as=`) do not count.
 fn accepts_json(request: &HttpRequest) -> bool {
     request.value("accept").is_none_or(|value| {
         value.split(',').any(|range| {

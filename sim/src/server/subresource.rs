@@ -58,11 +58,11 @@ impl Server {
         let mut patch = path.trim_start_matches('.').rsplit('.').take(64).fold(replicas, |at, name| json!({name: at}));
         patch["metadata"] = names.filter_map(|name| Some((name, scale["metadata"][name].as_str()?))).collect();
         let text = merge(old.json(), &patch.to_string()).map_err(|error| Status::bad_request(error.to_string()))?;
-        let mut answer = self.replace(target, &text, Replace::ByPut, options)?;
-        if let Answer::Json { text, .. } = &mut answer {
+        let mut response = self.replace(target, &text, Replace::ByPut, options)?;
+        if let Answer::Json { text, .. } = &mut response {
             *text = self.scale_of(target, text)?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Deletes a Pod. Disruption budgets are not consulted.

@@ -27,7 +27,8 @@ impl Server {
         if !shape.needs_webhook {
             return Ok(());
         }
-        let (version, stored) = (&resource.version, &self.tables[self.storage_of(at)].resource.version);
+        let version = &resource.version;
+        let stored = &self.tables[self.storage_of(at)].resource.version;
         Err(Status::not_simulated(format_args!("webhook conversion of {resource} between {version} and {stored}")))
     }
 
@@ -108,9 +109,12 @@ impl Server {
             }
         }
         for &at in tables.iter().chain(&unused) {
-            (self.tables[at].view_of, self.tables[at].views) = ((at != storage).then_some(storage), Vec::new());
+            self.tables[at].view_of = (at != storage).then_some(storage);
+            self.tables[at].views = Vec::new();
         }
-        unused.into_iter().for_each(|at| self.drop_table(at));
+        for at in unused {
+            self.drop_table(at);
+        }
         tables.retain(|&at| !self.tables[at].shape.needs_webhook);
         for &at in tables.iter().filter(|&&at| Some(at) != previous) {
             let converted: Vec<_> = objects.values().map(|object| Arc::new(self.convert(object, at))).collect();

@@ -1,6 +1,6 @@
 //! Server-side apply, the other patch formats, and CRD schemas.
 
-use crate::support::{Answer, CM, World};
+use crate::support::{CM, Response, World};
 use informer_core::Resource;
 use informer_sim::{Config, HttpRequest, Options, Server};
 use serde_json::{Value, json};
@@ -15,19 +15,19 @@ fn common() -> World {
     world
 }
 
-fn patch(world: &mut World, format: &str, target: &str, body: &Value) -> Answer {
+fn patch(world: &mut World, format: &str, target: &str, body: &Value) -> Response {
     let request = HttpRequest::new("PATCH", target).header("content-type", &format!("application/{format}"));
-    world.ask(request.body(body.to_string()))
+    world.request(request.body(body.to_string()))
 }
 
-fn apply(world: &mut World, manager: &str, containers: Value) -> Answer {
+fn apply(world: &mut World, manager: &str, containers: Value) -> Response {
     let spec = json!({"template": {"spec": {"containers": containers}}});
     let body = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec});
     patch(world, "apply-patch+yaml", &format!("{WEB}?fieldManager={manager}"), &body)
 }
 
-fn images(answer: &Answer) -> Vec<Value> {
-    let containers = &answer.json()["spec"]["template"]["spec"]["containers"];
+fn images(response: &Response) -> Vec<Value> {
+    let containers = &response.json()["spec"]["template"]["spec"]["containers"];
     containers.as_array().unwrap().iter().map(|container| container["image"].clone()).collect()
 }
 
@@ -41,11 +41,11 @@ fn a_repeated_apply_changes_nothing() {
             apply(world, "two", json!([{"name": "b"}])),
             patch(world, "apply-patch+yaml", "/api/v1/namespaces/n/secrets/s?fieldManager=one", &secret),
         ]
-        .map(|answer| answer.status)
+        .map(|response| response.status)
     };
     assert_eq!(apply_all(&mut world), [201, 200, 201]);
     let version = world.server.version();
-    world.pass(Duration::from_secs(5));
+    world.advance(Duration::from_secs(5));
     assert_eq!(apply_all(&mut world), [200; 3]);
     assert_eq!(world.server.version(), version);
 }
@@ -56,7 +56,7 @@ fn apply_merges_keyed_lists_and_reports_conflicts() {
     apply(world, "one", json!([{"name": "a", "image": "a1"}]));
     assert_eq!(images(&apply(world, "two", json!([{"name": "b", "image": "b1"}]))), ["a1", "b1"]);
     assert_eq!(
-        apply(world, "two", json!([{"name": "a", "image": "a2"}])).refusal(),
+        apply(world, "two", json!([{"name": "a", "image": "a2"}])).error(),
         r#"409 Conflict Apply failed with 1 conflict: conflict with "one": .spec.template.spec.containers[name="a"].image"#
     );
     assert_eq!(images(&apply(world, "two&force=true", json!([{"name": "a", "image": "a2"}]))), ["a2"]);
@@ -74,7 +74,8 @@ fn malformed_patches_get_a_response_and_leave_the_object_writable() {
             let names = path.rsplit('/').filter(|name| !name.is_empty());
             let mut body = names.fold(value.clone(), |inner, name| json!({name: inner}));
             if body.is_object() {
-                (body["apiVersion"], body["kind"]) = ("apps/v1".into(), "Deployment".into());
+                body["apiVersion"] = "apps/v1".into();
+                body["kind"] = "Deployment".into();
             }
             for format in ["apply-patch+yaml", "strategic-merge-patch+json", "merge-patch+json", "json-patch+json"] {
                 for subresource in ["", "/status", "/scale", "-new"] {
@@ -105,20 +106,20 @@ fn a_crd_without_the_status_subresource_treats_status_as_a_plain_field() {
     }});
     world.send("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd.to_string());
     world.send("POST", "/apis/a.b/v1/gs", r#"{"kind": "G", "metadata": {"name": "g"}}"#);
-    assert_eq!(world.send("PATCH", "/apis/a.b/v1/gs/g/status", "{}").refusal(), r#"404 NotFound gs.a.b "g" not found"#);
-    let answer = world.send("PATCH", "/apis/a.b/v1/gs/g", r#"{"status": {"n": 2, "unknown": 3}}"#);
-    assert_eq!((answer.meta("generation"), &answer.json()["status"]), (json!(2), &json!({"n": 2, "d": 1})));
+    assert_eq!(world.send("PATCH", "/apis/a.b/v1/gs/g/status", "{}").error(), r#"404 NotFound gs.a.b "g" not found"#);
+    let response = world.send("PATCH", "/apis/a.b/v1/gs/g", r#"{"status": {"n": 2, "unknown": 3}}"#);
+    assert_eq!((response.meta("generation"), &response.json()["status"]), (json!(2), &json!({"n": 2, "d": 1})));
     assert_eq!(world.send("PATCH", "/apis/a.b/v1/gs/g", r#"{"status": {"n": "x"}}"#).status, 422);
 }
 
 #[test]
 fn unsupported_requests_say_so() {
     let world = &mut common();
-    assert!(world.get("/api/v1/namespaces/n/pods/p/log").refusal().contains("pods/log is not simulated"));
+    assert!(world.get("/api/v1/namespaces/n/pods/p/log").error().contains("pods/log is not simulated"));
     let post = |media: &str, body: &[u8]| HttpRequest::new("POST", CM).header("content-type", media).body(body);
-    assert!(world.ask(post("application/yaml", b"kind: ConfigMap")).refusal().contains("is not simulated"));
-    let truncated = world.ask(post("application/vnd.kubernetes.protobuf", b"k8s\0\x0a\x7f"));
-    assert_eq!(truncated.refusal(), "400 BadRequest error decoding protobuf: a field is truncated");
+    assert!(world.request(post("application/yaml", b"kind: ConfigMap")).error().contains("is not simulated"));
+    let truncated = world.request(post("application/vnd.kubernetes.protobuf", b"k8s\0\x0a\x7f"));
+    assert_eq!(truncated.error(), "400 BadRequest error decoding protobuf: a field is truncated");
 }
 
 #[test]

@@ -24,7 +24,8 @@ fn cluster() -> World {
 #[test]
 fn only_a_cluster_has_namespaces_and_the_current_time() {
     let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let (mut plain, mut cluster) = (with(Server::new(Config::default())), cluster());
+    let mut plain = with(Server::new(Config::default()));
+    let mut cluster = cluster();
     plain.server.register_common();
     assert_eq!(plain.get(NAMESPACES).names(), [""; 0]);
     assert_eq!(cluster.get(NAMESPACES).names(), ["default", "kube-node-lease", "kube-public", "kube-system"]);
@@ -101,6 +102,6 @@ fn a_program_can_still_register_or_shadow_a_less_common_kind() {
 fn reviews_fail_clearly_and_the_version_has_two_paths() {
     let mut world = cluster();
     let review = world.send("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", "{}");
-    assert!(review.refusal().contains("selfsubjectaccessreviews is not simulated"));
+    assert!(review.error().contains("selfsubjectaccessreviews is not simulated"));
     assert_eq!(["/version", "/version/"].map(|path| world.get(path).json()["minor"].clone()), ["36", "36"]);
 }

@@ -70,7 +70,8 @@ pub(crate) fn version(name: &str, storage: bool, spec: Value) -> Value {
 /// A CRD stored as v1beta1 and also served as v1. Both have `size`; `old` and `new` exist in only one of them.
 pub(crate) fn two_versions(group: &str) -> Value {
     let spec = |own: &str| {
-        let (size, own_schema) = (json!({"type": "integer"}), json!({"type": "string", "default": own}));
+        let size = json!({"type": "integer"});
+        let own_schema = json!({"type": "string", "default": own});
         json!({"type": "object", "properties": {"size": size, own: own_schema}})
     };
     let mut v1 = version("v1", false, spec("new"));

@@ -1,7 +1,7 @@
 //! CRDs: validation, warnings and versions.
 
 use crate::cases::{DefinitionCase, definition, two_versions, version};
-use crate::support::{Answer, CM, World, configmaps};
+use crate::support::{CM, Response, World, configmaps};
 use informer_core::Resource;
 use informer_sim::__private::{stored_resources, take_warnings};
 use informer_sim::{Config, HttpRequest};
@@ -19,17 +19,19 @@ fn apply(crd: &Value) -> HttpRequest {
 
 fn defined(crd: &Value) -> World {
     let mut world = World::new(Config::default());
-    let response = world.ask(apply(crd));
+    let response = world.request(apply(crd));
     assert_eq!(response.status, 201, "{}", response.text());
     world
 }
 
-fn create(world: &mut World, path: &str, metadata: Value) -> Answer {
+fn create(world: &mut World, path: &str, metadata: Value) -> Response {
     world.send("POST", path, &json!({"kind": "Thing", "metadata": metadata, "spec": {"size": 1}}).to_string())
 }
 
 fn owned_by(owner: &Value, name: &str) -> Value {
-    let (version, kind, metadata) = (&owner["apiVersion"], &owner["kind"], &owner["metadata"]);
+    let version = &owner["apiVersion"];
+    let kind = &owner["kind"];
+    let metadata = &owner["metadata"];
     let reference = json!({"apiVersion": version, "kind": kind, "name": metadata["name"], "uid": metadata["uid"]});
     json!({"name": name, "ownerReferences": [reference]})
 }
@@ -47,10 +49,10 @@ fn crds_are_validated() {
 #[test]
 fn an_invalid_crd_update_changes_nothing() {
     let mut world = defined(&two_versions("a.b"));
-    let refused = world.ask(apply(&definition("a.b", [version("v1beta1", true, json!({}))])));
-    assert!(refused.refusal().contains("properties[spec].type: Required value"), "{}", refused.text());
+    let refused = world.request(apply(&definition("a.b", [version("v1beta1", true, json!({}))])));
+    assert!(refused.error().contains("properties[spec].type: Required value"), "{}", refused.text());
     let misspelled = definition("a.b", [version("v1beta1", true, json!({"type": "object", "requried": ["a"]}))]);
-    assert!(world.ask(apply(&misspelled)).refusal().ends_with("spec.requried: field not declared in schema"));
+    assert!(world.request(apply(&misspelled)).error().ends_with("spec.requried: field not declared in schema"));
     assert_eq!(create(&mut world, V1, json!({"name": "a"})).status, 201);
 }
 
@@ -60,7 +62,7 @@ fn cel_rules_give_one_warning() {
     let spec = json!({"type": "object", "properties": {"a": rule, "b": {"type": "array", "items": rule}}});
     let mut crd = definition("a.b", [version("v1", true, spec.clone()), version("v2", false, spec)]);
     let mut world = World::new(Config::default());
-    let warning = world.ask(apply(&crd)).headers["warning"].clone();
+    let warning = world.request(apply(&crd)).headers["warning"].clone();
     assert!(warning.starts_with(r#"299 - "things.a.b has CEL rules"#) && warning.contains("real API server"));
     assert_eq!(create(&mut world, V1, json!({"name": "a"})).status, 201);
 
@@ -89,7 +91,7 @@ fn every_version_shows_every_write_under_one_resource_version() {
     world.send("DELETE", CRD, "");
     let expected = [("ADDED", 1), ("MODIFIED", 2), ("DELETED", 4)].map(|(kind, at)| format!("{kind} a@{}", from + at));
     for (watch, version) in watches.into_iter().zip(["a.b/v1beta1", "a.b/v1"]) {
-        let watch = world.answer(watch);
+        let watch = world.response(watch);
         assert_eq!((watch.events(), watch.ended), (expected.to_vec(), true));
         assert!(watch.frames().iter().all(|frame| frame["object"]["apiVersion"] == version));
     }
@@ -105,9 +107,10 @@ fn garbage_collection_follows_owners_across_versions_and_a_new_storage_version()
     let thing = create(&mut world, V1, owned_by(&map, "a")).json();
     world.send("POST", CM, &json!({"metadata": owned_by(&thing, "bottom")}).to_string());
 
-    (crd["spec"]["versions"][0]["storage"], crd["spec"]["versions"][1]["storage"]) = (false.into(), true.into());
+    crd["spec"]["versions"][0]["storage"] = false.into();
+    crd["spec"]["versions"][1]["storage"] = true.into();
     crd["spec"]["versions"][0]["served"] = false.into();
-    assert_eq!(world.ask(apply(&crd)).json()["status"]["storedVersions"], json!(["v1beta1", "v1"]));
+    assert_eq!(world.request(apply(&crd)).json()["status"]["storedVersions"], json!(["v1beta1", "v1"]));
     assert_eq!((world.get(BETA).status, world.get(V1).names().len(), world.server.count(&configmaps())), (404, 1, 2));
     world.send("DELETE", &format!("{CM}/top"), "");
     assert_eq!((world.get(V1).names().len(), world.server.count(&configmaps())), (0, 0));
@@ -140,16 +143,17 @@ fn a_version_that_needs_a_webhook_fails_clearly() {
     let webhook = json!({"conversionReviewVersions": ["v1"], "clientConfig": {"service": service}});
     crd["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": webhook});
     let mut world = World::new(Config::default());
-    assert!(world.ask(apply(&crd)).headers["warning"].contains("serves only its storage version"));
+    assert!(world.request(apply(&crd)).headers["warning"].contains("serves only its storage version"));
     assert_eq!(create(&mut world, BETA, json!({"name": "a"})).status, 201);
     let expected = "400 BadRequest webhook conversion of things.a.b between v1 and v1beta1 is not simulated by \
                     informer-sim; use a real API server";
-    assert_eq!([world.get(V1), create(&mut world, V1, json!({"name": "b"}))].map(|it| it.refusal()), [expected; 2]);
+    assert_eq!([world.get(V1), create(&mut world, V1, json!({"name": "b"}))].map(|it| it.error()), [expected; 2]);
     assert_eq!(world.get("/apis/a.b").json()["preferredVersion"]["version"], "v1beta1");
 
     let mut moved = crd.clone();
-    (moved["spec"]["versions"][0]["storage"], moved["spec"]["versions"][1]["storage"]) = (false.into(), true.into());
-    assert!(world.ask(apply(&moved)).refusal().contains("to a new storage version is not simulated"));
-    assert_eq!(world.ask(apply(&two_versions("a.b"))).status, 200);
+    moved["spec"]["versions"][0]["storage"] = false.into();
+    moved["spec"]["versions"][1]["storage"] = true.into();
+    assert!(world.request(apply(&moved)).error().contains("to a new storage version is not simulated"));
+    assert_eq!(world.request(apply(&two_versions("a.b"))).status, 200);
     assert_eq!(world.get(V1).names(), ["a"]);
 }

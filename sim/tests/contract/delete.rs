@@ -1,5 +1,5 @@
-//! Deletions: what holds an object, and what its metadata may hold. The same requests are compared with a real
-//! kube-apiserver in `conformance/tests/real_apiserver/compare/deleting.rs`; here it is versions, times and events.
+//! Deletion and metadata validation. `conformance/tests/real_apiserver/compare/deleting.rs` compares the same requests
+//! with a real kube-apiserver; these tests check versions, times and events.
 
 use crate::support::*;
 use informer_core::object::Resource;
@@ -11,7 +11,7 @@ const PODS: &str = "/api/v1/namespaces/n/pods";
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/n/widgets";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-fn held(name: &str) -> String {
+fn with_finalizer(name: &str) -> String {
     format!(r#"{{"metadata":{{"name":"{name}","finalizers":["example.com/hold"]}}}}"#)
 }
 
@@ -20,7 +20,7 @@ fn pod(name: &str, node: &str) -> String {
 }
 
 /// `deletionTimestamp`, grace period, finalizers, version and generation.
-fn marks(object: &Value) -> Value {
+fn deletion_fields(object: &Value) -> Value {
     let meta = &object["metadata"];
     json!([
         meta["deletionTimestamp"],
@@ -32,78 +32,82 @@ fn marks(object: &Value) -> Value {
 }
 
 #[test]
-fn an_object_with_finalizers_is_marked_and_goes_with_the_last_of_them() {
+fn finalizers_delay_removal_until_the_last_is_removed() {
     let mut world = World::new(Config::default());
     world.send("POST", CM, r#"{"metadata":{"name":"a","finalizers":["example.com/x","example.com/y"]}}"#);
     let watch = world.watch("resourceVersion=2");
-    world.pass(secs(61));
+    world.advance(secs(61));
     let deleted = world.send("DELETE", &format!("{CM}/a"), "");
     const NOW: &str = "2026-01-01T00:01:01Z";
     assert_eq!(deleted.status, 200);
-    assert_eq!(marks(&deleted.json()), json!([NOW, 0, ["example.com/x", "example.com/y"], "3", null]));
-    world.pass(secs(61));
+    assert_eq!(deletion_fields(&deleted.json()), json!([NOW, 0, ["example.com/x", "example.com/y"], "3", null]));
+    world.advance(secs(61));
     let again = world.send("DELETE", &format!("{CM}/a"), "").json();
-    assert_eq!(again, deleted.json(), "who deletes it again changes nothing");
+    assert_eq!(again, deleted.json(), "a second delete changes nothing");
 
     let one = world.send("PATCH", &format!("{CM}/a"), r#"{"metadata":{"finalizers":["example.com/y"]}}"#).json();
-    assert_eq!(marks(&one), json!([NOW, 0, ["example.com/y"], "4", null]));
-    // Who takes the last one sees what he wrote, under the version that he wrote over.
+    assert_eq!(deletion_fields(&one), json!([NOW, 0, ["example.com/y"], "4", null]));
+    // The write that removes the last finalizer gets its own content back, with the previous version.
     let patch = r#"{"metadata":{"finalizers":null,"labels":{"l":"m"}}}"#;
     let last = world.send("PATCH", &format!("{CM}/a"), patch).json();
-    assert_eq!(marks(&last), json!([NOW, 0, null, "4", null]));
+    assert_eq!(deletion_fields(&last), json!([NOW, 0, null, "4", null]));
     assert_eq!(last["metadata"]["labels"]["l"], "m");
     assert_eq!(world.get(&format!("{CM}/a")).status, 404);
 
-    let frames = world.answer(watch).frames();
-    assert_eq!(world.answer(watch).events(), ["MODIFIED a@3", "MODIFIED a@4", "DELETED a@5"]);
-    // Its last state is the last that was stored.
-    assert_eq!(marks(&frames[2]["object"]), json!([NOW, 0, ["example.com/y"], "5", null]));
+    let frames = world.response(watch).frames();
+    assert_eq!(world.response(watch).events(), ["MODIFIED a@3", "MODIFIED a@4", "DELETED a@5"]);
+    // The DELETED event has the last stored state.
+    assert_eq!(deletion_fields(&frames[2]["object"]), json!([NOW, 0, ["example.com/y"], "5", null]));
     assert_eq!(frames[2]["object"]["metadata"]["labels"], Value::Null);
 }
 
 #[test]
-fn a_deletion_is_never_taken_back_and_gets_no_new_finalizers() {
+fn marked_object_cannot_be_unmarked_or_gain_finalizers() {
     let mut world = World::new(Config::default());
-    world.send("POST", CM, &held("a"));
+    world.send("POST", CM, &with_finalizer("a"));
     let target = &format!("{CM}/a");
     let marked = world.send("DELETE", target, "").json();
-    for nothing in [r#"{"deletionTimestamp":null}"#, r#"{"deletionGracePeriodSeconds":null}"#] {
-        let patch = format!(r#"{{"metadata":{nothing}}}"#);
-        assert_eq!(world.send("PATCH", target, &patch).json(), marked, "{nothing}");
+    for clear in [r#"{"deletionTimestamp":null}"#, r#"{"deletionGracePeriodSeconds":null}"#] {
+        let patch = format!(r#"{{"metadata":{clear}}}"#);
+        assert_eq!(world.send("PATCH", target, &patch).json(), marked, "{clear}");
     }
     for (patch, field) in [
         (r#"{"finalizers":["example.com/hold","example.com/more"]}"#, "metadata.finalizers"),
         (r#"{"deletionGracePeriodSeconds":1}"#, "metadata.deletionGracePeriodSeconds"),
     ] {
-        let refused = world.send("PATCH", target, &format!(r#"{{"metadata":{patch}}}"#));
-        assert_eq!((refused.status, &refused.json()["reason"]), (422, &"Invalid".into()), "{patch}");
-        assert_eq!(refused.json()["details"]["causes"][0]["field"], field);
+        let rejected = world.send("PATCH", target, &format!(r#"{{"metadata":{patch}}}"#));
+        assert_eq!((rejected.status, &rejected.json()["reason"]), (422, &"Invalid".into()), "{patch}");
+        assert_eq!(rejected.json()["details"]["causes"][0]["field"], field);
     }
     let free = world.send("POST", CM, r#"{"metadata":{"name":"b","deletionTimestamp":"2020-01-01T00:00:00Z"}}"#);
-    assert_eq!(marks(&free.json()), json!([null, null, null, "4", null]), "nobody is born marked");
-    let by_hand = r#"{"metadata":{"deletionTimestamp":"2020-01-01T00:00:00Z"}}"#;
     assert_eq!(
-        world.send("PATCH", &format!("{CM}/b"), by_hand).refusal(),
+        deletion_fields(&free.json()),
+        json!([null, null, null, "4", null]),
+        "a create ignores deletionTimestamp"
+    );
+    let set_timestamp = r#"{"metadata":{"deletionTimestamp":"2020-01-01T00:00:00Z"}}"#;
+    assert_eq!(
+        world.send("PATCH", &format!("{CM}/b"), set_timestamp).error(),
         "422 Invalid ConfigMap \"b\" is invalid: metadata.deletionTimestamp: Invalid value: \"2020-01-01T00:00:00Z\": field \
          is immutable"
     );
     assert_eq!(
-        world.send("POST", CM, &held("a")).refusal(),
+        world.send("POST", CM, &with_finalizer("a")).error(),
         "409 AlreadyExists object is being deleted: configmaps \"a\" already exists"
     );
 }
 
 #[test]
-fn an_update_that_forgets_the_finalizers_lets_go_too() {
+fn update_without_finalizers_completes_deletion() {
     let mut world = World::new(Config::default());
-    world.send("POST", CM, &held("a"));
+    world.send("POST", CM, &with_finalizer("a"));
     world.send("DELETE", &format!("{CM}/a"), "");
     assert_eq!(world.send("PUT", &format!("{CM}/a"), r#"{"metadata":{"name":"a"}}"#).status, 200);
     assert_eq!(world.get(&format!("{CM}/a")).status, 404);
 }
 
 #[test]
-fn a_mark_counts_as_a_generation_where_they_are_counted() {
+fn deletion_mark_increments_generation_once() {
     let mut world = World::new(Config::default());
     let widget =
         r#"{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"a","finalizers":["x"]},"spec":{"s":1}}"#;
@@ -112,7 +116,7 @@ fn a_mark_counts_as_a_generation_where_they_are_counted() {
     assert_eq!(world.send("DELETE", target, "").json()["metadata"]["generation"], 2);
     assert_eq!(world.send("DELETE", target, "").json()["metadata"]["generation"], 2);
     assert_eq!(world.send("PATCH", target, r#"{"spec":{"s":2}}"#).json()["metadata"]["generation"], 3);
-    // The status of a custom resource lets go of nothing.
+    // A status update of a custom resource cannot remove finalizers.
     let status =
         world.send("PATCH", &format!("{target}/status"), r#"{"metadata":{"finalizers":null},"status":{"s":1}}"#);
     assert_eq!(status.json()["metadata"]["finalizers"], json!(["x"]));
@@ -122,9 +126,9 @@ fn a_mark_counts_as_a_generation_where_they_are_counted() {
 }
 
 #[test]
-fn the_options_of_a_deletion_give_and_take_the_finalizers_of_the_garbage_collector() {
+fn propagation_policy_sets_garbage_collector_finalizers() {
     let mut world = World::new(Config::default());
-    world.send("POST", CM, &held("a"));
+    world.send("POST", CM, &with_finalizer("a"));
     let target = &format!("{CM}/a");
     for (options, status, finalizers) in [
         (r#"{"propagationPolicy":"Foreground"}"#, 200, json!(["example.com/hold", "foregroundDeletion"])),
@@ -134,10 +138,10 @@ fn the_options_of_a_deletion_give_and_take_the_finalizers_of_the_garbage_collect
         (r#"{"orphanDependents":true}"#, 200, json!(["example.com/hold", "orphan"])),
         (r#"{"orphanDependents":false}"#, 202, json!(["example.com/hold"])),
     ] {
-        let answer = world.send("DELETE", target, options);
-        assert_eq!((answer.status, &answer.json()["metadata"]["finalizers"]), (status, &finalizers), "{options}");
+        let response = world.send("DELETE", target, options);
+        assert_eq!((response.status, &response.json()["metadata"]["finalizers"]), (status, &finalizers), "{options}");
     }
-    // Nobody collects here: it waits for who tests.
+    // The garbage collector is off, so the test must remove the finalizer.
     world.send("POST", CM, r#"{"metadata":{"name":"b"}}"#);
     world.send("DELETE", &format!("{CM}/b?propagationPolicy=Foreground"), "");
     assert_eq!(world.get(&format!("{CM}/b")).json()["metadata"]["finalizers"], json!(["foregroundDeletion"]));
@@ -146,22 +150,22 @@ fn the_options_of_a_deletion_give_and_take_the_finalizers_of_the_garbage_collect
 }
 
 #[test]
-fn a_job_keeps_its_pods_unless_the_request_says_otherwise() {
+fn job_deletion_orphans_by_default() {
     let mut world = World::new(Config::default());
     let jobs = Resource::namespaced("batch", "v1", "jobs", "Job");
     world.server.register(jobs, Options { custom: false, status_subresource: true });
     let target = "/apis/batch/v1/namespaces/n/jobs";
     world.send("POST", target, r#"{"metadata":{"name":"a"},"spec":{}}"#);
-    let waits = world.send("DELETE", &format!("{target}/a"), "").json();
-    assert_eq!(waits["metadata"]["finalizers"], json!(["orphan"]));
+    let marked = world.send("DELETE", &format!("{target}/a"), "").json();
+    assert_eq!(marked["metadata"]["finalizers"], json!(["orphan"]));
     let gone = world.send("DELETE", &format!("{target}/a"), r#"{"propagationPolicy":"Background"}"#).json();
     assert_eq!((&gone["kind"], &gone["status"]), (&"Status".into(), &"Success".into()));
 }
 
 #[test]
-fn bad_options_are_refused_before_anything_is_looked_for() {
+fn invalid_delete_options_are_rejected_before_lookup() {
     let mut world = World::with_five();
-    for (query, body, refusal) in [
+    for (query, body, error) in [
         (
             "",
             r#"{"propagationPolicy":"Never"}"#,
@@ -184,7 +188,7 @@ fn bad_options_are_refused_before_anything_is_looked_for() {
         ("?gracePeriodSeconds=soon", "", "400 BadRequest strconv.ParseInt: parsing \"soon\": invalid syntax"),
     ] {
         for name in ["a", "nobody"] {
-            assert_eq!(world.send("DELETE", &format!("{CM}/{name}{query}"), body).refusal(), refusal);
+            assert_eq!(world.send("DELETE", &format!("{CM}/{name}{query}"), body).error(), error);
         }
     }
     for body in ["[]", "{", r#"{"gracePeriodSeconds":"x"}"#, r#"{"preconditions":7}"#] {
@@ -194,7 +198,7 @@ fn bad_options_are_refused_before_anything_is_looked_for() {
 }
 
 #[test]
-fn no_dry_run_writes_anything() {
+fn dry_run_writes_nothing() {
     let mut world = World::with_five();
     for (method, target, body) in [
         ("POST", CM.to_owned(), r#"{"metadata":{"name":"x"}}"#),
@@ -203,46 +207,46 @@ fn no_dry_run_writes_anything() {
         ("DELETE", CM.to_owned(), ""),
         ("DELETE", format!("{CM}/a"), r#"{"dryRun":["All"]}"#),
     ] {
-        let answer = world.send(method, &format!("{target}?dryRun=All"), body);
-        assert_eq!(answer.status, if method == "POST" { 201 } else { 200 }, "{method}: {}", answer.text());
+        let response = world.send(method, &format!("{target}?dryRun=All"), body);
+        assert_eq!(response.status, if method == "POST" { 201 } else { 200 }, "{method}: {}", response.text());
     }
     assert_eq!(world.server.version(), 6);
 }
 
 #[test]
-fn a_pod_on_a_node_has_its_grace_period_and_one_without_has_none() {
+fn grace_period_applies_only_to_scheduled_pods() {
     let mut world = World::new(Config::default());
     let watch = world.open(HttpRequest::get(&format!("{PODS}?watch=1&resourceVersion=1")));
     world.send("POST", PODS, &pod("free", ""));
     let gone = world.send("DELETE", &format!("{PODS}/free"), "").json();
-    assert_eq!(marks(&gone), json!(["2026-01-01T00:00:00Z", 0, null, "4", 2]));
-    assert_eq!(world.answer(watch).events(), ["ADDED free@2", "MODIFIED free@3", "DELETED free@4"]);
+    assert_eq!(deletion_fields(&gone), json!(["2026-01-01T00:00:00Z", 0, null, "4", 2]));
+    assert_eq!(world.response(watch).events(), ["ADDED free@2", "MODIFIED free@3", "DELETED free@4"]);
 
     world.send("POST", PODS, &pod("busy", "n1"));
     let target = &format!("{PODS}/busy");
-    let mut delete = |body: &str| marks(&world.send("DELETE", target, body).json());
-    let waits = json!(["2026-01-01T00:00:30Z", 30, null, "6", 2]);
-    assert_eq!(delete(""), waits);
-    assert_eq!(delete(""), waits);
-    assert_eq!(delete(r#"{"gracePeriodSeconds":31}"#), waits, "it may only be shortened");
+    let mut delete = |body: &str| deletion_fields(&world.send("DELETE", target, body).json());
+    let marked = json!(["2026-01-01T00:00:30Z", 30, null, "6", 2]);
+    assert_eq!(delete(""), marked);
+    assert_eq!(delete(""), marked);
+    assert_eq!(delete(r#"{"gracePeriodSeconds":31}"#), marked, "it may only be shortened");
     assert_eq!(delete(r#"{"gracePeriodSeconds":20}"#), json!(["2026-01-01T00:00:20Z", 20, null, "7", 2]));
-    world.pass(secs(15));
-    // It counts from the first request, and never ends in the past.
-    let mut delete = |body: &str| marks(&world.send("DELETE", target, body).json());
+    world.advance(secs(15));
+    // The grace period counts from the first request, and never ends in the past.
+    let mut delete = |body: &str| deletion_fields(&world.send("DELETE", target, body).json());
     assert_eq!(delete(r#"{"gracePeriodSeconds":10}"#), json!(["2026-01-01T00:00:15Z", 1, null, "8", 2]));
-    // What the kubelet sends when it has stopped.
+    // The kubelet sends this when the Pod has stopped.
     assert_eq!(delete(r#"{"gracePeriodSeconds":0}"#), json!(["2026-01-01T00:00:15Z", 0, null, "10", 2]));
     assert_eq!(world.get(target).status, 404);
 }
 
 #[test]
-fn a_pod_that_is_held_waits_for_both() {
+fn pod_deletion_waits_for_grace_period_and_finalizers() {
     let mut world = World::new(Config::default());
     let body = r#"{"metadata":{"name":"p","finalizers":["example.com/hold"]},"spec":{"nodeName":"n1","terminationGracePeriodSeconds":7}}"#;
     world.send("POST", PODS, body);
     let target = &format!("{PODS}/p");
     assert_eq!(world.send("DELETE", target, "").json()["metadata"]["deletionGracePeriodSeconds"], 7);
-    // Without its finalizer it still has to stop.
+    // The grace period still applies after the finalizer is removed.
     world.send("PATCH", target, r#"{"metadata":{"finalizers":null}}"#);
     assert_eq!(world.get(target).status, 200);
     world.send("DELETE", &format!("{target}?gracePeriodSeconds=0"), "");
@@ -251,13 +255,13 @@ fn a_pod_that_is_held_waits_for_both() {
     world.send("POST", PODS, body);
     world.send("DELETE", target, r#"{"gracePeriodSeconds":0}"#);
     assert_eq!(world.get(target).json()["metadata"]["finalizers"], json!(["example.com/hold"]));
-    // The status of a built-in type carries its metadata too.
+    // A status update of a built-in type also writes its metadata.
     world.send("PATCH", &format!("{target}/status"), r#"{"metadata":{"finalizers":null}}"#);
     assert_eq!(world.get(target).status, 404);
 }
 
 #[test]
-fn a_pod_that_has_ended_needs_no_time() {
+fn finished_pod_has_no_grace_period() {
     let mut world = World::new(Config::default());
     world.send("POST", PODS, &pod("p", "n1"));
     world.send("PATCH", &format!("{PODS}/p/status"), r#"{"status":{"phase":"Succeeded"}}"#);
@@ -266,7 +270,7 @@ fn a_pod_that_has_ended_needs_no_time() {
 }
 
 #[test]
-fn a_collection_is_deleted_as_far_as_nothing_holds_it() {
+fn delete_collection_respects_finalizers_and_preconditions() {
     let mut world = World::with_five();
     world.send("PATCH", &format!("{CM}/b"), r#"{"metadata":{"finalizers":["example.com/hold"]}}"#);
     assert_eq!(world.send("DELETE", CM, "").names(), ["a", "b", "c", "d", "e"]);
@@ -276,7 +280,7 @@ fn a_collection_is_deleted_as_far_as_nothing_holds_it() {
 }
 
 #[test]
-fn direct_deletions_respect_finalizers_and_nothing_else() {
+fn direct_delete_respects_finalizers_but_not_grace_periods() {
     let mut world = World::new(Config::default());
     let key = |name: &str| format!("n/{name}").parse().unwrap();
     let json = r#"{"metadata":{"name":"a","namespace":"n","finalizers":["example.com/hold"]}}"#;
@@ -285,7 +289,7 @@ fn direct_deletions_respect_finalizers_and_nothing_else() {
     assert!(world.server.get(&configmaps(), &key("a")).unwrap().json().contains("deletionTimestamp"));
     let more = json.replace("hold", "more");
     assert_eq!(world.server.put(&configmaps(), &more).unwrap_err().code(), 422);
-    // As it is, but without its finalizer: the version is that of its end.
+    // Removing the last finalizer returns the version of the deletion.
     assert_eq!(world.server.put(&configmaps(), r#"{"metadata":{"name":"a","namespace":"n"}}"#), Ok(4));
     assert!(world.server.get(&configmaps(), &key("a")).is_none());
     world.server.put(&pods(), r#"{"metadata":{"name":"p","namespace":"n"},"spec":{"nodeName":"n1"}}"#).unwrap();
@@ -294,7 +298,7 @@ fn direct_deletions_respect_finalizers_and_nothing_else() {
 }
 
 #[test]
-fn a_definition_waits_for_its_objects_and_for_its_own_finalizers() {
+fn crd_deletion_waits_for_its_objects_and_finalizers() {
     let mut world = World::new(Config::default());
     let definition = r#"{"metadata":{"name":"gadgets.example.com","finalizers":["example.com/hold"]},"spec":{"group":"example.com",
         "scope":"Namespaced","names":{"plural":"gadgets","kind":"Gadget"},"versions":[{"name":"v1","served":true,"storage":true,
@@ -315,7 +319,7 @@ fn a_definition_waits_for_its_objects_and_for_its_own_finalizers() {
     assert_eq!(terminating(&marked), "True");
     assert_eq!(world.get(gadgets).names(), ["held"]);
     assert_eq!(
-        world.send("POST", gadgets, &gadget("new", "")).refusal(),
+        world.send("POST", gadgets, &gadget("new", "")).error(),
         "403 Forbidden gadgets.example.com \"new\" is forbidden: create not allowed while custom resource definition is \
          terminating"
     );
@@ -325,20 +329,20 @@ fn a_definition_waits_for_its_objects_and_for_its_own_finalizers() {
         (&cleaned["metadata"]["finalizers"], terminating(&cleaned)),
         (&json!(["example.com/hold"]), "False".into())
     );
-    // It serves until it is gone.
+    // The resource is served until the CRD is removed.
     let watch = world.open(HttpRequest::get(&format!("{gadgets}?watch=1&resourceVersion={}", world.server.version())));
     assert_eq!(world.send("POST", gadgets, &gadget("late", "")).status, 201);
     world.send("PATCH", target, r#"{"metadata":{"finalizers":null}}"#);
     assert_eq!(world.get(target).status, 404);
     assert_eq!(world.get(gadgets).text(), "404 page not found\n");
-    assert!(world.answer(watch).ended);
+    assert!(world.response(watch).ended);
     let kinds: Vec<String> =
-        world.answer(watch).events().iter().map(|event| event.split('@').next().unwrap().to_owned()).collect();
+        world.response(watch).events().iter().map(|event| event.split('@').next().unwrap().to_owned()).collect();
     assert_eq!(kinds, ["ADDED late", "DELETED late"]);
 }
 
 #[test]
-fn bad_metadata_is_refused_with_its_field() {
+fn invalid_metadata_is_rejected_with_its_field() {
     let mut world = World::new(Config::default());
     let long = "v".repeat(64);
     for (metadata, fields) in [
@@ -352,19 +356,19 @@ fn bad_metadata_is_refused_with_its_field() {
         (r#""finalizers":["example.com/hold","plain"]"#, &["metadata.finalizers[1]"]),
         (r#""ownerReferences":[{"apiVersion":"v1","kind":"A","name":"a"}]"#, &["metadata.ownerReferences.uid"]),
     ] {
-        let answer = world.send("POST", CM, &format!(r#"{{"metadata":{{"name":"a",{metadata}}}}}"#));
-        let status = answer.json();
+        let response = world.send("POST", CM, &format!(r#"{{"metadata":{{"name":"a",{metadata}}}}}"#));
+        let status = response.json();
         let causes = status["details"]["causes"].as_array().cloned().unwrap_or_default();
         let have: Vec<&str> = causes.iter().map(|cause| cause["field"].as_str().unwrap()).collect();
         assert_eq!(have, fields, "{}", &metadata[..metadata.len().min(80)]);
         if fields.is_empty() {
-            assert_eq!(answer.status, 201);
+            assert_eq!(response.status, 201);
             world.send("DELETE", &format!("{CM}/a"), "");
         } else {
-            assert_eq!((answer.status, &status["reason"]), (422, &"Invalid".into()));
+            assert_eq!((response.status, &status["reason"]), (422, &"Invalid".into()));
         }
     }
-    // An update is checked as well, and what was refused is not written.
+    // Updates are validated too, and a rejected one is not stored.
     world.send("POST", CM, r#"{"metadata":{"name":"a"}}"#);
     let version = world.server.version();
     assert_eq!(world.send("PATCH", &format!("{CM}/a"), r#"{"metadata":{"labels":{"a b":"1"}}}"#).status, 422);
@@ -380,41 +384,41 @@ fn a_generated_name_has_63_bytes_at_most() {
     assert!(name.len() == 63 && name.starts_with(&"g".repeat(58)), "{name}");
 }
 
-/// One request about the one object, or none if there is none.
+/// One operation on the single object under test.
 #[derive(Clone, Debug)]
-enum Do {
+enum Op {
     Create(Vec<usize>),
     SetFinalizers(Vec<usize>),
     Label(u8),
     Delete(&'static str),
-    Directly,
+    DeleteDirectly,
 }
 
-fn doing() -> impl Strategy<Value = Do> {
+fn op() -> impl Strategy<Value = Op> {
     let names = || proptest::sample::subsequence(vec![0_usize, 1, 2], 0..=3);
     prop_oneof![
-        names().prop_map(Do::Create),
-        names().prop_map(Do::SetFinalizers),
-        (0..3_u8).prop_map(Do::Label),
+        names().prop_map(Op::Create),
+        names().prop_map(Op::SetFinalizers),
+        (0..3_u8).prop_map(Op::Label),
         proptest::sample::select(vec![
             "",
             r#"{"propagationPolicy":"Foreground"}"#,
             r#"{"propagationPolicy":"Background"}"#,
             r#"{"orphanDependents":true}"#,
         ])
-        .prop_map(Do::Delete),
-        Just(Do::Directly),
+        .prop_map(Op::Delete),
+        Just(Op::DeleteDirectly),
     ]
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// Whatever comes in whatever order: what is marked stays marked, gets no more finalizers of others, goes exactly when it
-    /// has none, and everybody who watches is told so.
+    /// For any sequence of operations, a marked object stays marked, gains finalizers only from delete options, and is
+    /// removed exactly when it has none. A watch reports each change.
     #[test]
-    fn what_is_marked_goes_when_nothing_holds_it_and_never_before(
-        kind in 0..2_usize, steps in proptest::collection::vec(doing(), 1..30),
+    fn marked_object_is_removed_exactly_when_it_has_no_finalizers(
+        kind in 0..2_usize, steps in proptest::collection::vec(op(), 1..30),
     ) {
         const FINALIZERS: [&str; 3] = ["example.com/a", "example.com/b", "example.com/c"];
         let (collection, type_meta, resource) = [
@@ -432,19 +436,19 @@ proptest! {
         };
         let mut before = now(&world);
         for step in steps {
-            let answer = match &step {
-                Do::Create(names) => {
+            let status = match &step {
+                Op::Create(names) => {
                     let body = format!(r#"{{{type_meta}"metadata":{{"name":"a","finalizers":{}}}}}"#, list(names));
                     world.send("POST", collection, &body).status
                 }
-                Do::SetFinalizers(names) => {
+                Op::SetFinalizers(names) => {
                     world.send("PATCH", target, &format!(r#"{{"metadata":{{"finalizers":{}}}}}"#, list(names))).status
                 }
-                Do::Label(value) => {
+                Op::Label(value) => {
                     world.send("PATCH", target, &format!(r#"{{"metadata":{{"labels":{{"l":"{value}"}}}}}}"#)).status
                 }
-                Do::Delete(options) => world.send("DELETE", target, options).status,
-                Do::Directly => {
+                Op::Delete(options) => world.send("DELETE", target, options).status,
+                Op::DeleteDirectly => {
                     let found = world.server.delete(&resource, &key).is_some();
                     world.drain();
                     if found { 200 } else { 404 }
@@ -456,48 +460,48 @@ proptest! {
             };
             let marked = |object: &Value| object["metadata"]["deletionTimestamp"].is_string();
             match (&before, &after) {
-                (None, _) => prop_assert_eq!(answer, if matches!(step, Do::Create(_)) { 201 } else { 404 }),
-                (Some(_), _) if matches!(step, Do::Create(_)) => {
-                    prop_assert_eq!(answer, 409);
+                (None, _) => prop_assert_eq!(status, if matches!(step, Op::Create(_)) { 201 } else { 404 }),
+                (Some(_), _) if matches!(step, Op::Create(_)) => {
+                    prop_assert_eq!(status, 409);
                     prop_assert_eq!(&before, &after);
                 }
                 (Some(old), Some(new)) => {
-                    prop_assert!(!marked(old) || marked(new), "{step:?}: a mark is for good");
+                    prop_assert!(!marked(old) || marked(new), "{step:?}: the deletion mark was removed");
                     let grown = finalizers(new).iter().any(|name| !finalizers(old).contains(name));
-                    let gives = matches!(step, Do::Delete(_));
-                    prop_assert!(!(marked(old) && grown) || gives, "{step:?}: nobody holds what is marked");
-                    prop_assert!(!marked(new) || !finalizers(new).is_empty(), "{step:?}: nothing holds {new}");
+                    let may_add_finalizers = matches!(step, Op::Delete(_));
+                    prop_assert!(!(marked(old) && grown) || may_add_finalizers, "{step:?}: a marked object gained a finalizer");
+                    prop_assert!(!marked(new) || !finalizers(new).is_empty(), "{step:?}: marked without finalizers: {new}");
                     prop_assert_eq!(marked(new), new["metadata"]["deletionGracePeriodSeconds"] == 0);
-                    if answer == 422 {
-                        prop_assert_eq!(old, new, "what is refused changes nothing");
+                    if status == 422 {
+                        prop_assert_eq!(old, new, "a rejected write changes nothing");
                     }
                 }
                 (Some(old), None) => {
-                    let lets_go = matches!(&step, Do::SetFinalizers(names) if names.is_empty());
-                    let deletes = matches!(step, Do::Delete(_) | Do::Directly);
-                    prop_assert!(deletes || lets_go && marked(old), "{step:?}: {old} went");
+                    let clears_finalizers = matches!(&step, Op::SetFinalizers(names) if names.is_empty());
+                    let deletes = matches!(step, Op::Delete(_) | Op::DeleteDirectly);
+                    prop_assert!(deletes || clears_finalizers && marked(old), "{step:?}: {old} was removed unexpectedly");
                     let others = finalizers(old).iter().any(|name| name.contains('/'));
-                    prop_assert!(!deletes || !others, "{step:?}: {old} was held");
+                    prop_assert!(!deletes || !others, "{step:?}: {old} still had finalizers");
                 }
             }
             before = after;
         }
-        // The watch tells the same story: its last word is what is there.
-        let frames = world.answer(watch).frames();
-        let mut told: Option<Value> = None;
+        // Replaying the watch gives the final state.
+        let frames = world.response(watch).frames();
+        let mut replayed: Option<Value> = None;
         for frame in &frames {
             let object = &frame["object"];
             match frame["type"].as_str() {
-                Some("ADDED") => prop_assert!(told.replace(object.clone()).is_none()),
-                Some("MODIFIED") => prop_assert!(told.replace(object.clone()).is_some()),
+                Some("ADDED") => prop_assert!(replayed.replace(object.clone()).is_none()),
+                Some("MODIFIED") => prop_assert!(replayed.replace(object.clone()).is_some()),
                 Some("DELETED") => {
-                    let mut last = told.take().expect("it was there");
+                    let mut last = replayed.take().expect("an ADDED event precedes DELETED");
                     last["metadata"]["resourceVersion"] = object["metadata"]["resourceVersion"].clone();
-                    prop_assert_eq!(&last, object, "the last state is the one before");
+                    prop_assert_eq!(&last, object, "DELETED carries the previous state");
                 }
                 other => prop_assert!(false, "{other:?}"),
             }
         }
-        prop_assert_eq!(told, before);
+        prop_assert_eq!(replayed, before);
     }
 }

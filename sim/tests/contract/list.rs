@@ -1,12 +1,12 @@
-//! Lists and single objects: table 2.2 of the contract and rows W1 to W8 of its wire table. The texts are those of a
-//! real kube-apiserver 1.36.1.
+//! Lists and single objects: resource versions, pagination, selectors and errors. The expected messages are those of
+//! kube-apiserver 1.36.1.
 
 use crate::support::*;
 use informer_core::time::Time;
 use informer_sim::{Config, HttpRequest, Input, Server};
 
 #[test]
-fn a_list_without_version_shows_the_present() {
+fn list_without_version_returns_current_state() {
     let mut world = World::with_five();
     world.delete("c");
     let list = world.get(CM);
@@ -55,7 +55,7 @@ fn custom_lists_have_their_metadata_last_and_items_with_type() {
 }
 
 #[test]
-fn a_list_that_begins_with_an_object_larger_than_a_piece_is_json() {
+fn list_is_valid_json_when_first_object_exceeds_a_chunk() {
     for gzip in [false, true] {
         let mut world = World::new(Config { gzip, ..Config::default() });
         for name in ["a", "b"] {
@@ -68,7 +68,7 @@ fn a_list_that_begins_with_an_object_larger_than_a_piece_is_json() {
 }
 
 #[test]
-fn an_empty_list_is_a_list() {
+fn empty_list_has_metadata_and_content_length() {
     let mut world = World::new(Config::default());
     let list = world.get(CM);
     assert_eq!(
@@ -90,7 +90,7 @@ fn version_zero_ignores_the_limit() {
 }
 
 #[test]
-fn not_older_than_shows_the_present() {
+fn not_older_than_returns_current_state() {
     let mut world = World::with_five();
     for query in ["resourceVersion=3", "resourceVersion=3&resourceVersionMatch=NotOlderThan"] {
         let list = world.get(&format!("{CM}?{query}"));
@@ -101,12 +101,12 @@ fn not_older_than_shows_the_present() {
 }
 
 #[test]
-fn exact_shows_the_past() {
+fn exact_returns_past_state() {
     let mut world = World::with_five();
     world.delete("a");
     let list = world.get(&format!("{CM}?resourceVersion=3&resourceVersionMatch=Exact"));
     assert_eq!((list.names(), list.meta("resourceVersion")), (vec!["a".into(), "b".into()], "3".into()));
-    // Without a match a limit means exactly this version, too.
+    // A limit without `resourceVersionMatch` also selects exactly this version.
     let page = world.get(&format!("{CM}?resourceVersion=4&limit=2"));
     assert_eq!((page.names(), page.meta("resourceVersion")), (vec!["a".into(), "b".into()], "4".into()));
     assert_eq!(page.meta("remainingItemCount"), 1);
@@ -118,8 +118,8 @@ fn exact_at_a_compacted_version_is_410() {
     world.put("a", "y");
     world.server.compact();
     for query in ["resourceVersion=3&resourceVersionMatch=Exact", "resourceVersion=3&limit=2"] {
-        let refusal = world.get(&format!("{CM}?{query}")).refusal();
-        assert_eq!(refusal, "410 Expired The resourceVersion for the provided list is too old.", "{query}");
+        let error = world.get(&format!("{CM}?{query}")).error();
+        assert_eq!(error, "410 Expired The resourceVersion for the provided list is too old.", "{query}");
     }
     assert_eq!(world.get(&format!("{CM}?resourceVersion=7&resourceVersionMatch=Exact")).status, 200);
 }
@@ -134,34 +134,34 @@ fn a_version_in_the_future_is_504_after_three_seconds() {
     ] {
         let mut world = World::with_five();
         let list = world.open(HttpRequest::get(&format!("{CM}?{query}")));
-        assert_eq!(world.answer(list).status, 0, "{query}");
+        assert_eq!(world.response(list).status, 0, "{query}");
         assert_eq!(world.deadline.map(|deadline| deadline.at), Some(Time::from_millis(3_000)));
-        world.pass(secs(3));
-        let answer = world.answer(list);
-        assert_eq!(answer.refusal(), "504 Timeout Timeout: Too large resource version: 99, current: 6", "{query}");
-        assert_eq!(answer.headers["retry-after"], "1");
-        let details = &answer.json()["details"];
+        world.advance(secs(3));
+        let response = world.response(list);
+        assert_eq!(response.error(), "504 Timeout Timeout: Too large resource version: 99, current: 6", "{query}");
+        assert_eq!(response.headers["retry-after"], "1");
+        let details = &response.json()["details"];
         assert_eq!(details["causes"][0]["reason"], "ResourceVersionTooLarge");
         assert_eq!(details["retryAfterSeconds"], 1);
     }
 }
 
 #[test]
-fn a_version_that_comes_within_three_seconds_is_waited_for() {
+fn read_waits_up_to_three_seconds_for_its_version() {
     let mut world = World::with_five();
     let list = world.open(HttpRequest::get(&format!("{CM}?resourceVersion=7")));
     let object = world.open(HttpRequest::get(&format!("{CM}/f?resourceVersion=7")));
-    world.pass(secs(2));
-    assert!(!world.answer(list).ended && !world.answer(object).ended);
+    world.advance(secs(2));
+    assert!(!world.response(list).ended && !world.response(object).ended);
     world.put("f", "x");
-    assert_eq!(world.answer(list).names().len(), 6);
-    assert_eq!(world.answer(object).json()["metadata"]["resourceVersion"], "7");
+    assert_eq!(world.response(list).names().len(), 6);
+    assert_eq!(world.response(object).json()["metadata"]["resourceVersion"], "7");
     assert_eq!(world.deadline, None);
 }
 
-/// W7: each mix that is refused, with the text of the real server.
+/// Each invalid combination of options, with the real server's message.
 #[test]
-fn bad_mixes_are_422() {
+fn invalid_option_combinations_are_422() {
     let mut world = World::with_five();
     let token = world.get(&format!("{CM}?limit=2")).meta("continue").as_str().unwrap().to_owned();
     let forbidden = "resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden";
@@ -185,14 +185,13 @@ fn bad_mixes_are_422() {
             "sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list".into(),
         ),
     ] {
-        let answer = world.get(&format!("{CM}?{query}"));
-        assert_eq!(answer.refusal(), format!("422 Invalid ListOptions.meta.k8s.io \"\" is invalid: {why}"), "{query}");
-        assert_eq!(answer.json()["details"]["kind"], "ListOptions");
-        assert_eq!(answer.json()["details"]["group"], "meta.k8s.io");
+        let response = world.get(&format!("{CM}?{query}"));
+        assert_eq!(response.error(), format!("422 Invalid ListOptions.meta.k8s.io \"\" is invalid: {why}"), "{query}");
+        assert_eq!(response.json()["details"]["kind"], "ListOptions");
+        assert_eq!(response.json()["details"]["group"], "meta.k8s.io");
     }
 }
 
-/// W8.
 #[test]
 fn bad_values_are_400() {
     let mut world = World::with_five();
@@ -217,14 +216,14 @@ fn bad_values_are_400() {
             r#""foo" is not a known field selector: only "metadata.name", "metadata.namespace""#,
         ),
     ] {
-        assert_eq!(world.get(&format!("{CM}?{query}")).refusal(), format!("400 BadRequest {why}"), "{query}");
+        assert_eq!(world.get(&format!("{CM}?{query}")).error(), format!("400 BadRequest {why}"), "{query}");
     }
-    let refusal = world.get("/api/v1/pods?fieldSelector=spec.foo%3Dx").refusal();
-    assert_eq!(refusal, "400 BadRequest field label not supported: spec.foo");
+    let error = world.get("/api/v1/pods?fieldSelector=spec.foo%3Dx").error();
+    assert_eq!(error, "400 BadRequest field label not supported: spec.foo");
 }
 
 #[test]
-fn pages_equal_one_list_whatever_is_written_meanwhile() {
+fn pages_are_consistent_despite_concurrent_writes() {
     let mut world = World::with_five();
     let whole = world.get(CM);
     let mut names = Vec::new();
@@ -248,7 +247,7 @@ fn pages_equal_one_list_whatever_is_written_meanwhile() {
 }
 
 #[test]
-fn a_page_goes_over_all_namespaces_in_the_order_of_keys() {
+fn pages_span_namespaces_in_key_order() {
     let mut world = World::new(Config::default());
     for key in ["n/b", "n-1/a", "n/a", "a/z"] {
         let (namespace, name) = key.split_once('/').unwrap();
@@ -263,7 +262,7 @@ fn a_page_goes_over_all_namespaces_in_the_order_of_keys() {
 }
 
 #[test]
-fn a_token_lives_for_five_minutes_and_then_gives_410_with_one_that_goes_on() {
+fn continue_token_expires_after_five_minutes_with_a_replacement() {
     let mut world = World::new(Config { history: 1, ..Config::default() });
     for name in ["a", "b", "c", "d", "e"] {
         world.put(name, "x");
@@ -272,11 +271,11 @@ fn a_token_lives_for_five_minutes_and_then_gives_410_with_one_that_goes_on() {
     let token = page.meta("continue").as_str().unwrap().to_owned();
     world.delete("c");
     world.put("f", "x");
-    world.pass(secs(299));
+    world.advance(secs(299));
     assert_eq!(world.get(&format!("{CM}?continue={token}")).names(), ["c", "d", "e"]);
-    world.pass(secs(1));
+    world.advance(secs(1));
     let expired = world.get(&format!("{CM}?continue={token}"));
-    assert!(expired.refusal().starts_with("410 Expired The provided continue parameter is too old"));
+    assert!(expired.error().starts_with("410 Expired The provided continue parameter is too old"));
     let resume = expired.meta("continue").as_str().unwrap().to_owned();
     let rest = world.get(&format!("{CM}?continue={resume}"));
     assert_eq!((rest.names().join(""), rest.meta("resourceVersion")), ("def".into(), "8".into()));
@@ -294,7 +293,7 @@ fn a_compaction_expires_tokens_and_a_restart_does_not() {
 }
 
 #[test]
-fn selectors_choose_and_hide_the_remaining_count() {
+fn selectors_filter_and_omit_remaining_item_count() {
     let mut world = World::with_five();
     world.put("b", "y");
     world.put("d", "y");
@@ -311,7 +310,7 @@ fn selectors_choose_and_hide_the_remaining_count() {
 }
 
 #[test]
-fn pods_are_chosen_by_node_and_phase() {
+fn pods_are_selectable_by_node_and_phase() {
     let mut world = World::new(Config::default());
     for (name, node, phase) in [("a", "n1", "Running"), ("b", "n2", "Running"), ("c", "n1", "Failed")] {
         let json = format!(
@@ -325,16 +324,16 @@ fn pods_are_chosen_by_node_and_phase() {
 }
 
 #[test]
-fn one_object_is_got_or_missing() {
+fn get_returns_the_object_or_404() {
     let mut world = World::with_five();
     assert_eq!(world.get(&format!("{CM}/b")).json()["metadata"]["resourceVersion"], "3");
     assert_eq!(world.get(&format!("{CM}/b?resourceVersion=0")).status, 200);
-    assert_eq!(world.get(&format!("{CM}/zz")).refusal(), "404 NotFound configmaps \"zz\" not found");
-    assert!(world.get(&format!("{CM}/b?resourceVersion=abc")).refusal().starts_with("500 - resourceVersion: Invalid"));
+    assert_eq!(world.get(&format!("{CM}/zz")).error(), "404 NotFound configmaps \"zz\" not found");
+    assert!(world.get(&format!("{CM}/b?resourceVersion=abc")).error().starts_with("500 - resourceVersion: Invalid"));
 }
 
 #[test]
-fn paths_that_lead_nowhere_are_404() {
+fn unknown_paths_are_404() {
     let mut world = World::new(Config::default());
     let missing = "404 NotFound the server could not find the requested resource";
     for path in [
@@ -344,12 +343,12 @@ fn paths_that_lead_nowhere_are_404() {
         "/api/v1/namespaces/n/nothings/x",
         "/api/v2/configmaps",
     ] {
-        assert_eq!(world.get(path).refusal(), missing, "{path}");
+        assert_eq!(world.get(path).error(), missing, "{path}");
     }
     for path in ["/nothing", "/apis/nope.io/v1/things", "/apis/example.com/v1/gadgets"] {
-        let answer = world.get(path);
-        assert_eq!((answer.status, answer.text()), (404, "404 page not found\n"), "{path}");
-        assert_eq!(answer.headers["content-type"], "text/plain; charset=utf-8");
+        let response = world.get(path);
+        assert_eq!((response.status, response.text()), (404, "404 page not found\n"), "{path}");
+        assert_eq!(response.headers["content-type"], "text/plain; charset=utf-8");
     }
 }
 
@@ -364,21 +363,21 @@ fn other_methods_are_405() {
         ("POST", "/api/v1/namespaces/n/configmaps/a"),
         ("DELETE", "/api/v1/namespaces/n/pods/a/status"),
     ] {
-        let refusal = world.send(method, path, "{}").refusal();
+        let error = world.send(method, path, "{}").error();
         assert_eq!(
-            refusal, "405 MethodNotAllowed the server does not allow this method on the requested resource",
+            error, "405 MethodNotAllowed the server does not allow this method on the requested resource",
             "{method} {path}"
         );
     }
 }
 
 #[test]
-fn a_token_is_asked_for_only_if_one_is_set() {
+fn configured_bearer_token_is_required() {
     let mut world = World::new(Config { token: Some("secret".into()), ..Config::default() });
-    assert_eq!(world.get(CM).refusal(), "401 Unauthorized Unauthorized");
+    assert_eq!(world.get(CM).error(), "401 Unauthorized Unauthorized");
     let with = |value: &str| HttpRequest::get(CM).header("Authorization", value);
-    assert_eq!(world.ask(with("Bearer wrong")).status, 401);
-    assert_eq!(world.ask(with("Bearer secret")).status, 200);
+    assert_eq!(world.request(with("Bearer wrong")).status, 401);
+    assert_eq!(world.request(with("Bearer secret")).status, 200);
 }
 
 #[test]
@@ -391,21 +390,21 @@ fn other_representations_are_406() {
         "application/json;as=Table;v=v1;g=meta.k8s.io,application/json",
         "application/*;q=0.5",
     ] {
-        assert_eq!(world.ask(accept(value)).status, 200, "{value}");
+        assert_eq!(world.request(accept(value)).status, 200, "{value}");
     }
     for value in ["application/vnd.kubernetes.protobuf", "application/json;as=Table;v=v1;g=meta.k8s.io", "text/html"] {
-        assert_eq!(world.ask(accept(value)).status, 406, "{value}");
+        assert_eq!(world.request(accept(value)).status, 406, "{value}");
     }
 }
 
 #[test]
-fn a_large_list_comes_in_pieces_and_stops_while_it_is_paused() {
+fn large_list_is_chunked_and_stops_while_paused() {
     let mut world = World::new(Config::default());
     let fill = "pods=500:6900".parse::<informer_sim::Fill>().unwrap();
     fill.apply(&mut world.server, 7).unwrap();
     let list = world.get("/api/v1/pods");
     assert_eq!(list.names().len(), 500);
-    assert!(list.pieces >= 500 * 6_900 / (64 * 1024));
+    assert!(list.chunks >= 500 * 6_900 / (64 * 1024));
     assert!(!list.headers.contains_key("content-length"));
 
     let id = informer_sim::CallId(1_000);
@@ -413,11 +412,11 @@ fn a_large_list_comes_in_pieces_and_stops_while_it_is_paused() {
     world.server.handle(world.now, Input::Request { id, request });
     let head = world.server.poll_output();
     assert!(matches!(head, informer_sim::Output::Head { status: 200, .. }));
-    let informer_sim::Output::Body { bytes, .. } = world.server.poll_output() else { panic!("a piece follows") };
+    let informer_sim::Output::Body { bytes, .. } = world.server.poll_output() else { panic!("a chunk follows") };
     assert!(bytes.len() <= 64 * 1024);
     world.server.handle(world.now, Input::Pause { id });
     let mut rest = bytes;
-    // What was made before the pause may still come; then it is silent.
+    // A chunk produced before the pause may still arrive, but no more.
     while let informer_sim::Output::Body { bytes, .. } = world.server.poll_output() {
         rest.extend(bytes);
         assert!(rest.len() <= 2 * 64 * 1024);
@@ -430,33 +429,33 @@ fn a_large_list_comes_in_pieces_and_stops_while_it_is_paused() {
 }
 
 #[test]
-fn large_lists_are_compressed_if_both_sides_want_it() {
+fn large_lists_are_compressed_if_enabled_and_accepted() {
     let run = |gzip: bool, accept: &str| {
         let mut world = World::new(Config { gzip, ..Config::default() });
         "pods=30:6900".parse::<informer_sim::Fill>().unwrap().apply(&mut world.server, 7).unwrap();
-        world.ask(HttpRequest::get("/api/v1/pods").header("accept-encoding", accept))
+        world.request(HttpRequest::get("/api/v1/pods").header("accept-encoding", accept))
     };
     let plain = run(false, "gzip");
     assert!(!plain.headers.contains_key("content-encoding"));
     assert!(!run(true, "identity").headers.contains_key("content-encoding"));
-    let packed = run(true, "gzip");
-    assert_eq!(packed.headers["content-encoding"], "gzip");
-    assert!(packed.body.len() < plain.body.len());
-    assert_eq!(packed.body[..3], [0x1f, 0x8b, 8]);
-    let plain_again = miniz_oxide::inflate::decompress_to_vec(&packed.body[10..packed.body.len() - 8]).unwrap();
+    let compressed = run(true, "gzip");
+    assert_eq!(compressed.headers["content-encoding"], "gzip");
+    assert!(compressed.body.len() < plain.body.len());
+    assert_eq!(compressed.body[..3], [0x1f, 0x8b, 8]);
+    let plain_again = miniz_oxide::inflate::decompress_to_vec(&compressed.body[10..compressed.body.len() - 8]).unwrap();
     assert!(plain_again == plain.body);
 }
 
 #[test]
-fn health_and_version_are_told() {
+fn health_and_version_endpoints_respond() {
     let mut world = World::new(Config::default());
     assert_eq!(world.get("/readyz").text(), "ok");
     assert_eq!(world.get("/version").json()["minor"], "36");
 }
 
 #[test]
-#[should_panic(expected = "mint a new id for each request")]
-fn an_open_call_keeps_its_id() {
+#[should_panic(expected = "use a new id for each request")]
+fn reusing_an_open_call_id_panics() {
     let mut server = Server::new(Config::default());
     server.register(configmaps(), Default::default());
     for _ in 0..2 {

@@ -16,8 +16,8 @@ enum Op {
     Delete {
         key: usize,
     },
-    /// A write to another resource, which moves the version.
-    Elsewhere,
+    /// A write to another resource, which advances the server's version.
+    WriteOtherResource,
 }
 
 const KEYS: [&str; 6] = ["m/a", "m/b", "n/a", "n/b", "n/c", "n-1/a"];
@@ -26,14 +26,14 @@ fn op() -> impl Strategy<Value = Op> {
     prop_oneof![
         6 => (0..KEYS.len(), 0..3_u8, 0..3_u8).prop_map(|(key, label, data)| Op::Put { key, label, data }),
         3 => (0..KEYS.len()).prop_map(|key| Op::Delete { key }),
-        1 => Just(Op::Elsewhere),
+        1 => Just(Op::WriteOtherResource),
     ]
 }
 
-/// What an object is to the model: label, data, version.
+/// The model: the label, data and version of each key.
 type State = BTreeMap<&'static str, (u8, u8, u64)>;
 
-/// The state after each version, and the version itself.
+/// Applies `ops` to the server, and returns each version with the model's state at that version.
 fn run(server: &mut Server, ops: &[Op]) -> Vec<(u64, State)> {
     let mut states = vec![(server.version(), State::new())];
     for (at, op) in ops.iter().enumerate() {
@@ -55,7 +55,7 @@ fn run(server: &mut Server, ops: &[Op]) -> Vec<(u64, State)> {
                 let gone = server.delete(&configmaps(), &KEYS[*key].parse::<Key>().unwrap());
                 assert_eq!(gone.is_some(), state.remove(KEYS[*key]).is_some());
             }
-            Op::Elsewhere => {
+            Op::WriteOtherResource => {
                 let json = format!(r#"{{"metadata":{{"name":"p{at}","namespace":"n"}}}}"#);
                 server.put(&pods(), &json).unwrap();
             }
@@ -67,8 +67,9 @@ fn run(server: &mut Server, ops: &[Op]) -> Vec<(u64, State)> {
     states
 }
 
-/// What a watch of `chosen` must show between the states, by the rule of C9.
-fn expected(states: &[(u64, State)], from: u64, chosen: impl Fn(&str, u8) -> bool) -> Vec<String> {
+/// Returns the events that a watch from `from` must receive. An object that enters the selection is ADDED, and one that
+/// leaves it is DELETED.
+fn expected(states: &[(u64, State)], from: u64, selected: impl Fn(&str, u8) -> bool) -> Vec<String> {
     let mut events = Vec::new();
     for pair in states.windows(2) {
         let [(_, before), (version, after)] = pair else { unreachable!("windows of two") };
@@ -76,12 +77,14 @@ fn expected(states: &[(u64, State)], from: u64, chosen: impl Fn(&str, u8) -> boo
             continue;
         }
         for key in KEYS {
-            let (old, new) = (before.get(key), after.get(key));
+            let old = before.get(key);
+            let new = after.get(key);
             if old == new {
                 continue;
             }
             let name = key.split_once('/').unwrap().1;
-            let (was, is) = (old.filter(|o| chosen(key, o.0)), new.filter(|n| chosen(key, n.0)));
+            let was = old.filter(|o| selected(key, o.0));
+            let is = new.filter(|n| selected(key, n.0));
             match (was, is) {
                 (None, Some(_)) => events.push(format!("ADDED {name}@{version}")),
                 (Some(_), Some(_)) => events.push(format!("MODIFIED {name}@{version}")),
@@ -116,7 +119,7 @@ proptest! {
     }
 
     #[test]
-    fn a_watch_replays_exactly_what_came_after_its_version(
+    fn watch_replays_exactly_the_changes_after_its_version(
         ops in prop::collection::vec(op(), 1..60),
         live in prop::collection::vec(op(), 0..30),
         from in 0_usize..60,
@@ -128,20 +131,20 @@ proptest! {
         let all = world.open(HttpRequest::get(&format!("/api/v1/configmaps?watch=1&resourceVersion={from}")));
         let some = world.watch(&format!("resourceVersion={from}&labelSelector=l%3D{label}"));
         let more = {
-            // Go on from where the model is.
+            // Compute the model for all operations on a second server.
             let mut all_ops = ops.clone();
             all_ops.extend(live.iter().cloned());
             let mut again = World::new(Config::default());
             let full = run(&mut again.server, &all_ops);
-            run_rest(&mut world.server, &live, ops.len());
+            run_without_model(&mut world.server, &live, ops.len());
             full
         };
         world.drain();
         states = more;
         prop_assert_eq!(states.last().unwrap().0, world.server.version());
-        prop_assert_eq!(world.answer(all).events(), expected(&states, from, |_, _| true));
-        let chosen = |key: &str, l: u8| key.starts_with("n/") && l == label;
-        prop_assert_eq!(world.answer(some).events(), expected(&states, from, chosen));
+        prop_assert_eq!(world.response(all).events(), expected(&states, from, |_, _| true));
+        let selected = |key: &str, l: u8| key.starts_with("n/") && l == label;
+        prop_assert_eq!(world.response(some).events(), expected(&states, from, selected));
     }
 
     #[test]
@@ -165,7 +168,7 @@ proptest! {
             let Some(token) = page.meta("continue").as_str().map(str::to_owned) else { break };
             target = format!("/api/v1/configmaps?limit={limit}&continue={token}");
             round += 1;
-            run_rest(&mut world.server, &between, round * 100);
+            run_without_model(&mut world.server, &between, round * 100);
         }
         let whole = whole.json();
         prop_assert_eq!(&items, whole["items"].as_array().unwrap());
@@ -178,18 +181,18 @@ proptest! {
             world.watch("resourceVersion=1&allowWatchBookmarks=true");
             run(&mut world.server, &ops);
             world.drain();
-            world.pass(secs(70));
+            world.advance(secs(70));
             world.open(HttpRequest::new("POST", CM).body(r#"{"metadata":{"generateName":"g-"}}"#));
             world.get("/api/v1/configmaps?limit=3");
-            format!("{:?} {:?}", world.answers, world.deadline)
+            format!("{:?} {:?}", world.responses, world.deadline)
         };
         prop_assert_eq!(trace(seed), trace(seed));
         prop_assert_ne!(trace(seed), trace(seed ^ 1));
     }
 }
 
-/// The same writes on a server whose model is kept elsewhere; `offset` keeps the names of pods apart.
-fn run_rest(server: &mut Server, ops: &[Op], offset: usize) {
+/// Applies `ops` without a model. `offset` keeps the Pod names unique.
+fn run_without_model(server: &mut Server, ops: &[Op], offset: usize) {
     for (at, op) in ops.iter().enumerate() {
         match op {
             Op::Put { key, label, data } => {
@@ -202,7 +205,7 @@ fn run_rest(server: &mut Server, ops: &[Op], offset: usize) {
             Op::Delete { key } => {
                 server.delete(&configmaps(), &KEYS[*key].parse::<Key>().unwrap());
             }
-            Op::Elsewhere => {
+            Op::WriteOtherResource => {
                 let json = format!(r#"{{"metadata":{{"name":"p{}","namespace":"n"}}}}"#, at + offset);
                 server.put(&pods(), &json).unwrap();
             }
@@ -210,23 +213,23 @@ fn run_rest(server: &mut Server, ops: &[Op], offset: usize) {
     }
 }
 
-/// Whatever the bytes are, the machine answers and stays whole.
+/// Malformed paths and bodies get an error response, and unknown call ids are ignored.
 #[test]
-fn odd_requests_never_break_it() {
+fn malformed_requests_get_error_responses() {
     let mut world = World::with_five();
     let odd =
         ["", "/", "//", "/api", "/apis//v1/x", "/api/v1/%zz", "/api/v1/namespaces", "/api/v1/namespaces/n", "a?b"];
     for path in odd {
         for method in ["GET", "POST", "PUT", "PATCH", "DELETE", ""] {
             for body in [&b"\xff\xfe"[..], b"null", b"{\"metadata\":null}", b"{\"metadata\":{\"name\":7}}"] {
-                let answer = world.ask(HttpRequest::new(method, path).body(body));
-                assert_eq!(answer.status < 400, (method, path) == ("GET", "/api"), "{method} {path}");
+                let response = world.request(HttpRequest::new(method, path).body(body));
+                assert_eq!(response.status < 400, (method, path) == ("GET", "/api"), "{method} {path}");
             }
         }
     }
     for body in [&b"\xff\xfe"[..], b"null", b"{\"metadata\":null}", b"{\"metadata\":{\"name\":7}}", b"{}"] {
-        let answer = world.ask(HttpRequest::new("POST", CM).body(body));
-        assert!((400..=422).contains(&answer.status), "{}", answer.text());
+        let response = world.request(HttpRequest::new("POST", CM).body(body));
+        assert!((400..=422).contains(&response.status), "{}", response.text());
     }
     world.server.handle(world.now, Input::Closed { id: informer_sim::CallId(u64::MAX) });
     world.server.handle(world.now, Input::Resume { id: informer_sim::CallId(u64::MAX) });

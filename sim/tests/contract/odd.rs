@@ -1,5 +1,4 @@
-//! Requests that no client in its senses sends: each is answered, nothing that was stored is broken by it, and what is
-//! stored can be read by whoever lists it.
+//! Malformed and extreme requests: each gets a response, and every stored object can still be listed and decoded.
 
 use crate::cases;
 use crate::support::*;
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/// Values of no type, or of one at its bounds.
+/// Values of unexpected types, and boundary values.
 fn odd() -> impl Strategy<Value = Value> {
     let long = "é".repeat(200);
     let numbers = [json!(i64::MAX), json!(i64::MIN), json!(u64::MAX), json!(-1), json!(0), json!(7), json!(1e300)];
@@ -46,7 +45,7 @@ const META: &[&str] = &[
     "managedFields",
 ];
 
-/// An object that is half in order: what is odd in it gets far.
+/// A mostly valid object, so that its odd values get past the first checks.
 fn object() -> impl Strategy<Value = Value> {
     let metas = prop_oneof![9 => members(META), 1 => odd()];
     let parts = || members(&["nodeName", "terminationGracePeriodSeconds", "phase", "finalizers", "x"]);
@@ -120,17 +119,17 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_is_asked_is_answered(requests in prop::collection::vec((request(), 0u64..40), 1..24)) {
+    fn every_request_gets_a_response(requests in prop::collection::vec((request(), 0u64..40), 1..24)) {
         let mut world = World::new(Config::default());
         world.server.register(roles(), Options::default());
         for ((method, target, body), after) in requests {
             let media = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
             let request = HttpRequest::new(method, &target).header("content-type", media).body(&body[..]);
             let call = world.open(request);
-            world.pass(secs(after));
-            world.pass(secs(4)); // it may wait for a version
-            prop_assert!(world.answer(call).ended, "{method} {target} {body}");
-            prop_assert_ne!(world.answer(call).status, 0);
+            world.advance(secs(after));
+            world.advance(secs(4)); // it may wait for a version
+            prop_assert!(world.response(call).ended, "{method} {target} {body}");
+            prop_assert_ne!(world.response(call).status, 0);
         }
         for collection in [CM, "/api/v1/pods", "/apis/example.com/v1/widgets", "/apis/example.com/v1/gadgets", CRDS] {
             let list = world.get(collection);
@@ -152,7 +151,7 @@ fn gadgets(plural: &str, group: &str, kind: &str, version: &str) -> String {
 }
 
 #[test]
-fn a_definition_may_not_name_what_cannot_stand_in_a_path_or_an_object() {
+fn crd_with_invalid_names_is_rejected() {
     let mut world = World::new(Config::default());
     for (definition, field) in [
         (gadgets("gadgets", "example.com", "Ga\"dget", "v1"), "spec.names.kind"),
@@ -163,18 +162,18 @@ fn a_definition_may_not_name_what_cannot_stand_in_a_path_or_an_object() {
         (gadgets("gad.gets", "example.com", "Gadget", "v1"), "spec.names.plural"),
         (gadgets("gadgets", "apps", "Gadget", "v1"), "spec.group"),
     ] {
-        let refused = world.send("POST", CRDS, &definition);
-        assert_eq!(refused.status, 422, "{definition}");
-        assert!(refused.refusal().contains(&format!("{field}: Invalid value")), "{}", refused.refusal());
+        let rejected = world.send("POST", CRDS, &definition);
+        assert_eq!(rejected.status, 422, "{definition}");
+        assert!(rejected.error().contains(&format!("{field}: Invalid value")), "{}", rejected.error());
     }
     assert_eq!(world.send("POST", CRDS, &gadgets("gadgets", "example.com", "Gadget", "v1")).status, 201);
     let patch = |spec: Value| json!({"spec": spec}).to_string();
     let target = format!("{CRDS}/gadgets.example.com");
     for spec in [json!({"group": 7}), json!({"names": {"plural": "others"}}), json!({"versions": []})] {
-        let refused = world.send("PATCH", &target, &patch(spec));
-        assert!(matches!(refused.status, 400 | 422), "{}", refused.text());
+        let rejected = world.send("PATCH", &target, &patch(spec));
+        assert!(matches!(rejected.status, 400 | 422), "{}", rejected.text());
     }
-    // The old storage version goes with the definition too.
+    // Deleting the CRD also removes its former storage version.
     let versions =
         [("v1", false), ("v2", true)].map(|(name, storage)| cases::version(name, storage, json!({"type": "object"})));
     let v2 = json!({"versions": versions});
@@ -184,7 +183,7 @@ fn a_definition_may_not_name_what_cannot_stand_in_a_path_or_an_object() {
 }
 
 #[test]
-fn a_definition_of_what_was_served_without_it_takes_nothing_away() {
+fn deleting_a_crd_that_names_a_built_in_resource_keeps_the_resource() {
     let mut world = World::new(Config::default());
     world.server.register(roles(), Options::default());
     let role = r#"{"metadata":{"name":"a","namespace":"n"}}"#;
@@ -201,7 +200,7 @@ fn a_definition_of_what_was_served_without_it_takes_nothing_away() {
 }
 
 #[test]
-fn metadata_of_the_wrong_type_is_refused_by_its_name() {
+fn mistyped_metadata_is_rejected_with_its_field() {
     let mut world = World::new(Config::default());
     for (name, value) in [
         ("name", "7"),
@@ -223,24 +222,20 @@ fn metadata_of_the_wrong_type_is_refused_by_its_name() {
         ("ownerReferences", r#"[{"blockOwnerDeletion":"yes"}]"#),
         ("managedFields", "[7]"),
     ] {
-        let refused = world.send("POST", CM, &format!(r#"{{"metadata":{{"name":"a","{name}":{value}}}}}"#));
-        let text = refused.refusal();
+        let rejected = world.send("POST", CM, &format!(r#"{{"metadata":{{"name":"a","{name}":{value}}}}}"#));
+        let text = rejected.error();
         let begins =
             format!("400 BadRequest ConfigMap in version \"v1\" cannot be handled as a ConfigMap: metadata.{name}: ");
         assert!(text.starts_with(&begins), "{text}");
     }
     assert_eq!(world.server.count(&configmaps()), 0);
-    let refused = world.send("POST", CM, r#"{"kind":7,"metadata":{"name":"a"}}"#);
-    assert!(
-        refused.refusal().contains("cannot be handled as a ConfigMap: kind: invalid type"),
-        "{}",
-        refused.refusal()
-    );
+    let rejected = world.send("POST", CM, r#"{"kind":7,"metadata":{"name":"a"}}"#);
+    assert!(rejected.error().contains("cannot be handled as a ConfigMap: kind: invalid type"), "{}", rejected.error());
 }
 
-/// It was meant for one state, and must not count as meant for any.
+/// Ignoring a mistyped version or uid would make a conditional write unconditional.
 #[test]
-fn a_write_whose_version_is_a_number_is_no_write_of_every_version() {
+fn numeric_version_or_uid_is_rejected() {
     let mut world = World::with_five();
     for body in
         [r#"{"metadata":{"name":"a","resourceVersion":2},"data":{"x":"y"}}"#, r#"{"metadata":{"uid":7,"name":"a"}}"#]
@@ -253,19 +248,19 @@ fn a_write_whose_version_is_a_number_is_no_write_of_every_version() {
 }
 
 #[test]
-fn a_namespace_is_a_label_of_a_dns_name() {
+fn namespace_must_be_a_dns_label() {
     let mut world = World::new(Config::default());
     for namespace in ["a%2Fb", "A", "a.b", "%C3%89", "a%00"] {
         let target = format!("/api/v1/namespaces/{namespace}/configmaps");
-        let refused = world.send("POST", &target, r#"{"metadata":{"name":"x"}}"#);
-        assert!(refused.refusal().contains("metadata.namespace: Invalid value: "), "{}", refused.refusal());
+        let rejected = world.send("POST", &target, r#"{"metadata":{"name":"x"}}"#);
+        assert!(rejected.error().contains("metadata.namespace: Invalid value: "), "{}", rejected.error());
     }
     let put = world.server.put(&configmaps(), r#"{"metadata":{"name":"x","namespace":"a/b"}}"#);
     assert_eq!(put.unwrap_err().code(), 422);
 }
 
 #[test]
-fn a_generation_ends_at_the_largest_number() {
+fn generation_saturates() {
     let mut world = World::new(Config::default());
     let last = r#"{"metadata":{"name":"a","namespace":"n","generation":9223372036854775807,"finalizers":["a/b"]},"spec":{"x":1}}"#;
     for (resource, collection) in [(configmaps(), CM), (pods(), "/api/v1/namespaces/n/pods")] {
@@ -277,7 +272,7 @@ fn a_generation_ends_at_the_largest_number() {
 }
 
 #[test]
-fn grace_periods_of_any_size_are_taken() {
+fn extreme_grace_periods_are_accepted() {
     let mut world = World::new(Config::default());
     for (number, seconds) in [i64::MAX, i64::MIN, -1, 0].into_iter().enumerate() {
         let pod = format!(
@@ -288,9 +283,9 @@ fn grace_periods_of_any_size_are_taken() {
         for again in
             ["", r#"{"gracePeriodSeconds":9223372036854775806}"#, r#"{"gracePeriodSeconds":-9223372036854775808}"#]
         {
-            let answer = world.send("DELETE", &target, again);
-            assert!(matches!(answer.status, 200 | 404), "{}", answer.text());
-            world.pass(secs(5));
+            let response = world.send("DELETE", &target, again);
+            assert!(matches!(response.status, 200 | 404), "{}", response.text());
+            world.advance(secs(5));
         }
         world.send("DELETE", &target, r#"{"gracePeriodSeconds":0}"#);
         assert_eq!(world.get(&target).status, 404, "{seconds}");

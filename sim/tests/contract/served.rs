@@ -1,4 +1,4 @@
-//! The server on a loopback port, asked through plain sockets.
+//! The server on a loopback port, tested through plain sockets.
 
 use crate::support::{CM, configmaps, pods};
 use informer_core::object::Key;
@@ -13,7 +13,7 @@ fn served(config: Config) -> Served {
     Served::start(server, "127.0.0.1:0".parse().unwrap()).unwrap()
 }
 
-/// An HTTP client of a few lines; a read that takes a minute fails the test instead of hanging it.
+/// A minimal HTTP client. Reads time out after a minute, so that a test fails instead of hanging.
 struct Client(BufReader<TcpStream>);
 
 impl Client {
@@ -52,7 +52,7 @@ impl Client {
         bytes
     }
 
-    fn ask(&mut self, method: &str, target: &str, body: &str) -> (u16, String) {
+    fn request(&mut self, method: &str, target: &str, body: &str) -> (u16, String) {
         self.send(method, target, body);
         let (status, headers) = self.head();
         let length = headers.iter().find_map(|header| header.strip_prefix("content-length: "));
@@ -102,17 +102,17 @@ fn put(served: &Served, name: &str, value: &str) -> u64 {
 fn one_connection_serves_many_requests() {
     let served = served(Config::default());
     let mut client = Client::new(&served);
-    assert_eq!(client.ask("GET", "/readyz", ""), (200, "ok".into()));
-    let (status, created) = client.ask("POST", CM, r#"{"metadata":{"name":"a"}}"#);
+    assert_eq!(client.request("GET", "/readyz", ""), (200, "ok".into()));
+    let (status, created) = client.request("POST", CM, r#"{"metadata":{"name":"a"}}"#);
     assert!(status == 201 && created.contains(r#""name":"a""#));
-    assert_eq!(client.ask("GET", &format!("{CM}/zz"), "").0, 404);
-    let (status, list) = client.ask("GET", CM, "");
+    assert_eq!(client.request("GET", &format!("{CM}/zz"), "").0, 404);
+    let (status, list) = client.request("GET", CM, "");
     assert!(status == 200 && list.contains(r#""resourceVersion":"2""#));
-    assert_eq!(client.ask("DELETE", &format!("{CM}/a"), "").0, 200);
+    assert_eq!(client.request("DELETE", &format!("{CM}/a"), "").0, 200);
 }
 
 #[test]
-fn requests_sent_at_once_are_answered_in_order() {
+fn pipelined_requests_get_responses_in_order() {
     let served = served(Config::default());
     let mut client = Client::new(&served);
     for name in ["a", "b", "c"] {
@@ -129,7 +129,7 @@ fn requests_sent_at_once_are_answered_in_order() {
 }
 
 #[test]
-fn a_watch_shows_what_happens_and_ends_at_its_timeout() {
+fn watch_streams_events_and_ends_at_its_timeout() {
     let served = served(Config::default());
     let mut client = Client::new(&served);
     client.send("GET", &format!("{CM}?watch=1&resourceVersion=1&timeoutSeconds=1"), "");
@@ -137,26 +137,26 @@ fn a_watch_shows_what_happens_and_ends_at_its_timeout() {
     put(&served, "a", "1");
     assert!(client.frames(1)[0].starts_with(r#"{"type":"ADDED""#));
     assert!(client.chunk().is_empty());
-    // The connection goes on.
-    assert_eq!(client.ask("GET", CM, "").0, 200);
+    // The connection can be reused.
+    assert_eq!(client.request("GET", CM, "").0, 200);
 }
 
 #[test]
-fn a_large_list_comes_whole_and_beside_a_client_that_does_not_read() {
+fn stalled_client_does_not_block_a_large_list() {
     let mut server = Server::new(Config::default());
     server.register_common();
     "pods=3000:6900".parse::<Fill>().unwrap().apply(&mut server, 7).unwrap();
     let served = Served::start(server, "127.0.0.1:0".parse().unwrap()).unwrap();
-    let mut stuck = Client::new(&served);
-    stuck.send("GET", "/api/v1/pods", "");
+    let mut stalled = Client::new(&served);
+    stalled.send("GET", "/api/v1/pods", "");
     let mut client = Client::new(&served);
-    let (status, list) = client.ask("GET", "/api/v1/pods", "");
+    let (status, list) = client.request("GET", "/api/v1/pods", "");
     assert_eq!((status, list.matches(r#""nodeName":"#).count()), (200, 3_000));
-    // The stuck one gets the same in the end.
-    let (status, _) = stuck.head();
+    // The stalled client eventually receives the same list.
+    let (status, _) = stalled.head();
     let mut bytes = 0;
     loop {
-        let chunk = stuck.chunk();
+        let chunk = stalled.chunk();
         if chunk.is_empty() {
             break;
         }
@@ -166,25 +166,25 @@ fn a_large_list_comes_whole_and_beside_a_client_that_does_not_read() {
 }
 
 #[test]
-fn a_watch_that_nobody_reads_is_ended_and_the_others_go_on() {
+fn stalled_watch_is_closed_and_others_continue() {
     let served = served(Config { watch_backlog: 20, ..Config::default() });
     let target = format!("{CM}?watch=1&resourceVersion=1");
-    let mut stuck = Client::new(&served);
-    stuck.send("GET", &target, "");
-    assert_eq!(stuck.head().0, 200);
+    let mut stalled = Client::new(&served);
+    stalled.send("GET", &target, "");
+    assert_eq!(stalled.head().0, 200);
     let mut reader = Client::new(&served);
     reader.send("GET", &target, "");
     assert_eq!(reader.head().0, 200);
     let large = "x".repeat(200_000);
     let mut count = 0;
-    // More than the buffers of both kernels hold; the reader keeps up.
+    // Write until the stalled client's socket buffers are full. The other client keeps up.
     while served.with(|server, _| server.open_calls()) == 2 {
         put(&served, "a", &format!("{count}{large}"));
         count += 1;
-        assert!(count < 2_000, "the watch that nobody reads was never ended");
+        assert!(count < 2_000, "the stalled watch was never closed");
         assert!(reader.frames(1)[0].len() > large.len());
     }
-    assert!(stuck.drain_frames() < count);
+    assert!(stalled.drain_frames() < count);
 }
 
 impl Client {
@@ -223,7 +223,7 @@ fn twenty_watches_see_a_thousand_changes() {
 }
 
 #[test]
-fn a_client_that_leaves_frees_its_watch() {
+fn disconnect_frees_the_watch() {
     let served = served(Config::default());
     let mut client = Client::new(&served);
     client.send("GET", &format!("{CM}?watch=1&resourceVersion=1"), "");
@@ -251,20 +251,20 @@ fn a_restart_ends_watches_cleanly_keeps_objects_and_forgets_history() {
     assert!(client.read_rest().is_empty());
 
     let mut client = Client::new(&served);
-    assert!(client.ask("GET", CM, "").1.contains(r#""v":"2""#));
-    let (status, old) = client.ask("GET", &format!("{CM}?watch=1&resourceVersion=2"), "");
+    assert!(client.request("GET", CM, "").1.contains(r#""v":"2""#));
+    let (status, old) = client.request("GET", &format!("{CM}?watch=1&resourceVersion=2"), "");
     assert_eq!(status, 200);
     assert!(old.contains("too old resource version: 2 (3)"), "{old}");
 }
 
 #[test]
-fn a_server_that_is_down_refuses_and_comes_back() {
+fn down_refuses_connections_until_up() {
     let mut served = served(Config::default());
     served.down();
     assert!(TcpStream::connect(served.addr()).is_err());
     put(&served, "a", "written while down");
     served.up().unwrap();
-    assert!(Client::new(&served).ask("GET", CM, "").1.contains("written while down"));
+    assert!(Client::new(&served).request("GET", CM, "").1.contains("written while down"));
     served.stop();
     served.stop();
     assert!(TcpStream::connect(served.addr()).is_err());
@@ -276,15 +276,15 @@ fn stopping_does_not_wait_for_a_client_that_does_not_read() {
     server.register_common();
     "pods=3000:6900".parse::<Fill>().unwrap().apply(&mut server, 7).unwrap();
     let mut served = Served::start(server, "127.0.0.1:0".parse().unwrap()).unwrap();
-    let mut stuck = Client::new(&served);
-    stuck.send("GET", "/api/v1/pods", "");
-    assert_eq!(stuck.head().0, 200);
+    let mut stalled = Client::new(&served);
+    stalled.send("GET", "/api/v1/pods", "");
+    assert_eq!(stalled.head().0, 200);
     served.stop();
-    drop(stuck);
+    drop(stalled);
 }
 
 #[test]
-fn churn_goes_on_by_itself() {
+fn churn_runs_in_the_background() {
     let mut server = Server::new(Config::default());
     server.register_common();
     "pods=10:4000".parse::<Fill>().unwrap().apply(&mut server, 7).unwrap();
@@ -299,23 +299,26 @@ fn churn_goes_on_by_itself() {
 }
 
 #[test]
-fn what_is_no_http_is_refused_and_closed() {
+fn non_http_input_gets_400_and_closes_the_connection() {
     let served = served(Config::default());
     let mut client = Client::new(&served);
     client.0.get_mut().write_all(b"\x16\x03\x01\x02\r\n\r\n").unwrap();
-    let answer = String::from_utf8(client.read_rest()).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 400 Bad Request\r\n") && answer.contains("connection: close"), "{answer}");
+    let response = String::from_utf8(client.read_rest()).unwrap();
+    assert!(
+        response.starts_with("HTTP/1.1 400 Bad Request\r\n") && response.contains("connection: close"),
+        "{response}"
+    );
 }
 
 #[test]
-fn an_old_client_gets_its_answer_up_read_rest_of_the_connection() {
+fn http_1_0_body_ends_with_the_connection() {
     let served = served(Config::default());
     let key: Key = "n/a".parse().unwrap();
     put(&served, "a", &"x".repeat(5_000));
     assert!(served.with(|server, _| server.get(&configmaps(), &key)).is_some());
     let mut client = Client::new(&served);
     client.0.get_mut().write_all(format!("GET {CM} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
-    let answer = String::from_utf8(client.read_rest()).unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    let response = String::from_utf8(client.read_rest()).unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
     assert!(!head.contains("chunked") && body.starts_with('{') && body.ends_with("}\n"));
 }

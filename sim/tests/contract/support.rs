@@ -1,4 +1,4 @@
-//! A driver for tests: virtual time, every answer collected.
+//! A test driver that runs the server in virtual time and collects every response.
 
 use informer_core::object::Resource;
 use informer_core::time::{Deadline, Duration, Time};
@@ -18,17 +18,17 @@ pub(crate) fn widgets() -> Resource {
     Resource::namespaced("example.com", "v1", "widgets", "Widget")
 }
 
-/// An answer so far.
+/// The part of a response that has been received so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) headers: BTreeMap<&'static str, String>,
     pub(crate) body: Vec<u8>,
-    pub(crate) pieces: usize,
+    pub(crate) chunks: usize,
     pub(crate) ended: bool,
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn text(&self) -> &str {
         std::str::from_utf8(&self.body).unwrap()
     }
@@ -40,11 +40,11 @@ impl Answer {
     /// Names of a list's items.
     pub(crate) fn names(&self) -> Vec<String> {
         let list = self.json();
-        let items = list["items"].as_array().unwrap_or_else(|| panic!("no list: {list}"));
+        let items = list["items"].as_array().unwrap_or_else(|| panic!("not a list: {list}"));
         items.iter().map(|item| item["metadata"]["name"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// The metadata of a list.
+    /// Returns a metadata field of the list or object.
     pub(crate) fn meta(&self, name: &str) -> Value {
         self.json()["metadata"][name].clone()
     }
@@ -60,7 +60,9 @@ impl Answer {
             .map(|frame| {
                 let meta = &frame["object"]["metadata"];
                 let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-                let (kind, name, version) = (text(&frame["type"]), text(&meta["name"]), text(&meta["resourceVersion"]));
+                let kind = text(&frame["type"]);
+                let name = text(&meta["name"]);
+                let version = text(&meta["resourceVersion"]);
                 match kind.as_str() {
                     "ERROR" => format!("ERROR {}", frame["object"]["code"]),
                     "BOOKMARK" if !meta["annotations"].is_null() => format!("BOOKMARK end@{version}"),
@@ -71,7 +73,7 @@ impl Answer {
     }
 
     /// `code reason message` of a Status.
-    pub(crate) fn refusal(&self) -> String {
+    pub(crate) fn error(&self) -> String {
         let status = self.json();
         assert_eq!(status["code"], self.status, "{status}");
         format!("{} {} {}", self.status, status["reason"].as_str().unwrap_or("-"), status["message"].as_str().unwrap())
@@ -81,7 +83,7 @@ impl Answer {
 pub(crate) struct World {
     pub(crate) server: Server,
     pub(crate) now: Time,
-    pub(crate) answers: BTreeMap<CallId, Answer>,
+    pub(crate) responses: BTreeMap<CallId, Response>,
     pub(crate) deadline: Option<Deadline>,
     next: u64,
 }
@@ -92,7 +94,7 @@ impl World {
         server.register(configmaps(), Options::default());
         server.register(pods(), Options { custom: false, status_subresource: true });
         server.register(widgets(), Options { custom: true, status_subresource: true });
-        World { server, now: Time::ZERO, answers: BTreeMap::new(), deadline: None, next: 0 }
+        World { server, now: Time::ZERO, responses: BTreeMap::new(), deadline: None, next: 0 }
     }
 
     /// Objects a to e in namespace n, versions 2 to 6.
@@ -120,7 +122,7 @@ impl World {
     pub(crate) fn open(&mut self, request: HttpRequest) -> CallId {
         self.next += 1;
         let id = CallId(self.next);
-        self.answers.insert(id, Answer::default());
+        self.responses.insert(id, Response::default());
         self.input(Input::Request { id, request });
         id
     }
@@ -130,9 +132,9 @@ impl World {
         self.drain();
     }
 
-    /// Lets time pass, one deadline after the other.
-    pub(crate) fn pass(&mut self, span: Duration) {
-        let until = self.now + span;
+    /// Advances time by `duration`, firing each deadline on the way.
+    pub(crate) fn advance(&mut self, duration: Duration) {
+        let until = self.now + duration;
         while let Some(deadline) = self.deadline.filter(|deadline| deadline.at <= until) {
             assert!(deadline.at > self.now, "a deadline is later than now");
             self.now = deadline.at;
@@ -146,21 +148,24 @@ impl World {
         self.deadline = loop {
             match self.server.poll_output() {
                 Output::Head { id, status, headers } => {
-                    let answer = self.answers.get_mut(&id).expect("a head belongs to a request");
-                    assert_eq!(answer.status, 0, "one head for each answer");
-                    answer.status = status;
-                    answer.headers = headers.into_iter().collect();
+                    let response = self.responses.get_mut(&id).expect("a head belongs to a request");
+                    assert_eq!(response.status, 0, "one head for each response");
+                    response.status = status;
+                    response.headers = headers.into_iter().collect();
                 }
                 Output::Body { id, bytes } => {
-                    let answer = self.answers.get_mut(&id).expect("a body belongs to a request");
-                    assert!(answer.status != 0 && !answer.ended, "a body stands between head and end");
-                    answer.body.extend_from_slice(&bytes);
-                    answer.pieces += 1;
+                    let response = self.responses.get_mut(&id).expect("a body belongs to a request");
+                    assert!(
+                        response.status != 0 && !response.ended,
+                        "a body chunk must follow the head and precede the end"
+                    );
+                    response.body.extend_from_slice(&bytes);
+                    response.chunks += 1;
                 }
                 Output::End { id } => {
-                    let answer = self.answers.get_mut(&id).expect("an end belongs to a request");
-                    assert!(!answer.ended, "one end for each answer");
-                    answer.ended = true;
+                    let response = self.responses.get_mut(&id).expect("an end belongs to a request");
+                    assert!(!response.ended, "one end for each response");
+                    response.ended = true;
                 }
                 Output::Wait(deadline) => break deadline,
                 other @ (Output::Abort { .. } | _) => panic!("unexpected output {other:?}"),
@@ -168,25 +173,25 @@ impl World {
         };
     }
 
-    pub(crate) fn answer(&self, id: CallId) -> &Answer {
-        &self.answers[&id]
+    pub(crate) fn response(&self, id: CallId) -> &Response {
+        &self.responses[&id]
     }
 
-    /// A request that is answered at once.
-    pub(crate) fn ask(&mut self, request: HttpRequest) -> Answer {
+    /// Sends a request that must complete immediately, and returns its response.
+    pub(crate) fn request(&mut self, request: HttpRequest) -> Response {
         let id = self.open(request);
-        let answer = self.answers.remove(&id).unwrap();
-        assert!(answer.ended, "not answered at once: {answer:?}");
-        answer
+        let response = self.responses.remove(&id).unwrap();
+        assert!(response.ended, "no immediate response: {response:?}");
+        response
     }
 
-    pub(crate) fn get(&mut self, target: &str) -> Answer {
-        self.ask(HttpRequest::get(target))
+    pub(crate) fn get(&mut self, target: &str) -> Response {
+        self.request(HttpRequest::get(target))
     }
 
-    pub(crate) fn send(&mut self, method: &str, target: &str, body: &str) -> Answer {
+    pub(crate) fn send(&mut self, method: &str, target: &str, body: &str) -> Response {
         let media = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
-        self.ask(HttpRequest::new(method, target).header("content-type", media).body(body))
+        self.request(HttpRequest::new(method, target).header("content-type", media).body(body))
     }
 
     pub(crate) fn watch(&mut self, query: &str) -> CallId {

@@ -12,7 +12,7 @@ fn widget(rest: &str) -> String {
 }
 
 #[test]
-fn an_object_of_a_resource_that_is_not_registered_is_refused_with_the_way_out() {
+fn put_of_unregistered_resource_suggests_register() {
     let widgets = informer_core::Resource::namespaced("example.com", "v1", "widgets", "Widget");
     let mut server = informer_sim::Server::new(informer_sim::Config::default());
     server.register_common();
@@ -22,9 +22,9 @@ fn an_object_of_a_resource_that_is_not_registered_is_refused_with_the_way_out() 
 }
 
 #[test]
-fn creating_fills_in_what_is_the_servers() {
+fn create_sets_server_managed_metadata() {
     let mut world = World::new(Config::default());
-    world.pass(secs(61));
+    world.advance(secs(61));
     let body = widget(
         r#""metadata":{"name":"a","uid":"mine","generation":9,"creationTimestamp":"2000-01-01T00:00:00Z","labels":{"x":"y"}},"spec":{"s":1}"#,
     );
@@ -43,7 +43,7 @@ fn creating_fills_in_what_is_the_servers() {
     assert_eq!(object["spec"]["s"], 1);
 }
 
-/// As the real server: it counts generations only where there is a spec to speak of.
+/// As on the real server, only some kinds have a generation.
 #[test]
 fn a_config_map_has_no_generation_and_needs_no_type() {
     let mut world = World::new(Config::default());
@@ -68,9 +68,9 @@ fn names_are_generated_and_differ() {
 }
 
 #[test]
-fn bad_creations_are_refused() {
+fn invalid_creates_are_rejected() {
     let mut world = World::with_five();
-    for (body, refusal) in [
+    for (body, error) in [
         (r#"{"metadata":{"name":"a"}}"#, "409 AlreadyExists configmaps \"a\" already exists"),
         (
             r#"{"metadata":{}}"#,
@@ -85,7 +85,7 @@ fn bad_creations_are_refused() {
             "500 - resourceVersion should not be set on objects to be created",
         ),
     ] {
-        assert_eq!(world.send("POST", CM, body).refusal(), refusal, "{body}");
+        assert_eq!(world.send("POST", CM, body).error(), error, "{body}");
     }
     for (body, code) in [
         ("{nope", 400),
@@ -100,7 +100,7 @@ fn bad_creations_are_refused() {
     }
     assert_eq!(world.send("POST", WIDGETS, r#"{"metadata":{"name":"x"}}"#).status, 400);
     let large = HttpRequest::new("POST", CM).body(vec![b' '; 3 * 1024 * 1024 + 1]);
-    assert_eq!(world.ask(large).status, 413);
+    assert_eq!(world.request(large).status, 413);
     assert_eq!(world.server.version(), 6);
 }
 
@@ -111,25 +111,25 @@ fn updates_check_the_version() {
     let body =
         |version: u64| format!(r#"{{"metadata":{{"name":"a","resourceVersion":"{version}"}},"data":{{"k":"v"}}}}"#);
     assert_eq!(
-        world.send("PUT", target, &body(1)).refusal(),
+        world.send("PUT", target, &body(1)).error(),
         "409 Conflict Operation cannot be fulfilled on configmaps \"a\": the object has been modified; please apply your \
          changes to the latest version and try again"
     );
     assert_eq!(world.send("PUT", target, &body(2)).json()["metadata"]["resourceVersion"], "7");
-    // A built-in object may be overwritten without looking; a custom one may not.
+    // A ConfigMap can be updated without a `resourceVersion`, but a custom resource cannot.
     let blind = world.send("PUT", target, r#"{"metadata":{"name":"a"},"data":{"k":"w"}}"#);
     assert_eq!(blind.json()["metadata"]["resourceVersion"], "8");
     world.send("POST", WIDGETS, &widget(r#""metadata":{"name":"a"}"#));
     assert_eq!(
-        world.send("PUT", &format!("{WIDGETS}/a"), &widget(r#""metadata":{"name":"a"},"spec":{}"#)).refusal(),
+        world.send("PUT", &format!("{WIDGETS}/a"), &widget(r#""metadata":{"name":"a"},"spec":{}"#)).error(),
         "422 Invalid widgets.example.com \"a\" is invalid: metadata.resourceVersion: Invalid value: 0: must be specified \
          for an update"
     );
 }
 
-/// So that no two leaders take one Lease.
+/// An unconditional update would let two leaders take one Lease.
 #[test]
-fn an_update_of_a_lease_or_a_custom_object_names_its_version() {
+fn lease_and_custom_resource_updates_require_a_version() {
     let mut world = World::new(Config::default());
     let leases = Resource::namespaced("coordination.k8s.io", "v1", "leases", "Lease");
     world.server.register(leases, informer_sim::Options::default());
@@ -139,7 +139,7 @@ fn an_update_of_a_lease_or_a_custom_object_names_its_version() {
     for version in ["", r#","resourceVersion":"0""#] {
         let lease = format!(r#"{{"metadata":{{"name":"a"{version},"labels":{{"l":"m"}}}}}}"#);
         assert_eq!(
-            world.send("PUT", &format!("{target}/a"), &lease).refusal(),
+            world.send("PUT", &format!("{target}/a"), &lease).error(),
             "422 Invalid leases.coordination.k8s.io \"a\" is invalid: metadata.resourceVersion: Invalid value: 0: must be \
              specified for an update"
         );
@@ -147,16 +147,16 @@ fn an_update_of_a_lease_or_a_custom_object_names_its_version() {
         assert_eq!(world.send("PUT", &format!("{WIDGETS}/a"), &custom).status, 422);
     }
     assert_eq!(
-        world.send("PUT", &format!("{target}/a"), r#"{"metadata":{"name":"a","resourceVersion":"x"}}"#).refusal(),
+        world.send("PUT", &format!("{target}/a"), r#"{"metadata":{"name":"a","resourceVersion":"x"}}"#).error(),
         "500 - strconv.ParseUint: parsing \"x\": invalid syntax"
     );
     assert_eq!(world.server.version(), 3);
 }
 
 #[test]
-fn bad_updates_are_refused() {
+fn invalid_updates_are_rejected() {
     let mut world = World::with_five();
-    for (target, body, refusal) in [
+    for (target, body, error) in [
         ("zz", r#"{"metadata":{"name":"zz"}}"#, "404 NotFound configmaps \"zz\" not found"),
         (
             "a",
@@ -169,7 +169,7 @@ fn bad_updates_are_refused() {
             "400 BadRequest the name of the object (a based on URL) was undeterminable: name must be provided",
         ),
     ] {
-        assert_eq!(world.send("PUT", &format!("{CM}/{target}"), body).refusal(), refusal);
+        assert_eq!(world.send("PUT", &format!("{CM}/{target}"), body).error(), error);
     }
     let foreign = world.send("PUT", &format!("{CM}/a"), r#"{"metadata":{"name":"a","uid":"nope"}}"#);
     assert_eq!(foreign.status, 409);
@@ -187,11 +187,11 @@ fn an_update_that_changes_nothing_keeps_the_version() {
         "2"
     );
     assert_eq!(world.server.version(), 2);
-    assert_eq!(world.answer(watch).body.len(), 0);
+    assert_eq!(world.response(watch).body.len(), 0);
 }
 
 #[test]
-fn the_generation_rises_with_the_spec_only() {
+fn generation_ignores_metadata_and_status_changes() {
     let mut world = World::new(Config::default());
     world.send("POST", WIDGETS, &widget(r#""metadata":{"name":"a"},"spec":{"x":1}"#));
     let mut generation = |patch: &str, sub: &str| {
@@ -206,11 +206,11 @@ fn the_generation_rises_with_the_spec_only() {
 }
 
 #[test]
-fn status_is_written_on_its_own_path_and_nowhere_else() {
+fn status_is_written_only_through_its_subresource() {
     let mut world = World::new(Config::default());
     let created = world.send("POST", WIDGETS, &widget(r#""metadata":{"name":"a"},"spec":{"x":1},"status":{"s":1}"#));
     assert!(created.json()["status"].is_null());
-    // On the main path a change of status is no change.
+    // The main resource ignores changes to the status.
     let ignored = world.send("PATCH", &format!("{WIDGETS}/a"), r#"{"status":{"s":2}}"#).json();
     assert_eq!((&ignored["status"], &ignored["metadata"]["resourceVersion"]), (&serde_json::Value::Null, &"2".into()));
     let patch = r#"{"spec":{"x":9},"status":{"s":3},"metadata":{"labels":{"l":"m"}}}"#;
@@ -221,7 +221,7 @@ fn status_is_written_on_its_own_path_and_nowhere_else() {
     let written = world.send("PUT", &format!("{WIDGETS}/a/status"), &put).json();
     assert_eq!((&written["spec"]["x"], &written["status"]["s"]), (&1.into(), &4.into()));
     assert_eq!(world.get(&format!("{WIDGETS}/a/status")).json(), written);
-    // The main path keeps it.
+    // An update of the main resource keeps the status.
     let put = widget(r#""metadata":{"name":"a","resourceVersion":"4"},"spec":{"x":7}"#);
     let kept = world.send("PUT", &format!("{WIDGETS}/a"), &put).json();
     assert_eq!((&kept["spec"]["x"], &kept["status"]["s"]), (&7.into(), &4.into()));
@@ -249,26 +249,26 @@ fn merge_patches_merge() {
 }
 
 #[test]
-fn bad_patches_are_refused() {
+fn invalid_patches_are_rejected() {
     let mut world = World::with_five();
     let target = &format!("{CM}/a");
-    let conflict = world.send("PATCH", target, r#"{"metadata":{"resourceVersion":"1"}}"#).refusal();
+    let conflict = world.send("PATCH", target, r#"{"metadata":{"resourceVersion":"1"}}"#).error();
     assert!(conflict.starts_with("409 Conflict"), "{conflict}");
-    assert_eq!(world.send("PATCH", &format!("{CM}/zz"), "{}").refusal(), "404 NotFound configmaps \"zz\" not found");
+    assert_eq!(world.send("PATCH", &format!("{CM}/zz"), "{}").error(), "404 NotFound configmaps \"zz\" not found");
     assert_eq!(
-        world.send("PATCH", target, r#"{"metadata":{"name":"q"}}"#).refusal(),
+        world.send("PATCH", target, r#"{"metadata":{"name":"q"}}"#).error(),
         "400 BadRequest the name of the object (q) does not match the name on the URL (a)"
     );
     for broken in ["[1]", "{", ""] {
-        let refusal = world.send("PATCH", target, broken).refusal();
-        assert!(refusal.starts_with("400 BadRequest error decoding patch: "), "{refusal}");
+        let error = world.send("PATCH", target, broken).error();
+        assert!(error.starts_with("400 BadRequest error decoding patch: "), "{error}");
     }
     let other = HttpRequest::new("PATCH", target).header("Content-Type", "application/json").body("[]");
-    assert_eq!(world.ask(other).status, 415);
+    assert_eq!(world.request(other).status, 415);
 }
 
 #[test]
-fn deleting_answers_with_a_status_that_names_the_uid() {
+fn delete_responds_with_a_status_that_names_the_uid() {
     let mut world = World::with_five();
     let uid = world.server.get(&configmaps(), &"n/a".parse().unwrap()).unwrap().uid().to_owned();
     assert_eq!(
@@ -277,23 +277,23 @@ fn deleting_answers_with_a_status_that_names_the_uid() {
             r#"{{"kind":"Status","apiVersion":"v1","metadata":{{}},"status":"Success","details":{{"name":"a","kind":"configmaps","uid":"{uid}"}}}}"#
         ) + "\n"
     );
-    assert_eq!(world.send("DELETE", &format!("{CM}/a"), "").refusal(), "404 NotFound configmaps \"a\" not found");
+    assert_eq!(world.send("DELETE", &format!("{CM}/a"), "").error(), "404 NotFound configmaps \"a\" not found");
 }
 
 #[test]
-fn preconditions_of_a_deletion_are_kept() {
+fn delete_preconditions_are_enforced() {
     let mut world = World::with_five();
     let uid = world.server.get(&configmaps(), &"n/a".parse().unwrap()).unwrap().uid().to_owned();
     let target = &format!("{CM}/a");
     assert_eq!(
-        world.send("DELETE", target, r#"{"preconditions":{"uid":"nope"}}"#).refusal(),
+        world.send("DELETE", target, r#"{"preconditions":{"uid":"nope"}}"#).error(),
         format!(
             "409 Conflict Operation cannot be fulfilled on ConfigMap \"a\": the UID in the precondition (nope) does not \
              match the UID in record ({uid}). The object might have been deleted and then recreated"
         )
     );
     assert_eq!(
-        world.send("DELETE", target, r#"{"preconditions":{"resourceVersion":"1"}}"#).refusal(),
+        world.send("DELETE", target, r#"{"preconditions":{"resourceVersion":"1"}}"#).error(),
         "409 Conflict Operation cannot be fulfilled on ConfigMap \"a\": the ResourceVersion in the precondition (1) does \
          not match the ResourceVersion in record (2). The object might have been modified"
     );
@@ -303,7 +303,7 @@ fn preconditions_of_a_deletion_are_kept() {
 }
 
 #[test]
-fn a_collection_is_deleted_as_far_as_it_is_selected() {
+fn delete_collection_applies_the_selector() {
     let mut world = World::with_five();
     world.put("b", "y");
     world.put("d", "y");
@@ -332,7 +332,7 @@ fn direct_writes_are_checked_too() {
     let other = refused(&configmaps(), r#"{"metadata":{"name":"a","namespace":"n","uid":"other"}}"#);
     assert_eq!(other.reason(), "Conflict");
     assert_eq!(world.server.delete(&configmaps(), &"n/zz".parse().unwrap()), None);
-    // Status is written as it comes, and nothing new is no version.
+    // `put` stores the status as given, and an unchanged object keeps its version.
     let json = r#"{"metadata":{"name":"p","namespace":"n"},"status":{"phase":"Running"}}"#;
     assert_eq!(world.server.put(&pods(), json), Ok(7));
     assert_eq!(world.server.put(&pods(), json), Ok(7));
@@ -373,29 +373,29 @@ fn a_definition_serves_its_resource_until_it_is_deleted() {
     let definitions = world.open(HttpRequest::get(&format!("{CRDS}?watch=1&resourceVersion={from}")));
     let deleted = world.send("DELETE", &format!("{CRDS}/gadgets.example.com"), "").json();
     assert!(deleted["metadata"]["deletionTimestamp"].is_string());
-    assert_eq!(world.answer(watch).events(), [format!("DELETED a@{}", from + 2), format!("DELETED b@{}", from + 3)]);
-    assert!(world.answer(watch).ended);
+    assert_eq!(world.response(watch).events(), [format!("DELETED a@{}", from + 2), format!("DELETED b@{}", from + 3)]);
+    assert!(world.response(watch).ended);
     assert_eq!(
-        world.answer(definitions).events(),
+        world.response(definitions).events(),
         [format!("MODIFIED gadgets.example.com@{}", from + 1), format!("DELETED gadgets.example.com@{}", from + 4)]
     );
     let gone = world.get(gadgets);
     assert_eq!((gone.status, gone.text()), (404, "404 page not found\n"));
 
-    // It comes back empty, and nobody can resume from before.
+    // The recreated resource is empty, and watches from earlier versions get 410.
     assert_eq!(world.send("POST", CRDS, GADGETS).status, 201);
     assert_eq!(world.get(gadgets).names().len(), 0);
     let resumed = world.open(HttpRequest::get(&format!("{gadgets}?watch=1&resourceVersion={from}")));
-    assert_eq!(world.answer(resumed).events(), ["ERROR 410"]);
+    assert_eq!(world.response(resumed).events(), ["ERROR 410"]);
 }
 
 #[test]
-fn a_bad_definition_is_refused() {
+fn invalid_crd_is_rejected() {
     let mut world = World::new(Config::default());
-    let refusal = world.send("POST", CRDS, r#"{"metadata":{"name":"x.example.com"},"spec":{"group":"example.com"}}"#);
-    assert_eq!(refusal.status, 422);
+    let error = world.send("POST", CRDS, r#"{"metadata":{"name":"x.example.com"},"spec":{"group":"example.com"}}"#);
+    assert_eq!(error.status, 422);
     for field in ["spec.names.plural: Required value", "spec.scope: Required value", "metadata.name: Invalid value"] {
-        assert!(refusal.refusal().contains(field), "{}", refusal.refusal());
+        assert!(error.error().contains(field), "{}", error.error());
     }
     assert_eq!(world.server.resources().count(), 4);
 }

@@ -1,12 +1,12 @@
-//! [`Wire`]: HTTP/1.1 over a blocking stream, one exchange after the other.
+//! [`Wire`]: HTTP/1.1 over a blocking stream, one request at a time.
 //!
 //! ```text
 //! ask: head ──► part, part, … None ──► ask (if the connection is idle then)
 //! ```
 //!
-//! The protocol is [`Exchange`]'s; this moves its bytes. While a request is on its way no write and no read waits for longer
-//! than [`TURN`] before the other has its turn: a server that answers before it has taken the whole request waits until
-//! its answer is read, and must not find us waiting for it.
+//! [`Exchange`] implements the protocol, and this moves its bytes. While a request is being written, writes and reads
+//! alternate, each blocking for at most [`TURN`]. Otherwise a server that responds before it has read the whole request
+//! could deadlock with us, each side waiting for the other to read.
 
 use super::socket::Handle;
 use super::stream::Stream;
@@ -17,83 +17,86 @@ use informer_runtime::transport::request::{Outgoing, Unanswered};
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 
-/// How long a write or read waits while the other may be what the server waits for. Most requests go out with the first
-/// write, and nobody waits.
+/// The timeout of each write and read while a request is partly written. Most requests fit in the first write, so it
+/// rarely expires.
 const TURN: Duration = Duration::from_millis(10);
 
-/// A connection that stands.
+/// An established connection.
 pub(crate) struct Wire {
     stream: Stream,
     exchange: Exchange,
-    /// The last read took all that there was.
+    /// The last read did not fill the buffer, so no more data was available.
     drained: bool,
-    /// The last write waited in vain: all that comes is read before the next one.
-    blocked: bool,
+    /// The last write timed out. Read all available data before writing again.
+    write_blocked: bool,
     /// A write has failed.
-    deaf: bool,
+    write_failed: bool,
 }
 
 impl Wire {
     pub(super) fn new(stream: Stream) -> Self {
-        Wire { stream, exchange: Exchange::new(), drained: false, blocked: false, deaf: false }
+        Wire { stream, exchange: Exchange::new(), drained: false, write_blocked: false, write_failed: false }
     }
 
-    /// A second handle of the socket, to shut it from another thread.
+    /// Returns a second handle to the socket, for shutting it down from another thread.
     pub(crate) fn handle(&mut self) -> io::Result<Handle> {
         self.stream.socket().handle().try_clone()
     }
 
-    /// When reads and writes end at the latest; never if `None`.
+    /// Sets the deadline for reads and writes. `None` removes it.
     pub(crate) fn set_deadline(&mut self, deadline: Option<Instant>) -> io::Result<()> {
         self.stream.socket().set_deadline(deadline)
     }
 
-    /// What there is to say of the last request, whose head did not come.
+    /// Describes the last request, which got no response head.
     pub(crate) fn unanswered(&self, opened: bool) -> Unanswered {
         self.exchange.unanswered(opened)
     }
 
-    /// False if the answer was not read to its end or the request not written to its, or the server does not keep the
-    /// connection for another request; also if it has closed it meanwhile, or says something unasked on it.
+    /// True if the connection can carry another request: the last request and response are complete, the server allows
+    /// keep-alive, and it has neither closed the connection nor sent unsolicited data.
     pub(crate) fn is_usable(&mut self) -> bool {
         self.exchange.rest();
-        self.exchange.is_idle() && !self.stream.holds_back() && self.stream.is_quiet()
+        self.exchange.is_idle() && !self.stream.has_unflushed() && self.stream.is_quiet()
     }
 
-    /// Sends a request and reads the head of its answer.
+    /// Sends a request and reads the response head.
     pub(crate) fn ask(&mut self, outgoing: &Outgoing) -> Result<Head, Fault> {
         self.exchange.begin(outgoing)?;
-        self.stream.socket().set_patience(Some(TURN))?;
+        self.stream.socket().set_io_timeout(Some(TURN))?;
         loop {
             if let Some(head) = self.exchange.head()? {
                 return Ok(head);
             }
-            self.turn()?;
+            self.transfer()?;
         }
     }
 
-    /// The next bytes of the body as they come, and those that are there already with them; `None` when it is complete.
+    /// Waits for body data and returns all that is buffered, or `None` at the end of the body.
     pub(crate) fn part(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         loop {
             match self.exchange.part()? {
                 Part::Bytes(bytes) => return Ok(Some(bytes)),
                 Part::Done => return Ok(None),
-                Part::Wait => self.turn()?,
+                Part::Wait => self.transfer()?,
             }
         }
     }
 
-    /// Writes what is left of the request, and reads what comes; once it is written, waits until something does.
-    fn turn(&mut self) -> Result<(), Fault> {
-        if !self.deaf && !self.blocked && (!self.exchange.unsent().is_empty() || self.stream.holds_back()) {
+    /// Writes what remains of the request, then reads once. After the request is written, the read waits for data.
+    fn transfer(&mut self) -> Result<(), Fault> {
+        if !self.write_failed
+            && !self.write_blocked
+            && (!self.exchange.unsent().is_empty() || self.stream.has_unflushed())
+        {
             match self.write() {
-                Err(error) if error.kind() == ErrorKind::WouldBlock => self.blocked = true,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => self.write_blocked = true,
                 written => {
                     if let Err(error) = written {
-                        self.deaf = true;
+                        self.write_failed = true;
                         self.exchange.unsendable(error.into());
                     }
-                    self.stream.socket().set_patience(None)?;
+                    self.stream.socket().set_io_timeout(None)?;
                 }
             }
         }
@@ -107,7 +110,7 @@ impl Wire {
                 self.exchange.filled(read);
                 self.drained = read < size;
             }
-            Err(error) if error.kind() == ErrorKind::WouldBlock => self.blocked = false,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => self.write_blocked = false,
             Err(error) => self.exchange.unreadable(error.into()),
         }
         Ok(())
@@ -123,7 +126,7 @@ impl Wire {
 }
 
 impl Drop for Wire {
-    /// Another thread may still hold a handle of the socket; the server is to see the end now.
+    /// Shuts the socket down explicitly, because another thread may still hold a handle to it.
     fn drop(&mut self) {
         self.stream.close();
     }
@@ -141,8 +144,8 @@ mod tests {
 
     const MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 
-    /// More than the buffers of a socket take.
-    const MUCH: usize = 4 * 1024 * 1024;
+    /// Larger than a socket's buffers.
+    const LARGE: usize = 4 * 1024 * 1024;
 
     fn pair() -> (Wire, UnixStream) {
         let (ours, theirs) = UnixStream::pair().unwrap();
@@ -154,7 +157,7 @@ mod tests {
         Outgoing::call(&Config::from_url("http://a").unwrap(), &call, false).unwrap()
     }
 
-    fn answer(wire: &mut Wire, outgoing: &Outgoing) -> (u16, usize) {
+    fn round_trip(wire: &mut Wire, outgoing: &Outgoing) -> (u16, usize) {
         let head = wire.ask(outgoing).unwrap_or_else(|fault| panic!("{fault}"));
         let mut bytes = 0;
         while let Some(part) = wire.part().unwrap_or_else(|fault| panic!("{fault}")) {
@@ -164,14 +167,14 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_comes_before_the_request_was_taken_is_read_and_the_rest_is_sent() {
+    fn early_response_is_read_while_the_request_is_completed() {
         let (mut wire, mut theirs) = pair();
         let server = thread::spawn(move || {
             let mut request = vec![0; 100];
             theirs.read_exact(&mut request).unwrap();
-            // It reads on only when this was taken, and ends its answer when the request was.
-            let half = "y".repeat(MUCH);
-            write!(theirs, "HTTP/1.1 413 Large\r\ncontent-length: {}\r\n\r\n{half}", 2 * MUCH).unwrap();
+            // Read on only after the client has read this half, and send the rest only after the whole request.
+            let half = "y".repeat(LARGE);
+            write!(theirs, "HTTP/1.1 413 Large\r\ncontent-length: {}\r\n\r\n{half}", 2 * LARGE).unwrap();
             let mut part = vec![0; 64 * 1024];
             while !request.ends_with(b"x\"") {
                 let read = theirs.read(&mut part).unwrap();
@@ -181,13 +184,13 @@ mod tests {
             theirs.write_all(half.as_bytes()).unwrap();
             theirs
         });
-        assert_eq!(answer(&mut wire, &write(MUCH)), (413, 2 * MUCH));
+        assert_eq!(round_trip(&mut wire, &write(LARGE)), (413, 2 * LARGE));
         let _open = server.join().unwrap();
-        assert!(wire.is_usable(), "all of the request was taken");
+        assert!(wire.is_usable(), "all of the request was written");
     }
 
     #[test]
-    fn a_request_that_is_refused_while_it_is_sent_has_the_answer_and_not_the_fault() {
+    fn request_rejected_during_upload_returns_the_response_not_the_write_error() {
         let (mut wire, mut theirs) = pair();
         let server = thread::spawn(move || {
             theirs.read_exact(&mut [0; 100]).unwrap();
@@ -195,7 +198,7 @@ mod tests {
             theirs.shutdown(std::net::Shutdown::Read).unwrap();
             theirs
         });
-        assert_eq!(answer(&mut wire, &write(MUCH)), (413, 2));
+        assert_eq!(round_trip(&mut wire, &write(LARGE)), (413, 2));
         let _open = server.join().unwrap();
         assert!(!wire.is_usable());
     }

@@ -1,4 +1,4 @@
-//! [`Transport`]: connections to one API server: name resolution, TCP, TLS, and those that wait idle.
+//! [`Transport`]: connections to one API server, with name resolution, TCP, TLS and the idle pool.
 
 mod http1;
 mod socket;
@@ -32,22 +32,21 @@ pub(crate) struct Transport {
     resolved: Answered<Result<Vec<SocketAddr>, Arc<io::Error>>>,
 }
 
-/// How long the parts of an exchange may take.
+/// The deadlines of one request.
 pub(crate) struct Limits {
-    /// Until the connection stands.
+    /// The deadline for establishing the connection.
     pub(crate) connect: Instant,
-    /// Until the answer is complete; somebody else looks after it if `None`.
+    /// The deadline for the whole response. `None` if the caller enforces it.
     pub(crate) answer: Option<Instant>,
 }
 
-/// An answer whose head has come.
+/// A response whose head has arrived.
 pub(crate) struct Answer {
     pub(crate) wire: Wire,
     pub(crate) head: Head,
 }
 
-/// Is told when a connection is to be opened, of each socket as soon as there is one, and of each connection that stands; an
-/// error gives up.
+/// Is notified before a dial, when a socket exists, and when a connection is established. An error aborts the request.
 pub(crate) trait Watcher {
     fn dialing(&self) -> Result<(), Fault>;
     fn connecting(&self, socket: &Handle) -> Result<(), Fault>;
@@ -65,7 +64,7 @@ impl Transport {
         self.route.config()
     }
 
-    /// Sends a request, over an idle connection if it may and there is one, and reads the head of its answer.
+    /// Sends a request, on an idle connection if possible, and reads the response head.
     pub(crate) fn exchange(
         &self,
         outgoing: &Outgoing,
@@ -99,14 +98,14 @@ impl Transport {
         }
     }
 
-    /// Keeps the connection of an answer for another request if it is good for one.
+    /// Returns a response's connection to the idle pool if it is reusable.
     pub(crate) fn keep(&self, mut answer: Answer, outgoing: &Outgoing) {
         if may_keep(outgoing.watch) && answer.wire.is_usable() {
             self.idle.keep(answer.wire);
         }
     }
 
-    /// Forgets idle connections: they may be as dead as the one that is suspected.
+    /// Closes the idle connections. When one connection seems dead, they may be dead too.
     pub(crate) fn forget_idle(&self) {
         self.idle.clear();
     }
@@ -141,24 +140,26 @@ impl Transport {
 
     /// The addresses of the server or its proxy.
     fn resolve(&self, by: Instant) -> Result<Vec<SocketAddr>, Fault> {
-        let (host, port) = (self.route.first_hop().host(), self.route.first_hop().port());
+        let host = self.route.first_hop().host();
+        let port = self.route.first_hop().port();
         if let Ok(ip) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(ip, port)]);
         }
-        let late = |why| Fault::refused(format_args!("{host:?} was not resolved in time{why}"));
-        let turn = self.aside.turn(by).ok_or_else(|| late(": an earlier lookup is still running"))?;
+        let timed_out = |why| Fault::refused(format_args!("{host:?} was not resolved in time{why}"));
+        let turn = self.aside.turn(by).ok_or_else(|| timed_out(": an earlier lookup is still running"))?;
         let name = host.to_string();
         let look_up = move || {
             let found = (name.as_str(), port).to_socket_addrs();
             found.map(Iterator::collect::<Vec<_>>).map_err(Arc::new)
         };
-        let found = turn.ask(&self.resolved, by, look_up)?.ok_or_else(|| late(""))?;
+        let found = turn.ask(&self.resolved, by, look_up)?.ok_or_else(|| timed_out(""))?;
         found.map_err(|error| Fault::refused(format_args!("{host:?} cannot be resolved: {error}")).because(error))
     }
 
     #[cfg(unix)]
     fn open_unix(&self, path: &std::path::Path, by: Instant) -> Result<Handle, Fault> {
-        let (place, to) = (path.display(), path.to_owned());
+        let place = path.display();
+        let to = path.to_owned();
         let refused = |why: &dyn std::fmt::Display| Fault::refused(format_args!("cannot connect to {place}: {why}"));
         let turn = self.aside.turn(by).ok_or_else(|| refused(&"an earlier attempt still waits for the server"))?;
         match turn.call(by, move || std::os::unix::net::UnixStream::connect(to))? {

@@ -6,14 +6,14 @@ use std::net::{Shutdown, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-/// What the system knows a connection by. A second handle of it shuts the first from another thread.
+/// An OS socket. Another thread can shut it down through a clone.
 pub(crate) enum Handle {
     Tcp(TcpStream),
     #[cfg(unix)]
     Unix(UnixStream),
 }
 
-/// The same call on either kind.
+/// Evaluates `$call` for either kind of socket.
 macro_rules! each {
     ($handle:expr, $socket:ident => $call:expr) => {
         match $handle {
@@ -33,7 +33,7 @@ impl Handle {
         })
     }
 
-    /// Ends it in both directions; it may be closed already.
+    /// Shuts down both directions. Ignores errors, because the socket may already be closed.
     pub(crate) fn shut(&self) {
         let _ = each!(self, socket => socket.shutdown(Shutdown::Both));
     }
@@ -62,34 +62,35 @@ impl Write for &Handle {
 pub(crate) struct Socket {
     handle: Handle,
     deadline: Option<Instant>,
-    patience: Option<Duration>,
+    io_timeout: Option<Duration>,
     nonblocking: bool,
 }
 
 impl Socket {
     pub(crate) fn new(handle: Handle, deadline: Instant) -> Self {
-        Socket { handle, deadline: Some(deadline), patience: None, nonblocking: false }
+        Socket { handle, deadline: Some(deadline), io_timeout: None, nonblocking: false }
     }
 
     pub(crate) fn handle(&self) -> &Handle {
         &self.handle
     }
 
-    /// When reads and writes end at the latest; never if `None`.
+    /// Sets the deadline for reads and writes. `None` removes it.
     pub(crate) fn set_deadline(&mut self, deadline: Option<Instant>) -> io::Result<()> {
         self.deadline = deadline;
-        self.unlimit()
+        self.clear_stale_timeouts()
     }
 
-    /// How long one read or write waits before it gives up with [`ErrorKind::WouldBlock`]; until the deadline if `None`.
-    pub(crate) fn set_patience(&mut self, patience: Option<Duration>) -> io::Result<()> {
-        self.patience = patience;
-        self.unlimit()
+    /// Sets how long one read or write blocks before it fails with [`ErrorKind::WouldBlock`]. `None` means until the
+    /// deadline.
+    pub(crate) fn set_io_timeout(&mut self, io_timeout: Option<Duration>) -> io::Result<()> {
+        self.io_timeout = io_timeout;
+        self.clear_stale_timeouts()
     }
 
-    /// Without a limit none is set before each read and write: the last one must not stay.
-    fn unlimit(&self) -> io::Result<()> {
-        if self.deadline.is_none() && self.patience.is_none() {
+    /// Clears the socket's timeouts if there is no limit, because reads and writes then do not overwrite them.
+    fn clear_stale_timeouts(&self) -> io::Result<()> {
+        if self.deadline.is_none() && self.io_timeout.is_none() {
             each!(&self.handle, socket => {
                 socket.set_read_timeout(None)?;
                 socket.set_write_timeout(None)?;
@@ -105,49 +106,54 @@ impl Socket {
         Ok(())
     }
 
-    /// How long a read or write may take.
-    fn left(&self) -> io::Result<Option<Duration>> {
+    /// Returns how long the next read or write may block.
+    fn next_timeout(&self) -> io::Result<Option<Duration>> {
         if self.nonblocking {
             return Ok(None);
         }
-        let Some(deadline) = self.deadline else { return Ok(self.patience) };
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() { Err(late()) } else { Ok(Some(self.patience.map_or(left, |patience| patience.min(left)))) }
+        let Some(deadline) = self.deadline else { return Ok(self.io_timeout) };
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        if remaining.is_zero() {
+            Err(timed_out())
+        } else {
+            Ok(Some(self.io_timeout.map_or(remaining, |timeout| timeout.min(remaining))))
+        }
     }
 
-    /// A timeout of a socket comes as `WouldBlock` on Unix, as `TimedOut` on Windows.
-    fn named<T>(&self, result: io::Result<T>) -> io::Result<T> {
+    /// Maps an expired deadline to `TimedOut`, and an expired `io_timeout` to `WouldBlock`. The OS reports both as
+    /// `WouldBlock` on Unix and as `TimedOut` on Windows.
+    fn classify_timeout<T>(&self, result: io::Result<T>) -> io::Result<T> {
         result.map_err(|error| {
             if self.nonblocking || !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) {
                 return error;
             }
-            let is_late = self.patience.is_none() || self.left().is_err();
-            if is_late { late() } else { ErrorKind::WouldBlock.into() }
+            let deadline_passed = self.io_timeout.is_none() || self.next_timeout().is_err();
+            if deadline_passed { timed_out() } else { ErrorKind::WouldBlock.into() }
         })
     }
 }
 
-fn late() -> io::Error {
+fn timed_out() -> io::Error {
     io::Error::new(ErrorKind::TimedOut, "timed out")
 }
 
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if let Some(left) = self.left()? {
-            each!(&self.handle, socket => socket.set_read_timeout(Some(left)))?;
+        if let Some(timeout) = self.next_timeout()? {
+            each!(&self.handle, socket => socket.set_read_timeout(Some(timeout)))?;
         }
         let read = (&self.handle).read(buffer);
-        self.named(read)
+        self.classify_timeout(read)
     }
 }
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if let Some(left) = self.left()? {
-            each!(&self.handle, socket => socket.set_write_timeout(Some(left)))?;
+        if let Some(timeout) = self.next_timeout()? {
+            each!(&self.handle, socket => socket.set_write_timeout(Some(timeout)))?;
         }
         let written = (&self.handle).write(bytes);
-        self.named(written)
+        self.classify_timeout(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -27,10 +27,10 @@ impl Stream {
     }
 
     /// True if a TLS layer has bytes to flush.
-    pub(super) fn holds_back(&self) -> bool {
+    pub(super) fn has_unflushed(&self) -> bool {
         match self {
             Stream::Plain(_) => false,
-            Stream::Tls(tls, inner) => tls.wants_write() || inner.holds_back(),
+            Stream::Tls(tls, inner) => tls.wants_write() || inner.has_unflushed(),
         }
     }
 

@@ -1,26 +1,25 @@
-//! HTTP/2: many requests at a time on a connection, which has a task of its own.
+//! HTTP/2: concurrent requests on one connection, which has its own task.
 //!
 //! This uses `h2` directly. hyper's client hides the server's stream limit, queues requests beyond it, and detaches the task that
 //! owns the socket. Here the limit decides when to open another connection.
 //!
 //! ```text
-//!            ┌──────────── task: reads, writes, pings ────────────┐
-//! open ──► SETTINGS came: Connection ──► place ──► head ──► part … ──► end
-//!                         (the lane's)     │ a stream, counted        │
-//!                                          └── dropped: RST_STREAM ◄──┘ before its end
+//! open ──► SETTINGS received ──► Connection ──► reserve a StreamSlot ──► send ──► head ──► chunks ──► end
+//!                                    │                                              └── dropped early: RST_STREAM
+//!                                    └── task: reads, writes, pings
 //! ```
 //!
-//! The connection stands when the server's SETTINGS have come: they say how many streams it allows. A place is given only
-//! where one is free, so that no request waits for a stream unseen; who gets none opens another connection.
+//! A connection is established once the server's SETTINGS have arrived, because they contain its stream limit. A
+//! request reserves a slot within that limit or opens another connection, so it never waits in a hidden queue.
 //!
-//! **Nobody starves.** A body that is not read holds at most [`STREAM_WINDOW`] of the connection's window, and that is
-//! [`MAX_STREAMS`] times as large: whatever others leave unread, each stream has its own window to itself.
+//! **No stream starves.** An unread body takes at most [`STREAM_WINDOW`] of the connection's flow-control window, which
+//! is [`MAX_STREAMS`] times as large. Each stream therefore has its full window, whatever the others leave unread.
 //!
-//! **Dead connections** are found by pings, the only timer outside the core: what has been silent for [`Pings::after`] is
-//! asked, and closed if nothing at all comes within [`Pings::within`]. A connection that carries no stream then is closed
-//! without a question. The task ends when the last handle and stream are gone, so that nothing has to be stopped.
+//! **Pings detect dead connections.** After [`Pings::after`] of silence the task sends a ping, and it closes the
+//! connection if no byte arrives within [`Pings::within`]. A silent connection without streams is closed without a
+//! ping. The task ends when the last handle and stream are dropped, so it needs no explicit stop.
 
-use super::{Answer, Fault, Lost, Outgoing, Stream};
+use super::{Fault, Lost, Outgoing, ResponseParts, Stream};
 use crate::time::EXECUTOR;
 use bytes::Bytes;
 use h2::client::{self, SendRequest};
@@ -40,51 +39,50 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// The most of a body that the server sends ahead of its reader: a list's page or two, so that a distant server is not
-/// slowed down by waiting for us.
+/// The flow-control window of a stream. It holds a page or two of a list, so a distant server does not wait for us.
 const STREAM_WINDOW: u32 = 1024 * 1024;
 
-/// The most streams that we open on a connection; servers allow about a hundred. More would only raise the bound of what
-/// lies unread, `MAX_STREAMS` × `STREAM_WINDOW`.
+/// Our limit of streams per connection. Servers allow about a hundred. A higher limit would only raise the bound on
+/// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
 const MAX_STREAMS: u32 = 64;
 
-/// The largest part of a body that comes at a time, and the most that a head may have.
+/// The maximum size of a frame and of a response head.
 const BUFFER: u32 = 64 * 1024;
 
 const CLOSED: &str = "the server closed the connection";
 
-/// A connection that stands, for those who look for a place. It stays open while this or a place is there.
+/// An established connection. It stays open while this handle or one of its streams exists.
 pub(crate) struct Connection {
     sender: SendRequest<Bytes>,
     streams: Streams,
-    /// Of its task.
+    /// The wait group of the connection's task.
     lives: Arc<Lives>,
 }
 
-/// What is left of a connection that gives no place any more: its socket closes with its last stream.
+/// A retired connection. It accepts no new streams, and its socket closes after the last one.
 #[derive(Clone)]
 pub(crate) struct Closing {
     streams: Streams,
     lives: Arc<Lives>,
 }
 
-/// One of the streams that a connection may have.
-pub(crate) struct Place {
+/// A reservation of one stream within the connection's limit.
+pub(crate) struct StreamSlot {
     sender: SendRequest<Bytes>,
-    held: streams::Stream,
+    guard: streams::Stream,
 }
 
-/// The body of an answer.
+/// The body of a response.
 pub(crate) struct Body {
     stream: RecvStream,
-    // After the stream: its reset is on the way when the place is free.
-    held: streams::Stream,
+    // Declared after `stream`, so that the reset is queued before the slot is released.
+    guard: streams::Stream,
 }
 
-/// Shakes hands and waits for the server's SETTINGS.
+/// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
 pub(super) async fn open(stream: Box<dyn Stream>, config: Pings) -> Result<Connection, Fault> {
     let broken = |error: h2::Error| with_source(&tls::explain(&error), &error);
-    let heard = Arc::new(Mutex::new(Instant::now()));
+    let last_read = Arc::new(Mutex::new(Instant::now()));
     let mut builder = client::Builder::new();
     builder
         .initial_window_size(STREAM_WINDOW)
@@ -92,92 +90,98 @@ pub(super) async fn open(stream: Box<dyn Stream>, config: Pings) -> Result<Conne
         .max_frame_size(BUFFER)
         .max_header_list_size(BUFFER)
         .enable_push(false)
-        // None before the server has said how many.
+        // Zero until the server's SETTINGS arrive, which is how they are detected below.
         .initial_max_send_streams(0);
-    let listened = Listened { stream, heard: Arc::clone(&heard) };
-    let (sender, mut line) = builder.handshake::<_, Bytes>(listened).await.map_err(broken)?;
-    poll_fn(|cx| match Pin::new(&mut line).poll(cx) {
+    let tracked = TrackedStream { stream, last_read: Arc::clone(&last_read) };
+    let (sender, mut io) = builder.handshake::<_, Bytes>(tracked).await.map_err(broken)?;
+    poll_fn(|cx| match Pin::new(&mut io).poll(cx) {
         Poll::Ready(Ok(())) => Poll::Ready(Err(
             Fault::broken(format_args!("HTTP/2: {CLOSED}")).because(io::Error::from(io::ErrorKind::UnexpectedEof))
         )),
         Poll::Ready(Err(error)) => Poll::Ready(Err(broken(error))),
-        Poll::Pending if line.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
+        Poll::Pending if io.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
         Poll::Pending => Poll::Pending,
     })
     .await?;
-    let (streams, lives) = (Streams::default(), Arc::new(Lives::default()));
-    let pings = line.ping_pong().expect("it is taken once");
-    let silence = watch_over(pings, config, heard, streams.clone());
-    tokio::spawn(run(lives.enter(), streams.clone(), line, silence));
+    let streams = Streams::default();
+    let lives = Arc::new(Lives::default());
+    let pings = io.ping_pong().expect("ping_pong() is called once");
+    let silence = keep_alive(pings, config, last_read, streams.clone());
+    tokio::spawn(run(lives.enter(), streams.clone(), io, silence));
     Ok(Connection { sender, streams, lives })
 }
 
-/// The task of a connection. It owns the socket: that is closed when this ends, however it ends.
-async fn run<L>(life: Life, streams: Streams, line: L, silence: impl Future<Output = &'static str>)
+/// The task of a connection. It owns the socket, which closes however the task ends.
+async fn run<L>(life: Life, streams: Streams, io: L, silence: impl Future<Output = &'static str>)
 where
     L: Future<Output = Result<(), h2::Error>>,
 {
-    let _life = life; // to the end: what is declared later is dropped before
+    let _life = life; // declared first, so it is dropped after the socket
     let mut silence = pin!(silence);
-    let mut line = pin!(line);
-    let why = poll_fn(|cx| match line.as_mut().poll(cx) {
+    let mut io = pin!(io);
+    let why = poll_fn(|cx| match io.as_mut().poll(cx) {
         Poll::Ready(Ok(())) => Poll::Ready(CLOSED.to_owned()),
         Poll::Ready(Err(error)) => Poll::Ready(tls::explain(&error)),
         Poll::Pending => silence.as_mut().poll(cx).map(str::to_owned),
     })
     .await;
-    // Before the line is dropped, which tells the streams.
+    // Record the reason before `io` is dropped, which wakes the streams.
     streams.end(why);
 }
 
-/// Ends, with the reason, when the connection has no use or is dead.
-async fn watch_over(mut line: PingPong, pings: Pings, heard: Arc<Mutex<Instant>>, streams: Streams) -> &'static str {
-    let last = || *heard.lock();
+/// Returns the reason to close the connection, once it is idle or dead.
+async fn keep_alive(
+    mut ping_pong: PingPong,
+    pings: Pings,
+    last_read: Arc<Mutex<Instant>>,
+    streams: Streams,
+) -> &'static str {
+    let last = || *last_read.lock();
     loop {
         sleep_until(last() + pings.after).await;
         if last().elapsed() < pings.after {
             continue;
         }
-        let unused = "the connection lay idle";
+        let unused = "the connection was idle";
         if streams.end_unused(unused) {
             return unused;
         }
-        let asked = Instant::now();
-        let mut pong = pin!(line.ping(Ping::opaque()));
-        // The answer may be queued behind a long body: whatever comes shows that the server is there.
+        let pinged_at = Instant::now();
+        let mut pong = pin!(ping_pong.ping(Ping::opaque()));
+        // The pong may be queued behind a long body, so any received byte counts as a sign of life.
         loop {
-            match timeout_at(last().max(asked) + pings.within, pong.as_mut()).await {
+            match timeout_at(last().max(pinged_at) + pings.within, pong.as_mut()).await {
                 Ok(Ok(_)) => break,
                 Ok(Err(_)) => return CLOSED,
-                Err(_) if last().max(asked).elapsed() < pings.within => {}
-                Err(_) => return "the server is silent and does not answer a ping",
+                Err(_) if last().max(pinged_at).elapsed() < pings.within => {}
+                Err(_) => return "the server did not respond to a keepalive ping",
             }
         }
     }
 }
 
 impl Connection {
-    /// Those of this connection, and of no other.
+    /// The stream count, which also identifies this connection.
     pub(super) fn streams(&self) -> &Streams {
         &self.streams
     }
 
-    /// False once the server goes away, or has.
+    /// False once the server has sent GOAWAY or the connection has ended.
     pub(super) fn is_open(&self) -> bool {
         let mut cx = Context::from_waker(Waker::noop());
         let gone = matches!(self.sender.clone().poll_ready(&mut cx), Poll::Ready(Err(_)));
         !gone && self.streams.ended().is_none()
     }
 
-    /// Gives no place any more.
+    /// Stops accepting new streams.
     pub(super) fn retire(self) -> Closing {
         Closing { streams: self.streams, lives: self.lives }
     }
 
-    /// A place for one stream, if one is free.
-    pub(super) fn place(&self) -> Option<Place> {
+    /// Reserves a stream, if the limit allows another.
+    pub(super) fn reserve(&self) -> Option<StreamSlot> {
         let most = self.sender.current_max_send_streams().min(MAX_STREAMS as usize);
-        self.streams.enter(most).map(|held| Place { sender: self.sender.clone(), held })
+        self.streams.enter(most).map(|guard| StreamSlot { sender: self.sender.clone(), guard })
     }
 }
 
@@ -187,35 +191,35 @@ impl Closing {
         self.lives.count() == 0
     }
 
-    /// True if somebody still reads an answer from it.
+    /// True while a stream is open.
     pub(super) fn is_in_use(&self) -> bool {
         self.streams.are_open()
     }
 
-    /// Waits for that.
+    /// Waits until the socket is closed.
     pub(super) async fn closed(self) {
-        // Without a bound it does not fail; and after an abort by the runtime the socket is closed, too.
+        // This cannot time out. If the runtime aborts the task, the socket is closed too.
         let _ = EXECUTOR.wait_none(&self.lives, Duration::MAX).await;
     }
 }
 
-impl Place {
-    /// Those of its connection.
+impl StreamSlot {
+    /// The stream count of this slot's connection.
     pub(super) fn streams(&self) -> &Streams {
-        self.held.of()
+        self.guard.of()
     }
 
-    pub(super) async fn send(self, outgoing: &Outgoing) -> Result<Answer, Lost> {
-        let Place { sender, held } = self;
+    pub(super) async fn send(self, outgoing: &Outgoing) -> Result<ResponseParts, Lost> {
+        let StreamSlot { sender, guard } = self;
         let mut head = outgoing.head.clone();
         *head.version_mut() = Version::HTTP_2;
-        let unsent = |error| Lost { fault: fault(&held, &error), unread: true, dead: true, answered: false };
+        let unsent = |error| Lost { fault: fault(&guard, &error), unread: true, dead: true, answered: false };
         let mut sender = sender.ready().await.map_err(unsent)?;
         outgoing.before_send().map_err(|fault| Lost { fault, unread: false, dead: false, answered: false })?;
-        let bare = outgoing.body.is_empty();
-        let (response, mut upload) = sender.send_request(head, bare).map_err(unsent)?;
-        if !bare {
-            // What fails here fails the answer, too.
+        let has_no_body = outgoing.body.is_empty();
+        let (response, mut upload) = sender.send_request(head, has_no_body).map_err(unsent)?;
+        if !has_no_body {
+            // An error here also fails the response.
             let _ = upload.send_data(Bytes::copy_from_slice(&outgoing.body), true);
         }
         // Only the stream keeps the connection now.
@@ -226,11 +230,11 @@ impl Place {
                 let headers = || parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
                 outgoing.report_warnings(headers());
                 let head = outgoing::head(parts.status.as_u16(), headers());
-                Ok(Answer { head, body: super::Body::Http2(Body { stream, held }) })
+                Ok(ResponseParts { head, body: super::Body::Http2(Body { stream, guard }) })
             }
             Err(error) => Err(Lost {
-                fault: fault(&held, &error),
-                // RFC 9113, 8.7: streams above the last one that a GOAWAY names, and refused ones, were not looked at.
+                fault: fault(&guard, &error),
+                // RFC 9113, 8.7: refused streams, and those above the last id in a GOAWAY, were not processed.
                 unread: error.is_remote() && (error.is_go_away() || error.reason() == Some(Reason::REFUSED_STREAM)),
                 dead: !error.is_reset(),
                 answered: false,
@@ -240,20 +244,20 @@ impl Place {
 }
 
 impl Body {
-    pub(super) async fn part(&mut self) -> Option<Result<Bytes, Fault>> {
+    pub(super) async fn chunk(&mut self) -> Option<Result<Bytes, Fault>> {
         let bytes = match self.stream.data().await? {
             Ok(bytes) => bytes,
-            Err(error) => return Some(Err(fault(&self.held, &error))),
+            Err(error) => return Some(Err(fault(&self.guard, &error))),
         };
-        // Read: the server may send as much again. It fails only for more than there was.
+        // Let the server send as much again. This fails only if more is released than was received.
         let _ = self.stream.flow_control().release_capacity(bytes.len());
         Some(Ok(bytes))
     }
 }
 
-/// Why a stream broke: the connection may know better than h2, which sees a closed socket.
-fn fault(held: &streams::Stream, error: &h2::Error) -> Fault {
-    let why = held.of().ended().filter(|_| error.is_io());
+/// Describes a stream error. Prefers the connection's recorded reason, because h2 sees only a closed socket.
+fn fault(guard: &streams::Stream, error: &h2::Error) -> Fault {
+    let why = guard.of().ended().filter(|_| error.is_io());
     with_source(&why.unwrap_or_else(|| tls::explain(error)), error)
 }
 
@@ -266,24 +270,24 @@ fn with_source(text: &str, error: &h2::Error) -> Fault {
     Fault::broken(format_args!("HTTP/2: {text}")).because(source)
 }
 
-/// A stream that notes when something came.
-struct Listened {
+/// A stream that records when it last received data.
+struct TrackedStream {
     stream: Box<dyn Stream>,
-    heard: Arc<Mutex<Instant>>,
+    last_read: Arc<Mutex<Instant>>,
 }
 
-impl AsyncRead for Listened {
+impl AsyncRead for TrackedStream {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
         if buf.filled().len() > before {
-            *self.heard.lock() = Instant::now();
+            *self.last_read.lock() = Instant::now();
         }
         Poll::Ready(Ok(()))
     }
 }
 
-impl AsyncWrite for Listened {
+impl AsyncWrite for TrackedStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
@@ -321,7 +325,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
     use tokio::time::timeout;
 
-    /// Far more than fits in here: the server is held up by windows alone.
+    /// Large enough that only the flow-control windows block the server.
     const PIPE: usize = 256 * 1024 * 1024;
 
     fn get(path: &str) -> Outgoing {
@@ -332,29 +336,29 @@ mod tests {
         outgoing
     }
 
-    async fn answer(connection: &Connection, path: &str) -> super::super::Body {
-        let place = connection.place().expect("a place is free");
-        let Ok(answer) = place.send(&get(path)).await else { panic!("no head of {path}") };
-        assert_eq!(answer.head.status, 200);
-        answer.body
+    async fn fetch(connection: &Connection, path: &str) -> super::super::Body {
+        let slot = connection.reserve().expect("a slot is free");
+        let Ok(response) = slot.send(&get(path)).await else { panic!("no response head for {path}") };
+        assert_eq!(response.head.status, 200);
+        response.body
     }
 
-    async fn part(body: &mut super::super::Body) -> Option<Result<Bytes, String>> {
+    async fn chunk(body: &mut super::super::Body) -> Option<Result<Bytes, String>> {
         let super::super::Body::Http2(body) = body else { panic!("it came over HTTP/2") };
-        let part = body.part().await?;
-        Some(part.map_err(|fault| fault.text))
+        let chunk = body.chunk().await?;
+        Some(chunk.map_err(|fault| fault.text))
     }
 
-    /// The bytes that a body has; a body that stands still fails instead of hanging.
-    async fn whole(body: &mut super::super::Body) -> usize {
+    /// Reads a body and returns its length. Panics if the body stalls.
+    async fn body_len(body: &mut super::super::Body) -> usize {
         let mut bytes = 0;
-        while let Some(part) = timeout(Duration::from_secs(60), part(body)).await.expect("the body goes on") {
-            bytes += part.unwrap().len();
+        while let Some(chunk) = timeout(Duration::from_secs(60), chunk(body)).await.expect("the body does not stall") {
+            bytes += chunk.unwrap().len();
         }
         bytes
     }
 
-    /// Answers each request and goes on with `talk`.
+    /// Responds to each request with 200, and passes the body's stream to `talk`.
     fn serve<F, T>(io: DuplexStream, talk: F)
     where
         F: Fn(h2::SendStream<Bytes>) -> T + Send + 'static,
@@ -368,7 +372,7 @@ mod tests {
         });
     }
 
-    /// As much as the window takes, until `left` is sent; more than a window waits for a reader.
+    /// Sends `left` bytes as the window allows, and returns how many were sent.
     async fn send(stream: &mut h2::SendStream<Bytes>, mut left: usize) -> usize {
         let mut sent = 0;
         while left > 0 {
@@ -376,13 +380,14 @@ mod tests {
             let Some(Ok(room)) = poll_fn(|cx| stream.poll_capacity(cx)).await else { break };
             let room = room.min(left);
             stream.send_data(vec![b'x'; room].into(), false).unwrap();
-            (sent, left) = (sent + room, left - room);
+            sent += room;
+            left -= room;
         }
         sent
     }
 
     #[tokio::test]
-    async fn bodies_that_nobody_reads_do_not_slow_down_the_one_that_is_read() {
+    async fn unread_bodies_do_not_block_other_streams() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
             send(&mut stream, 16 * STREAM_WINDOW as usize).await;
@@ -391,14 +396,14 @@ mod tests {
         let Ok(connection) = open(Box::new(ours), Pings::default()).await else { panic!("it opens") };
         let mut unread = Vec::new();
         for number in 1..MAX_STREAMS {
-            unread.push(answer(&connection, &format!("/unread/{number}")).await);
+            unread.push(fetch(&connection, &format!("/unread/{number}")).await);
         }
-        let mut read = answer(&connection, "/read").await;
-        assert_eq!(whole(&mut read).await, 16 * STREAM_WINDOW as usize);
+        let mut read = fetch(&connection, "/read").await;
+        assert_eq!(body_len(&mut read).await, 16 * STREAM_WINDOW as usize);
     }
 
     #[tokio::test]
-    async fn no_more_places_are_given_than_the_server_allows_and_a_dropped_one_is_free_again() {
+    async fn slots_respect_the_server_limit_and_are_released_on_drop() {
         let (ours, theirs) = duplex(PIPE);
         tokio::spawn(async move {
             let mut connection =
@@ -406,14 +411,14 @@ mod tests {
             while connection.accept().await.is_some() {}
         });
         let Ok(connection) = open(Box::new(ours), Pings::default()).await else { panic!("it opens") };
-        let places = [connection.place(), connection.place(), connection.place()];
-        assert_eq!(places.each_ref().map(Option::is_some), [true, true, false]);
-        drop(places);
-        assert!(connection.place().is_some() && connection.is_open());
+        let slots = [connection.reserve(), connection.reserve(), connection.reserve()];
+        assert_eq!(slots.each_ref().map(Option::is_some), [true, true, false]);
+        drop(slots);
+        assert!(connection.reserve().is_some() && connection.is_open());
     }
 
     #[tokio::test]
-    async fn a_body_that_is_dropped_unread_gives_its_window_back() {
+    async fn dropping_an_unread_body_releases_its_window() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
             send(&mut stream, 2 * STREAM_WINDOW as usize).await;
@@ -422,23 +427,23 @@ mod tests {
         let Ok(connection) = open(Box::new(ours), Pings::default()).await else { panic!("it opens") };
         // More than the window of the connection.
         for number in 0..=MAX_STREAMS {
-            let mut body = answer(&connection, &format!("/dropped/{number}")).await;
-            assert!(part(&mut body).await.unwrap().is_ok());
+            let mut body = fetch(&connection, &format!("/dropped/{number}")).await;
+            assert!(chunk(&mut body).await.unwrap().is_ok());
         }
-        let mut body = answer(&connection, "/read").await;
-        assert_eq!(whole(&mut body).await, 2 * STREAM_WINDOW as usize);
+        let mut body = fetch(&connection, "/read").await;
+        assert_eq!(body_len(&mut body).await, 2 * STREAM_WINDOW as usize);
     }
 
-    /// Passes on what comes on one side, until told to be silent.
+    /// Relays both directions for `silent_after`.
     async fn relay(mut ours: DuplexStream, mut theirs: DuplexStream, silent_after: Duration) {
         let both = tokio::io::copy_bidirectional(&mut ours, &mut theirs);
         let _ = timeout(silent_after, both).await;
-        // Open, and nothing comes.
+        // Keep the connection open but silent.
         std::future::pending::<()>().await;
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_that_falls_silent_is_found_within_45_seconds() {
+    async fn silent_connection_is_detected_within_45s() {
         let (ours, proxy_in) = duplex(PIPE);
         let (proxy_out, theirs) = duplex(PIPE);
         serve(theirs, |stream| async move {
@@ -448,23 +453,23 @@ mod tests {
         tokio::spawn(relay(proxy_in, proxy_out, Duration::from_secs(100)));
         let Ok(connection) = open(Box::new(ours), Pings::default()).await else { panic!("it opens") };
         let start = Instant::now();
-        let mut watch = answer(&connection, "/watch").await;
-        let reason = part(&mut watch).await.unwrap().unwrap_err();
-        assert!(reason.contains("the server is silent and does not answer a ping"), "{reason}");
+        let mut watch = fetch(&connection, "/watch").await;
+        let reason = chunk(&mut watch).await.unwrap().unwrap_err();
+        assert!(reason.contains("the server did not respond to a keepalive ping"), "{reason}");
         // Pongs came at 30, 60 and 90 s.
         let silent_for = start.elapsed() - Duration::from_secs(100);
         assert!(silent_for <= Pings::default().after + Pings::default().within, "{silent_for:?}");
         assert_eq!(start.elapsed().as_secs(), 90 + 45);
         assert_eq!(Pings::default().after + Pings::default().within, Duration::from_secs(45));
-        assert!(!connection.is_open() && connection.place().is_none());
+        assert!(!connection.is_open() && connection.reserve().is_none());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_server_that_sends_is_alive_though_its_pong_is_late() {
+    async fn incoming_data_keeps_a_connection_alive_without_a_pong() {
         let (ours, mut theirs) = duplex(PIPE);
         tokio::spawn(async move {
-            // SETTINGS, then the head of stream 1 (`:status: 200`); after a silence that is long enough for a ping a byte
-            // of its body every 10 s, and no pong ever.
+            // Send SETTINGS and the head of stream 1 (`:status: 200`). Stay silent long enough for a ping, then send
+            // one body byte every 10 s, and never a pong.
             theirs.write_all(b"\0\0\0\x04\0\0\0\0\0").await.unwrap();
             let mut bytes = [0; 4096];
             let read = theirs.read(&mut bytes).await.unwrap();
@@ -480,12 +485,12 @@ mod tests {
             std::future::pending::<()>().await;
         });
         let Ok(connection) = open(Box::new(ours), Pings::default()).await else { panic!("it opens") };
-        let mut watch = answer(&connection, "/watch").await;
-        assert_eq!(whole(&mut watch).await, 20);
+        let mut watch = fetch(&connection, "/watch").await;
+        assert_eq!(body_len(&mut watch).await, 20);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_without_a_stream_is_closed_and_not_asked() {
+    async fn idle_connection_is_closed_without_a_ping() {
         let (ours, theirs) = duplex(PIPE);
         let server = tokio::spawn(async move {
             let mut connection = server::handshake(theirs).await.unwrap();
@@ -495,21 +500,21 @@ mod tests {
         });
         let Ok(connection) = open(Box::new(ours), Pings::default()).await else { panic!("it opens") };
         let start = Instant::now();
-        drop(answer(&connection, "/list").await);
+        drop(fetch(&connection, "/list").await);
         assert!(connection.is_open());
         server.await.unwrap();
         assert_eq!(start.elapsed(), Pings::default().after);
-        assert!(!connection.is_open() && connection.place().is_none());
+        assert!(!connection.is_open() && connection.reserve().is_none());
     }
 
     #[tokio::test]
-    async fn what_does_not_speak_http2_is_named() {
+    async fn http1_reply_to_the_preface_is_an_http2_error() {
         let (ours, mut theirs) = duplex(PIPE);
         tokio::spawn(async move {
             theirs.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.unwrap();
             theirs
         });
-        let Err(fault) = open(Box::new(ours), Pings::default()).await else { panic!("it is no HTTP/2") };
+        let Err(fault) = open(Box::new(ours), Pings::default()).await else { panic!("the handshake should fail") };
         assert!(!fault.refused && fault.text.starts_with("HTTP/2: "), "{fault}");
     }
 }

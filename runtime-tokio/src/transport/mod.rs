@@ -1,22 +1,20 @@
-//! [`Connector`]: which connection a request goes out on.
+//! [`Connector`]: chooses the connection for each request.
 //!
 //! ```text
-//!               ┌─ HTTP/1.1: one that lies idle ─┐
-//! send ──► line ┼─ HTTP/2: one that has room ────┼─► head ─► part … ─► end ─► finished: idle again, or closed
-//!               └─ dial: TCP or a socket, TLS ───┘
-//!           ▲                                   │
-//!           └── unread by the server: again ◄───┘
+//!                  ┌─ HTTP/1.1: an idle connection ─┐
+//! send ──► acquire ┼─ HTTP/2: a free stream slot ───┼─► head ─► chunks ─► end: pooled or closed
+//!             ▲    └─ dial: TCP or Unix, then TLS ──┘    │
+//!             └────── no response, and safe to resend ◄──┘
 //! ```
 //!
 //! | | HTTP/1.1 ([`Http1Connection`]) | HTTP/2 ([`http2`]) |
 //! |---|---|---|
-//! | a watch | has its connection to itself | shares one with watches alone |
-//! | lists, reads, writes | use one after another | share one |
+//! | a watch | has its own connection | shares one with other watches only |
+//! | lists, reads, writes | reuse connections in turn | share one |
 //! | is driven by | the task of its request | a task of its own |
 //!
-//! Watches keep apart from the rest because the world treats them differently: a proxy that does not like long streams
-//! resets the connection that carries them, and would take every list along. Within a connection nobody starves either:
-//! see [`http2`].
+//! Watches get separate connections because some proxies reset a connection that carries long streams, which would also
+//! fail every list on it. Streams on one connection cannot starve each other; see [`http2`].
 //!
 //! [`Attempts`] decides which connections a request may use, and whether it is sent again.
 
@@ -38,8 +36,8 @@ use socket::{Stream, TokioNetwork, TokioSocket};
 use std::future::Future;
 use std::time::Duration;
 
-/// An answer whose head has come.
-pub(crate) struct Answer {
+/// A response whose head has arrived.
+pub(crate) struct ResponseParts {
     pub(crate) head: Head,
     body: Body,
 }
@@ -50,35 +48,35 @@ pub(crate) enum Body {
 }
 
 /// A connection for one request.
-enum Line {
+enum Checkout {
     Http1(Http1Connection<TokioSocket>),
-    Http2(http2::Place),
+    Http2(http2::StreamSlot),
 }
 
-impl Line {
-    async fn send(self, outgoing: &Outgoing) -> Result<Answer, Lost> {
+impl Checkout {
+    async fn send(self, outgoing: &Outgoing) -> Result<ResponseParts, Lost> {
         match self {
-            Line::Http1(mut connection) => {
-                Ok(Answer { head: connection.send(outgoing).await?, body: Body::Http1(connection) })
+            Checkout::Http1(mut connection) => {
+                Ok(ResponseParts { head: connection.send(outgoing).await?, body: Body::Http1(connection) })
             }
-            Line::Http2(place) => place.send(outgoing).await,
+            Checkout::Http2(slot) => slot.send(outgoing).await,
         }
     }
 }
 
-/// HTTP/2 connections for requests of one kind.
+/// The HTTP/2 connections for either watches or other requests.
 #[derive(Default)]
-struct Lane {
+struct Http2Pool {
     open: Mutex<Vec<http2::Connection>>,
-    /// Held while one is opened: requests that begin together share it.
+    /// Held while a connection is being opened, so that concurrent requests wait and share it.
     opening: tokio::sync::Mutex<()>,
 }
 
-impl Lane {
-    fn place(&self, attempts: &Attempts<'_>) -> Option<http2::Place> {
+impl Http2Pool {
+    fn reserve(&self, attempts: &Attempts<'_>) -> Option<http2::StreamSlot> {
         let mut open = self.open.lock();
         open.retain(http2::Connection::is_open);
-        open.iter().filter(|connection| attempts.may_share(connection.streams())).find_map(http2::Connection::place)
+        open.iter().filter(|connection| attempts.may_share(connection.streams())).find_map(http2::Connection::reserve)
     }
 }
 
@@ -86,28 +84,28 @@ impl Lane {
 pub(crate) struct Connector {
     route: Arc<Route>,
     idle: Pool<Http1Connection<TokioSocket>>,
-    watches: Lane,
-    others: Lane,
+    watches: Http2Pool,
+    others: Http2Pool,
     /// HTTP/2 connections that were retired and whose sockets may still be open.
     closing: Mutex<Vec<http2::Closing>>,
-    /// What the last connection spoke: whether it is worth waiting for one that is being opened.
-    spoken: Mutex<Option<HttpVersion>>,
+    /// The protocol of the last connection. It decides whether to wait for a connection that is being opened.
+    last_version: Mutex<Option<HttpVersion>>,
 }
 
 impl Connector {
     pub(crate) fn new(config: Config) -> Result<Self, Error> {
         let wanted = config.http_version;
-        let spoken = match wanted == HttpVersion::Auto {
+        let last_version = match wanted == HttpVersion::Auto {
             true => (!config.server.is_tls()).then_some(HttpVersion::Http1),
             false => Some(wanted),
         };
         Ok(Connector {
             route: Arc::new(Route::new(config, wanted)?),
             idle: Pool::new(EXECUTOR),
-            watches: Lane::default(),
-            others: Lane::default(),
+            watches: Http2Pool::default(),
+            others: Http2Pool::default(),
             closing: Mutex::default(),
-            spoken: Mutex::new(spoken),
+            last_version: Mutex::new(last_version),
         })
     }
 
@@ -115,59 +113,59 @@ impl Connector {
         self.route.config()
     }
 
-    /// A connection, and whether it was opened for this request.
-    async fn line(
+    /// Returns a connection, and whether it was opened for this request.
+    async fn acquire(
         &self,
         outgoing: &Outgoing,
         within: Duration,
         attempts: &Attempts<'_>,
-    ) -> Result<(Line, bool), Fault> {
-        let lane = if outgoing.watch { &self.watches } else { &self.others };
-        if let Some(line) = self.standing(lane, attempts) {
-            return Ok((line, false));
+    ) -> Result<(Checkout, bool), Fault> {
+        let pool = if outgoing.watch { &self.watches } else { &self.others };
+        if let Some(checkout) = self.reuse_existing(pool, attempts) {
+            return Ok((checkout, false));
         }
-        let mut turn = None;
-        if !attempts.needs_new_connection() && self.shares() {
-            turn = Some(lane.opening.lock().await);
-            if let Some(line) = self.standing(lane, attempts) {
-                return Ok((line, false));
+        let mut opening = None;
+        if !attempts.needs_new_connection() && self.may_multiplex() {
+            opening = Some(pool.opening.lock().await);
+            if let Some(checkout) = self.reuse_existing(pool, attempts) {
+                return Ok((checkout, false));
             }
-            if !self.shares() {
-                turn = None;
+            if !self.may_multiplex() {
+                opening = None;
             }
         }
         let (stream, version) = dial::<TokioNetwork>(&self.route, outgoing, within).await?;
-        let line = if version == HttpVersion::Http2 {
+        let checkout = if version == HttpVersion::Http2 {
             let connection = http2::open(stream.0, self.config().pings).await?;
-            let place = connection.place().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
-            lane.open.lock().push(connection);
-            Line::Http2(place)
+            let slot = connection.reserve().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
+            pool.open.lock().push(connection);
+            Checkout::Http2(slot)
         } else {
-            Line::Http1(Http1Connection::new(stream))
+            Checkout::Http1(Http1Connection::new(stream))
         };
-        *self.spoken.lock() = Some(version);
-        drop(turn);
-        Ok((line, true))
+        *self.last_version.lock() = Some(version);
+        drop(opening);
+        Ok((checkout, true))
     }
 
-    fn standing(&self, lane: &Lane, attempts: &Attempts<'_>) -> Option<Line> {
-        if let Some(place) = lane.place(attempts) {
-            return Some(Line::Http2(place));
+    fn reuse_existing(&self, pool: &Http2Pool, attempts: &Attempts<'_>) -> Option<Checkout> {
+        if let Some(slot) = pool.reserve(attempts) {
+            return Some(Checkout::Http2(slot));
         }
         if !attempts.may_take_idle() {
             return None;
         }
         while let Some(mut connection) = self.idle.take() {
             if connection.is_usable() {
-                return Some(Line::Http1(connection));
+                return Some(Checkout::Http1(connection));
             }
         }
         None
     }
 
     /// True if a connection that is being opened may serve many requests.
-    fn shares(&self) -> bool {
-        *self.spoken.lock() != Some(HttpVersion::Http1)
+    fn may_multiplex(&self) -> bool {
+        *self.last_version.lock() != Some(HttpVersion::Http1)
     }
 }
 
@@ -191,14 +189,14 @@ impl Connections for Connector {
             self.retire();
         }
         loop {
-            let (line, opened) = self.line(outgoing, within, &attempts).await?;
+            let (checkout, opened) = self.acquire(outgoing, within, &attempts).await?;
             connected().await;
-            let shared = match &line {
-                Line::Http1(_) => None,
-                Line::Http2(place) => Some(place.streams().clone()),
+            let shared = match &checkout {
+                Checkout::Http1(_) => None,
+                Checkout::Http2(slot) => Some(slot.streams().clone()),
             };
-            match line.send(outgoing).await {
-                Ok(Answer { head, body }) => return Ok((head, body)),
+            match checkout.send(outgoing).await {
+                Ok(ResponseParts { head, body }) => return Ok((head, body)),
                 Err(Lost { fault, unread, dead, answered }) => {
                     if !attempts.retry(Unanswered { unread, dead, answered, opened }, shared) {
                         return Err(fault);
@@ -211,7 +209,7 @@ impl Connections for Connector {
     async fn chunk(body: &mut Body) -> Option<Result<Bytes, Fault>> {
         match body {
             Body::Http1(connection) => connection.chunk().await,
-            Body::Http2(body) => body.part().await,
+            Body::Http2(body) => body.chunk().await,
         }
     }
 
@@ -225,11 +223,11 @@ impl Connections for Connector {
 
     fn retire(&self) {
         self.idle.clear();
-        // Who waits for closed sockets beside this finds each connection open or closing.
+        // Hold this lock throughout, so that a concurrent `closed` finds each connection either open or closing.
         let mut closing = self.closing.lock();
         closing.retain(|connection| !connection.is_closed());
-        for lane in [&self.watches, &self.others] {
-            let retired = std::mem::take(&mut *lane.open.lock());
+        for pool in [&self.watches, &self.others] {
+            let retired = std::mem::take(&mut *pool.open.lock());
             closing.extend(retired.into_iter().map(http2::Connection::retire));
         }
     }
@@ -240,7 +238,7 @@ impl Connections for Connector {
             closing.retain(|connection| !connection.is_closed());
             closing.iter().find(|connection| !connection.is_in_use()).cloned()
         };
-        // They stay known until they are closed: whoever gives up here may wait again.
+        // Connections stay in the list until they are closed, so a cancelled wait can be repeated.
         while let Some(connection) = unused() {
             connection.closed().await;
         }
@@ -259,8 +257,8 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
-    impl Answer {
-        pub(super) async fn part(&mut self) -> Option<Result<Bytes, Fault>> {
+    impl ResponseParts {
+        pub(super) async fn next_chunk(&mut self) -> Option<Result<Bytes, Fault>> {
             Connector::chunk(&mut self.body).await
         }
     }
@@ -282,15 +280,15 @@ mod tests {
         outgoing
     }
 
-    async fn read(connector: &Connector) -> (Answer, String) {
-        ask(connector, &outgoing(connector, false, false, true)).await
+    async fn read(connector: &Connector) -> (ResponseParts, String) {
+        send(connector, &outgoing(connector, false, false, true)).await
     }
 
-    async fn watch(connector: &Connector) -> (Answer, String) {
-        ask(connector, &outgoing(connector, true, false, true)).await
+    async fn watch(connector: &Connector) -> (ResponseParts, String) {
+        send(connector, &outgoing(connector, true, false, true)).await
     }
 
-    /// A server of HTTP/2 whose answers never end, and say the number of their connection.
+    /// Serves HTTP/2 responses that start with the number of their connection and never end.
     async fn number(socket: TcpStream, number: usize) {
         let mut connection = h2::server::handshake(socket).await.unwrap();
         let mut bodies = Vec::new();
@@ -315,33 +313,33 @@ mod tests {
         Arc::new(Connector::new(config.with_http_version(HttpVersion::Http2)).unwrap())
     }
 
-    async fn ask(connector: &Connector, outgoing: &Outgoing) -> (Answer, String) {
-        let answer = connector.request(outgoing, Duration::from_secs(10), || std::future::ready(())).await;
-        let answer = answer.map(|(head, body)| Answer { head, body });
-        let mut answer = answer.unwrap_or_else(|fault| panic!("{fault}"));
-        let Some(Ok(first)) = answer.part().await else { panic!("a body begins") };
-        (answer, String::from_utf8(first.to_vec()).unwrap())
+    async fn send(connector: &Connector, outgoing: &Outgoing) -> (ResponseParts, String) {
+        let response = connector.request(outgoing, Duration::from_secs(10), || std::future::ready(())).await;
+        let response = response.map(|(head, body)| ResponseParts { head, body });
+        let mut response = response.unwrap_or_else(|fault| panic!("{fault}"));
+        let Some(Ok(first)) = response.next_chunk().await else { panic!("a body begins") };
+        (response, String::from_utf8(first.to_vec()).unwrap())
     }
 
     #[tokio::test]
-    async fn a_fresh_request_has_a_new_connection_and_retires_the_others_whose_streams_go_on() {
+    async fn fresh_request_dials_and_retires_other_connections_without_ending_their_streams() {
         let connector = connector(number).await;
         let (mut list, first) = read(&connector).await;
         let (mut watching, second) = watch(&connector).await;
         assert_eq!([&first, &second], ["0", "1"]);
         assert_eq!((read(&connector).await.1, watch(&connector).await.1), ("0".into(), "1".into()));
-        let (_fresh, third) = ask(&connector, &outgoing(&connector, false, true, true)).await;
+        let (_fresh, third) = send(&connector, &outgoing(&connector, false, true, true)).await;
         assert_eq!(third, "2");
-        assert_eq!(read(&connector).await.1, "2", "it serves those who come later");
-        assert_eq!(watch(&connector).await.1, "3", "what lay beside a suspect is suspect");
+        assert_eq!(read(&connector).await.1, "2", "later requests share the new connection");
+        assert_eq!(watch(&connector).await.1, "3", "the watch connection was retired too");
         for old in [&mut list, &mut watching] {
-            let next = tokio::time::timeout(Duration::from_millis(20), old.part()).await;
+            let next = tokio::time::timeout(Duration::from_millis(20), old.next_chunk()).await;
             assert!(next.is_err(), "the stream is open");
         }
     }
 
     #[tokio::test]
-    async fn the_wait_for_closed_sockets_is_over_with_the_last_stream_and_leaves_those_in_use_alone() {
+    async fn closed_waits_for_unused_connections_only() {
         let connector = connector(number).await;
         let (list, _) = read(&connector).await;
         let (watching, _) = watch(&connector).await;
@@ -355,21 +353,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_gives_up_waiting_for_closed_sockets_may_wait_again() {
+    async fn closed_can_be_awaited_again_after_cancellation() {
         let connector = connector(number).await;
         drop(read(&connector).await);
         connector.retire();
         for _ in 0..2 {
-            // One look, in which no other task runs.
+            // Poll once, without letting other tasks run.
             let mut closed = std::pin::pin!(connector.closed());
-            let mut look = std::task::Context::from_waker(std::task::Waker::noop());
-            assert!(closed.as_mut().poll(&mut look).is_pending(), "the socket is open");
+            let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
+            assert!(closed.as_mut().poll(&mut cx).is_pending(), "the socket is open");
         }
         connector.closed().await;
     }
 
     #[tokio::test]
-    async fn requests_that_begin_together_share_the_connection_that_the_first_one_opens() {
+    async fn concurrent_requests_share_one_new_connection() {
         let connector = connector(number).await;
         let tasks: Vec<_> = (0..20)
             .map(|_| {
@@ -377,21 +375,21 @@ mod tests {
                 tokio::spawn(async move { watch(&connector).await })
             })
             .collect();
-        // The answers are held: each has a stream.
-        let mut answers = Vec::new();
+        // Keep the responses, so that all streams stay open.
+        let mut responses = Vec::new();
         for task in tasks {
-            answers.push(task.await.unwrap());
+            responses.push(task.await.unwrap());
         }
-        assert!(answers.iter().all(|(_, connection)| connection == "0"));
+        assert!(responses.iter().all(|(_, connection)| connection == "0"));
     }
 
     #[tokio::test]
-    async fn a_request_above_the_last_stream_of_a_goaway_is_sent_again_whatever_it_does() {
+    async fn request_above_the_last_goaway_stream_is_resent_even_if_not_repeatable() {
         let connector = connector(|mut socket, connection| async move {
             if connection > 0 {
                 return number(socket, connection).await;
             }
-            // SETTINGS; when the request (27 bytes of preface and more) has come: GOAWAY, last stream 0, no error.
+            // Send SETTINGS. After the request's HEADERS frame, send GOAWAY with last stream 0 and no error.
             socket.write_all(b"\0\0\0\x04\0\0\0\0\0").await.unwrap();
             let mut bytes = Vec::new();
             while !bytes.windows(5).any(|window| window == b"\x01\x05\0\0\0" || window == b"\x01\x04\0\0\0") {
@@ -401,6 +399,6 @@ mod tests {
             let _ = socket.read_to_end(&mut bytes).await;
         })
         .await;
-        assert_eq!(ask(&connector, &outgoing(&connector, false, false, false)).await.1, "1");
+        assert_eq!(send(&connector, &outgoing(&connector, false, false, false)).await.1, "1");
     }
 }

@@ -48,9 +48,12 @@ impl AsyncFactory {
         F: FnMut(&Notification<T>) -> Option<Fut> + Send + 'static,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        let (function, on_synced) = (Quiet::new(function), options.on_synced.clone().map(Quiet::new));
+        let function = Quiet::new(function);
+        let on_synced = options.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = informer.channel(options);
-        let (factory, life, handler) = (Arc::clone(self), informer.lives().enter(), registration.clone());
+        let factory = Arc::clone(self);
+        let life = informer.lives().enter();
+        let handler = registration.clone();
         self.spawn(Some(life), move || handler.is_closed(), async move {
             // A task that never runs drops its captures in this order.
             let (mut function, mut on_synced, mut deliveries) = (function, on_synced, deliveries);

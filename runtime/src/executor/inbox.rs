@@ -62,7 +62,8 @@ impl Inbox {
         if channel.queue.len() == BATCH {
             return Poll::Ready(());
         }
-        (channel.driver, channel.wants_batch) = (Some(cx.waker().clone()), true);
+        channel.driver = Some(cx.waker().clone());
+        channel.wants_batch = true;
         Poll::Pending
     }
 
@@ -70,10 +71,12 @@ impl Inbox {
         if self.taken.is_empty() {
             let mut channel = self.channel.lock();
             if channel.queue.is_empty() {
-                (channel.driver, channel.wants_batch) = (waker.cloned(), false);
+                channel.driver = waker.cloned();
+                channel.wants_batch = false;
                 if waker.is_some() {
                     // An idle informer keeps no buffers.
-                    (channel.queue, self.taken) = Default::default();
+                    channel.queue = VecDeque::new();
+                    self.taken = VecDeque::new();
                 }
                 return None;
             }
@@ -232,7 +235,8 @@ mod tests {
     fn inbox_is_bounded_ordered_and_frees_a_whole_batch_at_once() {
         let mut inbox = Inbox::default();
         let (_request, sink) = inbox.open(RequestId(1));
-        let (mut sent, mut seen) = (1, 1);
+        let mut sent = 1;
+        let mut seen = 1;
         assert!(inbox.next().is_none() && !inbox.was_full);
         assert_eq!(fill(&sink, &mut sent), BATCH);
         for _ in 0..3 {
@@ -254,7 +258,8 @@ mod tests {
 
     #[test]
     fn driver_that_wants_a_batch_is_woken_only_by_a_full_one() {
-        let (mut inbox, cx) = (Inbox::default(), &mut Context::from_waker(Waker::noop()));
+        let mut inbox = Inbox::default();
+        let cx = &mut Context::from_waker(Waker::noop());
         let (_request, sink) = inbox.open(RequestId(1));
         let send_wakes = || try_send(&sink, 1) && sink.channel.lock().driver.is_none();
         assert!(inbox.poll_full(cx).is_pending());

@@ -29,7 +29,8 @@ impl<C: Send + 'static> Pool<C> {
         if stop_timer.strong_count() == 0
             && let Some(spawn) = executor.spawner()
         {
-            let (pool, stop) = (Arc::downgrade(&self.0), Arc::new(Signal::new()));
+            let pool = Arc::downgrade(&self.0);
+            let stop = Arc::new(Signal::new());
             *stop_timer = Arc::downgrade(&stop);
             spawn(Box::pin(async move {
                 while let Some(expiry) = pool.upgrade().and_then(|pool| pool.close_expired(&stop)) {

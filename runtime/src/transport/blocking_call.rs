@@ -1,21 +1,21 @@
 //! [`Aside`]: runs uninterruptible system calls, such as DNS lookups, one at a time on a thread that a timeout abandons.
 //!
 //! ```text
-//! turn (waits for the one before) ──► call: thread ──► its answer, or left behind when the time is over
-//!                                        └── ends, whenever that is ──► the next one's turn
+//! turn (waits for the previous call) ──► call on a thread ──► result, or abandoned at the deadline
+//!                                          └── returns, however late ──► next turn
 //! ```
 //!
-//! So there is at most one such thread, however often and by however many it is tried. It holds a name, and what its
-//! answer is put into. For adapters whose callers are threads. Those who wait for their turn while another one
-//! [asks](Turn::ask) the same have its answer, and make no call of their own.
+//! There is at most one such thread, however many callers time out and retry. An abandoned thread keeps only a host
+//! name and the slot for its result. Callers that wait for their turn reuse the result of an equal [query](Turn::ask)
+//! that started meanwhile. This module is for adapters whose callers are threads.
 //!
 //! ```
 //! use informer_runtime::transport::blocking_call::Aside;
 //! use std::time::{Duration, Instant};
 //!
 //! let (aside, by) = (Aside::default(), Instant::now() + Duration::from_secs(60));
-//! let turn = aside.turn(by).expect("nobody else has it");
-//! assert_eq!(turn.call(by, || "what the system says")?, Some("what the system says"));
+//! let turn = aside.turn(by).expect("no other call is running");
+//! assert_eq!(turn.call(by, || "result")?, Some("result"));
 //! # Ok::<(), informer_runtime::transport::error::Fault>(())
 //! ```
 
@@ -28,7 +28,7 @@ use crate::transport::error::Fault;
 use std::fmt;
 use std::time::Instant;
 
-/// The thread, if there is one.
+/// Runs blocking calls one at a time, each on its own thread.
 #[derive(Default)]
 pub struct Aside(Arc<State>);
 
@@ -38,15 +38,20 @@ struct State {
     free: Condvar,
 }
 
-/// The right to make the one call.
+/// Permission to make one call. Dropping it admits the next caller.
 pub struct Turn {
     state: Arc<State>,
-    /// When it was asked for.
+    /// When the caller started to wait for this turn.
     since: Instant,
 }
 
-/// What the last call has answered to a question, and when that call began.
-pub struct Answered<T>(Arc<Mutex<Option<(Instant, T)>>>);
+/// The last result of a query that several callers share.
+pub struct Answered<T>(Arc<Mutex<Option<QueryResult<T>>>>);
+
+struct QueryResult<T> {
+    started: Instant,
+    value: T,
+}
 
 impl<T> Default for Answered<T> {
     fn default() -> Self {
@@ -80,7 +85,7 @@ impl Drop for Turn {
 }
 
 impl Aside {
-    /// Waits until the call before has returned; `None` if that takes too long.
+    /// Waits until the previous call has returned. Returns `None` if the deadline `by` passes first.
     pub fn turn(&self, by: Instant) -> Option<Turn> {
         let since = Instant::now();
         let mut is_busy = self.0.is_busy.lock();
@@ -96,29 +101,32 @@ impl Aside {
 }
 
 impl Turn {
-    /// Makes the call; `None` if it takes too long, or panics. The next turn is when it has returned all the same.
+    /// Runs `call` on a new thread. Returns `None` if it panics or the deadline `by` passes. After a timeout, the next
+    /// turn still waits for `call` to return.
     ///
     /// # Errors
     ///
-    /// If the system gives no thread.
+    /// The thread cannot be spawned.
     pub fn call<T>(self, by: Instant, call: impl FnOnce() -> T + Send + 'static) -> Result<Option<T>, Fault>
     where
         T: Send + 'static,
     {
         let (sender, receiver) = mpsc::sync_channel(1);
         let work = move || {
-            let answer = call();
+            let result = call();
             drop(self);
-            // Whoever asked may be gone.
-            let _ = sender.send(answer);
+            // The caller may have timed out.
+            let _ = sender.send(result);
         };
         let thread = Builder::new().name("informer-dial".into()).spawn(work);
-        thread.map_err(|error| Fault::refused(format_args!("no thread to connect on: {error}")).because(error))?;
+        thread.map_err(|error| {
+            Fault::refused(format_args!("cannot spawn a thread to connect: {error}")).because(error)
+        })?;
         Ok(receiver.recv_timeout(by.saturating_duration_since(Instant::now())).ok())
     }
 
-    /// The same for a question that others ask too: no call is made if one that began after this turn was asked for has
-    /// answered it.
+    /// Like [`call`](Self::call), but returns the result in `answered` if its query started after this turn was
+    /// requested.
     ///
     /// # Errors
     ///
@@ -132,17 +140,16 @@ impl Turn {
     where
         T: Clone + Send + 'static,
     {
-        let known =
-            answered.0.lock().as_ref().filter(|(began, _)| *began >= self.since).map(|(_, answer)| answer.clone());
+        let known = answered.0.lock().as_ref().filter(|last| last.started >= self.since).map(|last| last.value.clone());
         if known.is_some() {
             return Ok(known);
         }
         let answered = Arc::clone(&answered.0);
         self.call(by, move || {
-            let began = Instant::now();
-            let answer = question();
-            *answered.lock() = Some((began, answer.clone()));
-            answer
+            let started = Instant::now();
+            let value = question();
+            *answered.lock() = Some(QueryResult { started, value: value.clone() });
+            value
         })
     }
 }
@@ -153,13 +160,13 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_call_that_hangs_is_left_behind_and_the_next_one_waits_for_it() {
+    fn hung_call_is_abandoned_and_blocks_the_next_turn() {
         let aside = Aside::default();
         let (end, hangs) = mpsc::channel::<()>();
         let late = Instant::now();
         let left = aside.turn(late).unwrap().call(late, move || hangs.recv().is_err());
         assert_eq!(left.unwrap(), None);
-        assert!(aside.turn(Instant::now()).is_none(), "there is one thread and no more");
+        assert!(aside.turn(Instant::now()).is_none(), "only one call may run");
         drop(end);
         let by = Instant::now() + Duration::from_secs(60);
         assert_eq!(aside.turn(by).unwrap().call(by, || 7).unwrap(), Some(7));
@@ -167,20 +174,21 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waited_for_the_answer_to_the_same_question_makes_no_call() {
-        let (aside, answered) = (Aside::default(), Answered::default());
+    fn waiting_caller_reuses_the_result_of_the_same_query() {
+        let aside = Aside::default();
+        let answered = Answered::default();
         let by = Instant::now() + Duration::from_secs(60);
         let mut waited = aside.turn(by).unwrap();
         let since = waited.since;
         assert_eq!(waited.ask(&answered, by, || 1).unwrap(), Some(1));
         waited = aside.turn(by).unwrap();
         waited.since = since;
-        assert_eq!(waited.ask(&answered, by, || unreachable!("it is known")).unwrap(), Some(1));
-        assert_eq!(aside.turn(by).unwrap().ask(&answered, by, || 2).unwrap(), Some(2), "that was asked later");
+        assert_eq!(waited.ask(&answered, by, || unreachable!("the result is cached")).unwrap(), Some(1));
+        assert_eq!(aside.turn(by).unwrap().ask(&answered, by, || 2).unwrap(), Some(2), "a later turn queries again");
     }
 
     #[test]
-    fn a_call_that_panics_ends_its_turn() {
+    fn panicking_call_releases_its_turn() {
         let aside = Aside::default();
         let by = Instant::now() + Duration::from_secs(60);
         let none = aside.turn(by).unwrap().call(by, || std::panic::resume_unwind(Box::new("system")));

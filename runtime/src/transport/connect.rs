@@ -6,8 +6,8 @@
 //!
 //! let addresses = ["[::1]:443", "127.0.0.1:443"].map(|text| text.parse().unwrap());
 //! let shares = shares(addresses, Duration::from_secs(10));
-//! // The first has half of the time, the second whatever is left.
-//! assert_eq!(shares.map(|(_, patience)| patience.as_secs()).collect::<Vec<_>>(), [5, 10]);
+//! // The first gets half of the time, the last whatever remains.
+//! assert_eq!(shares.map(|(_, timeout)| timeout.as_secs()).collect::<Vec<_>>(), [5, 10]);
 //! ```
 
 use super::error::Fault;
@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 /// The most addresses of one host that are tried.
 pub const MAX_ADDRESSES: usize = 8;
 
-/// The addresses in turn, each with how long to wait for it: an equal share, so that one that swallows packets does not
-/// hide the others, and for the last one all that is left. At most [`MAX_ADDRESSES`].
+/// Pairs the first [`MAX_ADDRESSES`] addresses with their connect timeouts. Each gets an equal share of `within`, so an
+/// address that drops packets does not use up the time of the others. The last gets all the remaining time.
 pub fn shares(
     addresses: impl IntoIterator<Item = SocketAddr>,
     within: Duration,
@@ -28,11 +28,11 @@ pub fn shares(
     let addresses: Vec<_> = addresses.into_iter().take(MAX_ADDRESSES).collect();
     let number = addresses.len();
     let share = within / u32::try_from(number.max(1)).unwrap_or(1);
-    let patience = move |at| if at + 1 < number { share } else { within };
-    addresses.into_iter().enumerate().map(move |(at, address)| (address, patience(at)))
+    let timeout = move |at| if at + 1 < number { share } else { within };
+    addresses.into_iter().enumerate().map(move |(at, address)| (address, timeout(at)))
 }
 
-/// Why each address gave no connection.
+/// Collects the connect error of each address.
 ///
 /// ```
 /// use informer_runtime::transport::connect::Refusals;
@@ -50,12 +50,12 @@ pub fn shares(
 pub struct Refusals(Vec<String>);
 
 impl Refusals {
-    /// One more.
+    /// Records the failure of one address.
     pub fn add(&mut self, address: SocketAddr, reason: impl fmt::Display) {
         self.0.push(format!("cannot connect to {address}: {reason}"));
     }
 
-    /// All of them, on one line: the first may be the one that matters.
+    /// Joins all failures into one line, because the relevant one may not be the last.
     pub fn of(self, host: &str) -> String {
         if self.0.is_empty() { format!("the name {host:?} has no address") } else { self.0.join("; ") }
     }
@@ -87,7 +87,8 @@ pub fn dial_blocking(
     deadline: Instant,
 ) -> Result<TcpStream, Fault> {
     let left = || deadline.saturating_duration_since(Instant::now());
-    let (mut refusals, mut last) = (Refusals::default(), None);
+    let mut refusals = Refusals::default();
+    let mut last = None;
     for (address, share) in shares(addresses, left()) {
         let timeout = share.min(left());
         if timeout.is_zero() {

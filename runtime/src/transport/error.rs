@@ -15,15 +15,15 @@ use informer_core::reflector::{End, reason};
 use std::fmt;
 use std::io;
 
-/// Why there is no answer, or no whole one.
+/// Why a request got no response, or an incomplete one.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Fault {
-    /// No connection came about: the server had no work with it.
+    /// No connection was established, so the server did no work.
     pub refused: bool,
-    /// For people.
+    /// The error message.
     pub text: String,
-    /// The error that the text is about.
+    /// The underlying error.
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
     /// The failure reason, if the network is not the cause.
     pub(super) reason: Option<&'static str>,
@@ -32,12 +32,12 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// No connection came about.
+    /// Creates a fault for a connection that could not be established.
     pub fn refused(text: impl fmt::Display) -> Self {
         Fault { refused: true, text: text.to_string(), source: None, reason: None, is_not_sent: false }
     }
 
-    /// The connection or its stream broke, or was never any good.
+    /// Creates a fault for a connection or stream that broke or was unusable.
     pub fn broken(text: impl fmt::Display) -> Self {
         Fault { refused: false, text: text.to_string(), source: None, reason: None, is_not_sent: false }
     }
@@ -54,7 +54,7 @@ impl Fault {
         matches!(kind, Some(BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof))
     }
 
-    /// Whoever carried the exchange out panicked with this text.
+    /// Creates a fault for a request whose task or thread panicked with the message `text`.
     pub fn panicked(text: &str) -> Self {
         Fault::broken(format_args!("the request panicked: {text}"))
     }
@@ -64,14 +64,14 @@ impl Fault {
         Fault { reason: Some(reason::CREDENTIALS), ..Fault::broken(&error).because(Error::from(error)) }
     }
 
-    /// With the error that the text is about.
+    /// Sets the underlying error.
     #[must_use]
     pub fn because(mut self, source: impl std::error::Error + Send + Sync + 'static) -> Self {
         self.source = Some(Box::new(source));
         self
     }
 
-    /// As the core takes it.
+    /// Converts the fault into the reflector's input.
     pub fn into_end(self) -> End {
         match self.reason {
             Some(reason) => End::Unsent { reason, message: self.text },
@@ -80,7 +80,7 @@ impl Fault {
         }
     }
 
-    /// As a caller takes it, who asked `request` (`GET /api/v1/pods`).
+    /// Converts the fault into the error of an API call. `request` is its method and path, such as `GET /api/v1/pods`.
     pub fn into_error(self, request: String) -> Error {
         match self.is_not_sent {
             true => Error::not_sent(request, self.text, self.source),
@@ -95,7 +95,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Which request it was about, its informer or its caller says.
+/// Drops the request from a transport error, because the informer or the caller adds it again.
 impl From<Error> for Fault {
     fn from(error: Error) -> Self {
         let is_not_sent = error.is_not_sent();
@@ -109,7 +109,7 @@ impl From<Error> for Fault {
     }
 }
 
-/// In the words of [`tls::explain`].
+/// Takes the message from [`tls::explain`].
 impl From<io::Error> for Fault {
     fn from(error: io::Error) -> Self {
         let reason = tls::is_certificate_error(&error).then_some(reason::CERTIFICATE);
@@ -124,7 +124,7 @@ mod tests {
     use informer_core::{Key, Resource};
 
     #[test]
-    fn an_error_that_was_a_fault_on_its_way_names_its_request_once() {
+    fn error_converted_to_fault_and_back_names_its_request_once() {
         let nodes = Resource::cluster("", "v1", "nodes", "Node");
         let call = Call::new(ApiRequest::get(&nodes, &Key::new("", "n")).unwrap());
         let unsent = call.outgoing(&Config::offline()).unwrap_err();

@@ -5,11 +5,11 @@
 //!  driver: pause, taken, cancel, at any time
 //! ```
 //!
-//! Memory is bounded: a reader of whose parts more than [`MAX_UNTAKEN`] bytes wait for the driver waits until that has taken
-//! half of them, and not for each part that it takes: two threads that wake one another for every 64 KiB get little else done.
+//! Memory is bounded: the reader blocks once more than [`MAX_UNTAKEN`] bytes wait for the driver. It resumes at half of
+//! that limit. Resuming after each chunk would make the two threads spend most of their time waking each other.
 //!
-//! A cancelled reader ends at once, as its socket is shut under it. While it dials there is no socket to shut: then it is left
-//! behind, counted no more, and ends by itself when the time for the connect is over.
+//! Cancelling shuts the socket down, which ends the reader at once. A reader that is still connecting has no socket to
+//! shut down. It is abandoned: it leaves the wait groups, and exits when its connect times out.
 //!
 //! ```
 //! use informer_runtime::sync::Lives;
@@ -19,7 +19,7 @@
 //! let lives = Arc::new(Lives::default());
 //! let link = Link::new(lives.enter(), None);
 //! assert!(link.dial() && link.attach("a socket"));
-//! assert_eq!(link.cancel(), Some("a socket")); // for the driver to shut
+//! assert_eq!(link.cancel(), Some("a socket")); // the driver shuts it down
 //! assert!(!link.wait_for_room() && !link.give_back());
 //! assert_eq!(lives.count(), 1);
 //! link.end();
@@ -33,10 +33,10 @@ use crate::sync::Life;
 use crate::sync::{Condvar, Mutex};
 use std::fmt;
 
-/// Bytes of memory that hold what the driver has not taken yet of one connection, beyond which its reader waits.
+/// How many bytes of memory one connection's unconsumed chunks may occupy before its reader blocks.
 pub const MAX_UNTAKEN: usize = 1024 * 1024;
 
-/// A connection whose sockets are shut by a handle `S`.
+/// The state that a connection's reader shares with the driver. `S` is a handle that can shut the socket down.
 pub struct Link<S> {
     state: Mutex<State<S>>,
     changed: Condvar,
@@ -45,45 +45,50 @@ pub struct Link<S> {
 struct State<S> {
     reader: Reader<S>,
     untaken: usize,
-    /// There is too much in the inbox, and the reader waits.
+    /// The reader exceeded [`MAX_UNTAKEN`] and waits for the driver.
     full: bool,
     paused: bool,
     cancelled: bool,
-    /// Of the factory, and of the informer.
-    life: Option<(Life, Option<Life>)>,
+    guards: Option<Guards>,
 }
 
-/// What the reader is in.
+/// Keeps the reader in the wait groups of its factory and its informer.
+struct Guards {
+    _factory: Life,
+    _informer: Option<Life>,
+}
+
+/// What the reader is doing.
 enum Reader<S> {
-    /// The system's call to connect, which nothing cuts short.
-    Dials,
-    /// Calls that end when this is shut.
-    Reads(S),
-    /// What is waited for: a gate of the user's before it dials, or its end.
-    Works,
+    /// In the `connect` system call, which cannot be interrupted.
+    Dialing,
+    /// In IO calls that return when this socket is shut down.
+    Reading(S),
+    /// Running a user's request hook before it dials, or exiting. A stop waits for both.
+    Working,
 }
 
 impl<S> Link<S> {
-    /// For a reader that is about to start, and lives for its factory and perhaps for one informer.
+    /// Creates the link for a reader that is about to start, with the wait-group guards of its factory and informer.
     pub fn new(of_factory: Life, of_informer: Option<Life>) -> Self {
         let state = State {
-            reader: Reader::Works,
+            reader: Reader::Working,
             untaken: 0,
             full: false,
             paused: false,
             cancelled: false,
-            life: Some((of_factory, of_informer)),
+            guards: Some(Guards { _factory: of_factory, _informer: of_informer }),
         };
         Link { state: Mutex::new(state), changed: Condvar::new() }
     }
 
-    /// The driver wants no more parts for now, or wants them again.
+    /// Pauses or resumes the reader. Called by the driver.
     pub fn pause(&self, paused: bool) {
         self.state.lock().paused = paused;
         self.changed.notify_all();
     }
 
-    /// The driver has taken a part of so many bytes.
+    /// Records that the driver consumed a chunk of this size.
     pub fn taken(&self, bytes: usize) {
         let mut state = self.state.lock();
         state.untaken -= bytes;
@@ -93,58 +98,59 @@ impl<S> Link<S> {
         }
     }
 
-    /// The driver wants nothing of it any more. What is to be shut, if there is something.
-    #[must_use = "the reader ends when this is shut"]
+    /// Cancels the reader. Returns its socket, if it has one, for the caller to shut down.
+    #[must_use = "the reader ends when this socket is shut down"]
     pub fn cancel(&self) -> Option<S> {
         let mut state = self.state.lock();
         state.cancelled = true;
-        let (socket, left_behind) = match std::mem::replace(&mut state.reader, Reader::Works) {
-            Reader::Reads(socket) => (Some(socket), None),
-            Reader::Dials => (None, state.life.take()),
-            // It is counted until it has: who waits for the end must not find its connection open.
-            Reader::Works => (None, None),
+        let (socket, abandoned) = match std::mem::replace(&mut state.reader, Reader::Working) {
+            Reader::Reading(socket) => (Some(socket), None),
+            Reader::Dialing => (None, state.guards.take()),
+            // Keep the guards until the reader exits, so that its connection is closed when a stop returns.
+            Reader::Working => (None, None),
         };
         drop(state);
         self.changed.notify_all();
-        drop(left_behind);
+        drop(abandoned);
         socket
     }
 
-    /// The reader opens a connection, the first one or another. False if it was cancelled.
+    /// Records that the reader starts to connect or reconnect. Returns false if it was cancelled.
     #[must_use = "it may have been cancelled"]
     pub fn dial(&self) -> bool {
-        self.goes_to(Reader::Dials)
+        self.transition(Reader::Dialing)
     }
 
-    /// The reader has a socket from here on. False if it was cancelled: then nobody shuts it.
+    /// Registers the reader's socket. Returns false if it was cancelled; the driver then does not shut the socket down.
     #[must_use = "it may have been cancelled"]
     pub fn attach(&self, socket: S) -> bool {
-        self.goes_to(Reader::Reads(socket))
+        self.transition(Reader::Reading(socket))
     }
 
-    /// The reader is done with its socket, and no cancel shuts it any more. False if one has, or is about to.
+    /// Unregisters the socket, so that a later cancel leaves it open. Returns false if it was already cancelled: the
+    /// socket is then shut down, or about to be.
     #[must_use = "it may have been cancelled"]
     pub fn give_back(&self) -> bool {
-        self.goes_to(Reader::Works)
+        self.transition(Reader::Working)
     }
 
-    fn goes_to(&self, next: Reader<S>) -> bool {
+    fn transition(&self, next: Reader<S>) -> bool {
         let mut state = self.state.lock();
         if state.cancelled {
             return false;
         }
         let before = std::mem::replace(&mut state.reader, next);
         drop(state);
-        drop(before); // a socket is closed under no lock
+        drop(before); // close the socket outside the lock
         true
     }
 
-    /// The reader leaves a part of so many bytes for the driver.
+    /// Records that the reader queued a chunk of this size for the driver.
     pub fn came(&self, bytes: usize) {
         self.state.lock().untaken += bytes;
     }
 
-    /// The reader waits until there is room for another part. False if it was cancelled.
+    /// Blocks the reader until there is room for another chunk. Returns false if it was cancelled.
     #[must_use = "it may have been cancelled"]
     pub fn wait_for_room(&self) -> bool {
         let mut state = self.state.lock();
@@ -155,14 +161,14 @@ impl<S> Link<S> {
         !state.cancelled
     }
 
-    /// The reader has ended.
+    /// Records that the reader has exited.
     pub fn end(&self) {
         let mut state = self.state.lock();
-        let before = std::mem::replace(&mut state.reader, Reader::Works);
-        let life = state.life.take();
+        let before = std::mem::replace(&mut state.reader, Reader::Working);
+        let guards = state.guards.take();
         drop(state);
         drop(before);
-        drop(life);
+        drop(guards);
     }
 }
 
@@ -180,7 +186,7 @@ mod tests {
     use crate::sync::Lives;
 
     #[test]
-    fn a_reader_that_has_not_dialed_is_counted_until_it_ends() {
+    fn reader_cancelled_before_dialing_is_counted_until_it_ends() {
         let lives = Arc::new(Lives::default());
         let link = Link::<()>::new(lives.enter(), None);
         assert_eq!((link.cancel(), lives.count()), (None, 1));
@@ -189,9 +195,9 @@ mod tests {
         assert_eq!(lives.count(), 0);
     }
 
-    /// The socket from before is of no use: to shut it ends no call to connect.
+    /// Shutting down the previous socket would not interrupt the connect.
     #[test]
-    fn a_reader_that_dials_again_is_left_behind_as_one_that_dials_first() {
+    fn reader_cancelled_during_first_or_later_dial_is_abandoned() {
         for again in [false, true] {
             let lives = Arc::new(Lives::default());
             let link = Link::new(lives.enter(), Some(lives.enter()));

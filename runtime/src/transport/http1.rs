@@ -1,25 +1,25 @@
-//! [`Exchange`]: HTTP/1.1 on one connection, without IO: the adapters move its bytes.
+//! [`Exchange`]: a sans-IO HTTP/1.1 client for one connection. The adapters do the reads and writes.
 //!
 //! This is our own state machine over `httparse`. hyper's client and `ureq-proto` keep the request, and hyper several KiB of
 //! buffers, for the minutes that a watch lasts. `ureq-proto` also rejects chunk lines over 20 bytes and a 100 response with headers.
 //!
 //! ```text
-//!         begin             head, but for 1xx          part … part: Done
-//!  idle ─────────► asked ───────────────────────► body ──────────────────► idle, or over
-//!                    └── the end: a fault           └── the end inside it: a fault
+//!         begin                  final head         part() returns Done
+//!  Idle ────────► AwaitingHead ─────────────► Body ─────────────────────► Idle, or Finished
+//!                    └── EOF: error             └── early EOF: error
 //! ```
 //!
-//! The request goes out beside all that: a server may answer before it has taken the whole of it. Who moves bytes writes
-//! what is [`unsent`](Exchange::unsent), asks for the [`head`](Exchange::head) or the next [`part`](Exchange::part), and
-//! reads into [`space`](Exchange::space) only when there is none.
+//! Writing the request and reading the response overlap, because a server may respond before it has read the whole
+//! request. The adapter writes [`unsent`](Exchange::unsent) and polls [`head`](Exchange::head) or
+//! [`part`](Exchange::part). It reads into [`space`](Exchange::space) only when they have nothing to return.
 //!
-//! - A fault is met again by who asks again: an answer that was cut short never looks complete.
-//! - Nothing is read ahead of who asks but [`BUFFER`] bytes, and a stream that is quiet has [`SMALL_BUFFER`].
-//! - A body leaves the buffer with one copy, in as few parts as it came in.
-//! - [`is_idle`](Exchange::is_idle): the answer is complete, the request was taken whole, the server keeps the connection
-//!   and has said nothing since. Whatever is not all of this is closed.
+//! - Errors are sticky, so a truncated response never looks complete.
+//! - At most [`BUFFER`] bytes are read ahead. The buffer of a quiet stream shrinks to [`SMALL_BUFFER`].
+//! - Body bytes are copied once, and all buffered bytes are returned together.
+//! - A connection is reusable ([`is_idle`](Exchange::is_idle)) if the response is complete, the whole request was
+//!   written, and the server allows keep-alive and has sent nothing since. The adapter closes any other connection.
 //!
-//! The framing is RFC 9112, sections 6.3, 7.1 and 9.3, strictly: an answer whose length can be read in two ways is none.
+//! Framing strictly follows RFC 9112, sections 6.3, 7.1 and 9.3. A response with an ambiguous length is an error.
 //!
 //! ```
 //! use informer_core::{Key, Resource};
@@ -38,9 +38,9 @@
 //! assert!(exchange.unsent().starts_with(b"GET /api/v1/nodes/n HTTP/1.1\r\nhost: 10.0.0.1:8001\r\n"));
 //! exchange.sent(exchange.unsent().len());
 //!
-//! let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
-//! exchange.space().write_all(answer)?;
-//! exchange.filled(answer.len());
+//! let response = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
+//! exchange.space().write_all(response)?;
+//! exchange.filled(response.len());
 //! assert_eq!(exchange.head()?.map(|head| head.status), Some(200));
 //! assert_eq!(exchange.part()?, Part::Bytes(b"{}".to_vec()));
 //! assert_eq!(exchange.part()?, Part::Done);
@@ -66,80 +66,82 @@ use http::header::{CONTENT_LENGTH, HOST};
 use informer_core::wire::Head;
 use std::fmt;
 
-/// Bytes that are read at once and ahead, and the most that the head of an answer may have: real ones have less than 2 KiB.
+/// The maximum size of the read buffer, and therefore of a response head. Real heads are smaller than 2 KiB.
 pub const BUFFER: usize = 64 * 1024;
 
-/// What a buffer begins with, and goes back to while nothing comes: most connections carry a quiet watch. Room for the head
-/// of most answers.
+/// The size of the read buffer at first and while no data arrives. Most connections carry a quiet watch, and most
+/// response heads fit.
 pub const SMALL_BUFFER: usize = 1024;
 
-/// What a buffer grows by, at least, when a read has filled it: three reads from the small one to the whole.
+/// The minimum factor by which a full buffer grows. Three reads take it from [`SMALL_BUFFER`] to [`BUFFER`].
 const GROWTH: usize = 4;
 
-/// The most that the first line and headers of a request may have: a selector may be long, but servers take no more.
+/// The maximum size of a request line and its headers. A selector can be longer, but servers would reject it.
 pub const REQUEST_HEAD: usize = 64 * 1024;
 
 /// How many response headers are parsed without allocating. More are accepted: only [`BUFFER`] limits the head.
 pub const MAX_HEADERS: usize = 128;
 
-/// One exchange after the other on one connection. See the [module](self).
+/// The requests and responses of one connection, one at a time. See the [module](self).
 pub struct Exchange {
     stage: Stage,
-    /// The request; let go of when it is sent.
+    /// The encoded request. Freed once it is written.
     outgoing: Vec<u8>,
     sent: usize,
-    /// Why the rest of the request cannot be sent.
+    /// The write error, if any.
     unsendable: Option<Box<Fault>>,
-    /// Why no more can be read.
+    /// The read error, if any.
     unreadable: Option<Box<Fault>>,
     buffer: Vec<u8>,
+    /// `buffer[start..end]` has been read but not parsed.
     start: usize,
     end: usize,
-    /// The last read had no room for more.
+    /// The last read filled the buffer.
     filled: bool,
-    /// Bytes that came since the last rest, and those that came before it: the next ones may be as many.
+    /// Bytes read since the last [`rest`](Self::rest).
     burst: usize,
+    /// The size of the previous burst, as an estimate for the next.
     last_burst: usize,
-    /// Some of the answer came.
+    /// At least one byte of the response has arrived.
     answered: bool,
-    /// The other side says nothing more.
+    /// The stream has reached EOF or a read error.
     closed: bool,
     warnings: Option<Warnings>,
 }
 
 #[derive(Debug)]
 enum Stage {
-    /// A request may be made.
+    /// Ready for a request.
     Idle,
-    /// Its answer is awaited.
-    Asked(Method),
+    /// A request with this method is in flight.
+    AwaitingHead(Method),
     Body {
         framing: Framing,
-        /// The server lets the connection serve another request.
-        kept: bool,
+        /// The server allows another request on this connection.
+        keep_alive: bool,
     },
-    /// An answer was complete, and the connection is good for no other.
-    Over,
+    /// The response is complete, and the connection cannot be reused.
+    Finished,
 }
 
-/// What ends a body.
+/// How the end of a body is determined.
 #[derive(Debug)]
 enum Framing {
-    /// So many bytes more.
+    /// The number of bytes that remain.
     Sized(u64),
     Chunked(Chunked),
-    /// The end of the connection.
+    /// The body ends when the connection closes.
     Close,
 }
 
-/// What there is of a body.
+/// The result of polling for body data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// All that has come, at most [`BUFFER`] bytes and never none.
+    /// All buffered data: at least one byte and at most [`BUFFER`].
     Bytes(Vec<u8>),
-    /// Nothing yet: move bytes, and ask again.
+    /// No data is buffered. Do IO and poll again.
     Wait,
-    /// It is complete.
+    /// The body is complete.
     Done,
 }
 
@@ -150,7 +152,7 @@ impl Default for Exchange {
 }
 
 impl Exchange {
-    /// A connection that has just been opened.
+    /// Creates the state of a newly opened connection.
     pub fn new() -> Self {
         Exchange {
             stage: Stage::Idle,
@@ -170,60 +172,59 @@ impl Exchange {
         }
     }
 
-    /// Makes a request, which is then [`unsent`](Self::unsent).
+    /// Encodes a request. The adapter then writes the bytes in [`unsent`](Self::unsent).
     ///
     /// # Errors
     ///
-    /// If its head has more than [`REQUEST_HEAD`] bytes; nothing is sent then.
+    /// The head is larger than [`REQUEST_HEAD`], or a write fence rejects the request. Nothing is sent.
     ///
     /// # Panics
     ///
     /// If the connection is not [idle](Self::is_idle).
     pub fn begin(&mut self, outgoing: &Outgoing) -> Result<(), Fault> {
         assert!(self.is_idle(), "a request was made on a connection that is not idle");
-        let bytes = written(outgoing)?;
+        let bytes = encode_request(outgoing)?;
         outgoing.before_send()?;
         self.outgoing = bytes;
         self.warnings = Some(outgoing.warnings.clone());
         self.sent = 0;
         self.answered = false;
-        self.stage = Stage::Asked(outgoing.head.method().clone());
+        self.stage = Stage::AwaitingHead(outgoing.head.method().clone());
         Ok(())
     }
 
-    /// What of the request is to be written; empty when all of it was.
+    /// Returns the request bytes that remain to be written.
     pub fn unsent(&self) -> &[u8] {
         self.outgoing.get(self.sent..).unwrap_or_default()
     }
 
-    /// The connection took so many bytes of it.
+    /// Records that `bytes` bytes of the request were written.
     ///
     /// # Panics
     ///
-    /// If there are not so many.
+    /// If `bytes` exceeds the length of [`unsent`](Self::unsent).
     pub fn sent(&mut self, bytes: usize) {
-        assert!(bytes <= self.unsent().len(), "more was sent than there is");
+        assert!(bytes <= self.unsent().len(), "more bytes were reported as sent than the request has");
         self.sent += bytes;
         if self.unsent().is_empty() {
             self.outgoing = Vec::new();
         }
     }
 
-    /// The connection takes no more of it. The answer may be there all the same, and then this counts for nothing but
-    /// that the connection is good for no other request.
+    /// Records a write error. A response may still arrive; the error then only prevents reuse of the connection.
     pub fn unsendable(&mut self, why: Fault) {
         self.outgoing = Vec::new();
         self.unsendable = Some(Box::new(why));
     }
 
-    /// What there is to say of a request whose head did not come, on a connection that was `opened` for it or stood before.
-    /// One of which the connection took no byte cannot have been worked on.
+    /// Describes a request that got no response head, for the decision to resend it. `opened` is true if the connection
+    /// was opened for this request. If no byte was written, the server cannot have processed it.
     pub fn unanswered(&self, opened: bool) -> Unanswered {
-        let asked = matches!(self.stage, Stage::Asked(_));
-        Unanswered { unread: asked && self.sent == 0, dead: asked, answered: self.answered, opened }
+        let awaiting_head = matches!(self.stage, Stage::AwaitingHead(_));
+        Unanswered { unread: awaiting_head && self.sent == 0, dead: awaiting_head, answered: self.answered, opened }
     }
 
-    /// Room for what is read, never none, provided that head and parts were asked for since the last read.
+    /// Returns the buffer to read into. It is not empty if the head and the body were polled since the last read.
     pub fn space(&mut self) -> &mut [u8] {
         if self.start > 0 {
             self.buffer.copy_within(self.start..self.end, 0);
@@ -239,17 +240,17 @@ impl Exchange {
             }
         }
         self.filled = false;
-        debug_assert!(self.end < self.buffer.len(), "nobody takes what was read");
+        debug_assert!(self.end < self.buffer.len(), "the read buffer is full because head() or part() was not polled");
         &mut self.buffer[self.end..]
     }
 
-    /// So many bytes were read into the space; 0 at the end of the stream.
+    /// Records that `bytes` bytes were read into [`space`](Self::space). Zero means EOF.
     ///
     /// # Panics
     ///
-    /// If it had no room for so many.
+    /// If `bytes` exceeds the length of that space.
     pub fn filled(&mut self, bytes: usize) {
-        assert!(bytes <= self.buffer.len() - self.end, "more was read than there is room for");
+        assert!(bytes <= self.buffer.len() - self.end, "more bytes were reported as read than the buffer holds");
         self.closed |= bytes == 0;
         self.answered |= bytes > 0;
         self.end += bytes;
@@ -257,26 +258,28 @@ impl Exchange {
         self.filled = self.end == self.buffer.len();
     }
 
-    /// The connection broke and nothing more can be read: what has come is all that there is, and it did not end there.
+    /// Records a read error. Buffered data is still returned, but the error does not end a body as EOF can.
     pub fn unreadable(&mut self, why: Fault) {
         self.closed = true;
         self.unreadable = Some(Box::new(why));
     }
 
-    /// True if the last read has filled a buffer that can grow: most likely more is there, and who reads it before asking for
-    /// a part gets all of it in one.
+    /// Returns true if the last read filled a buffer that can still grow. More data is then probably available, and
+    /// reading it before calling [`part`](Self::part) gives one larger chunk.
     pub fn wants_more(&self) -> bool {
         self.filled && self.buffer.len() < BUFFER && !self.closed
     }
 
-    /// Nothing comes at present: a buffer that has grown is let go of. It takes one read to have one for as much again.
+    /// Shrinks an empty buffer. Call it when no data is available. One full read restores the size of the last burst.
     pub fn rest(&mut self) {
         if self.burst > 0 {
             self.last_burst = std::mem::take(&mut self.burst).min(BUFFER);
         }
         if self.start == self.end && self.buffer.len() > SMALL_BUFFER {
             self.buffer = vec![0; SMALL_BUFFER];
-            (self.start, self.end, self.filled) = (0, 0, false);
+            self.start = 0;
+            self.end = 0;
+            self.filled = false;
         }
     }
 
@@ -285,58 +288,61 @@ impl Exchange {
         matches!(self.stage, Stage::Idle) && self.start == self.end && !self.closed
     }
 
-    /// The head of the answer; `None` if more must be read. Interim ones (1xx) are passed over.
+    /// Returns the response head, or `None` if more must be read. Skips interim (1xx) responses, except 101.
     ///
     /// # Errors
     ///
-    /// If what came is no HTTP/1.1, is larger than [`BUFFER`], or ends before there is a head.
+    /// The head is not valid HTTP/1.1, is larger than [`BUFFER`], or is cut off by the end of the connection.
     ///
     /// # Panics
     ///
-    /// If it was not asked for, or given before.
+    /// If no request is in flight, or its head was already returned.
     pub fn head(&mut self) -> Result<Option<Head>, Fault> {
         self.head_with(|_| ())
     }
 
-    /// Like [`head`](Self::head), and shows all headers to `inspect`.
+    /// Like [`head`](Self::head), and passes all headers to `inspect`.
     pub(super) fn head_with(&mut self, inspect: impl FnOnce(&[httparse::Header<'_>])) -> Result<Option<Head>, Fault> {
-        let Stage::Asked(method) = &self.stage else { panic!("no head is awaited") };
+        let Stage::AwaitingHead(method) = &self.stage else {
+            panic!("head() was called while no response head is expected")
+        };
         loop {
             let read = &self.buffer[self.start..self.end];
             let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
             let mut more_headers;
-            let mut answer = httparse::Response::new(&mut headers);
-            let mut parsed = answer.parse(read);
+            let mut response = httparse::Response::new(&mut headers);
+            let mut parsed = response.parse(read);
             if parsed == Err(httparse::Error::TooManyHeaders) {
                 more_headers = vec![httparse::EMPTY_HEADER; read.split(|byte| *byte == b'\n').count()];
-                answer = httparse::Response::new(&mut more_headers);
-                parsed = answer.parse(read);
+                response = httparse::Response::new(&mut more_headers);
+                parsed = response.parse(read);
             }
-            let parsed = parsed.map_err(|error| no_http(error).because(error))?;
+            let parsed = parsed.map_err(|error| invalid_response(error).because(error))?;
             let httparse::Status::Complete(length) = parsed else { break };
-            let (status, version) = (answer.code.unwrap_or_default(), answer.version.unwrap_or_default());
+            let status = response.code.unwrap_or_default();
+            let version = response.version.unwrap_or_default();
             if matches!(status, 100 | 102..=199) {
                 self.start += length;
                 continue;
             }
-            let framing = framing(method, status, version, answer.headers)?;
-            let kept = is_kept(version, answer.headers)
+            let framing = framing(method, status, version, response.headers)?;
+            let keep_alive = is_keep_alive(version, response.headers)
                 && status != 101
                 && !matches!(framing, Framing::Close)
-                && !has_two_ends(method, status, answer.headers);
-            let fields = answer.headers.iter().map(|header| (header.name, header.value));
+                && !has_conflicting_framing(method, status, response.headers);
+            let fields = response.headers.iter().map(|header| (header.name, header.value));
             if let Some(warnings) = self.warnings.take() {
                 warnings.report(fields.clone());
             }
-            inspect(answer.headers);
+            inspect(response.headers);
             let head = head(status, fields);
             self.start += length;
-            self.stage = Stage::Body { framing, kept };
+            self.stage = Stage::Body { framing, keep_alive };
             return Ok(Some(head));
         }
         if self.closed {
             return Err(match self.unreadable.as_mut().or(self.unsendable.as_mut()) {
-                Some(why) => told(why),
+                Some(why) => repeat_fault(why),
                 None if self.answered => Fault::closed("the server closed the connection within the response headers"),
                 None => Fault::closed("the server closed the connection without a response"),
             });
@@ -347,20 +353,20 @@ impl Exchange {
         Ok(None)
     }
 
-    /// What has come of the body.
+    /// Returns the buffered body data.
     ///
     /// # Errors
     ///
-    /// If its chunks are none, or the connection ended inside it. What came before that was given before.
+    /// The chunked encoding is invalid, or the connection ended within the body. Earlier data is returned first.
     ///
     /// # Panics
     ///
-    /// If there was no head yet.
+    /// If the head has not been returned yet.
     pub fn part(&mut self) -> Result<Part, Fault> {
-        let (framing, kept) = match &mut self.stage {
-            Stage::Body { framing, kept } => (framing, *kept),
-            Stage::Idle | Stage::Over => return Ok(Part::Done),
-            Stage::Asked(_) => panic!("there is no body before its head"),
+        let (framing, keep_alive) = match &mut self.stage {
+            Stage::Body { framing, keep_alive } => (framing, *keep_alive),
+            Stage::Idle | Stage::Finished => return Ok(Part::Done),
+            Stage::AwaitingHead(_) => panic!("part() was called before the response head arrived"),
         };
         let read = &self.buffer[self.start..self.end];
         let mut part = Vec::new();
@@ -382,20 +388,20 @@ impl Exchange {
             }
         };
         self.start += used;
-        // What came before a fault counts; the next call meets it again.
+        // Return the data that precedes an error. The next call hits the error again.
         let done = match done {
-            Err(why) if part.is_empty() => return Err(no_http(why)),
+            Err(why) if part.is_empty() => return Err(invalid_response(why)),
             done => done == Ok(true),
         };
         if done {
             let sent = self.unsent().is_empty() && self.unsendable.is_none();
-            self.stage = if kept && sent { Stage::Idle } else { Stage::Over };
+            self.stage = if keep_alive && sent { Stage::Idle } else { Stage::Finished };
         }
         match () {
             () if !part.is_empty() => Ok(Part::Bytes(part)),
             () if done => Ok(Part::Done),
             () if self.closed => Err(match &mut self.unreadable {
-                Some(why) => told(why),
+                Some(why) => repeat_fault(why),
                 None => Fault::closed("the connection was closed inside the body"),
             }),
             () => Ok(Part::Wait),
@@ -404,25 +410,28 @@ impl Exchange {
 }
 
 impl fmt::Debug for Exchange {
-    /// Without the request, which carries credentials, and what was read.
+    /// Omits the request, which carries credentials, and the response.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (unsent, unread) = (self.unsent().len(), self.end - self.start);
+        let unsent = self.unsent().len();
+        let unread = self.end - self.start;
         write!(f, "exchange ({:?}, {unsent} bytes to send, {unread} read ahead)", self.stage)
     }
 }
 
-/// The same fault for each who asks; its source is the first one's.
-fn told(why: &mut Fault) -> Fault {
+/// Copies a stored fault. Only the first copy gets the source, which cannot be cloned.
+fn repeat_fault(why: &mut Fault) -> Fault {
     Fault { text: why.text.clone(), source: why.source.take(), ..*why }
 }
 
-fn no_http(why: impl fmt::Display) -> Fault {
-    Fault::broken(format_args!("what came is no HTTP/1.1: {why}"))
+fn invalid_response(why: impl fmt::Display) -> Fault {
+    Fault::broken(format_args!("invalid HTTP/1.1 response: {why}"))
 }
 
-/// The form of HTTP/1.1: the target alone in the first line, the server in a header.
-fn written(outgoing: &Outgoing) -> Result<Vec<u8>, Fault> {
-    let (method, target, body) = (outgoing.head.method().as_str(), outgoing.target(), &outgoing.body);
+/// Encodes a request as HTTP/1.1, with the target in the request line and the server in the `Host` header.
+fn encode_request(outgoing: &Outgoing) -> Result<Vec<u8>, Fault> {
+    let method = outgoing.head.method().as_str();
+    let target = outgoing.target();
+    let body = &outgoing.body;
     let mut bytes = Vec::with_capacity(SMALL_BUFFER.max(body.len() + SMALL_BUFFER / 2));
     for piece in [method, " ", target, " HTTP/1.1\r\n"] {
         bytes.extend_from_slice(piece.as_bytes());
@@ -441,67 +450,70 @@ fn written(outgoing: &Outgoing) -> Result<Vec<u8>, Fault> {
     }
     bytes.extend_from_slice(b"\r\n");
     if bytes.len() > REQUEST_HEAD {
-        let (path, size) = (target.split('?').next().unwrap_or_default(), bytes.len());
+        let path = target.split('?').next().unwrap_or_default();
+        let size = bytes.len();
         return Err(Fault::broken(format_args!(
-            "{method} {path} cannot be sent: its head has {size} bytes, and {REQUEST_HEAD} is the most; a shorter selector or \
-             token is needed"
+            "{method} {path} cannot be sent: its head has {size} bytes, and the limit is {REQUEST_HEAD}; use a shorter selector or \
+             token"
         )));
     }
     bytes.extend_from_slice(body);
     Ok(bytes)
 }
 
-/// The members of all headers of a name, which hold lists.
-fn members<'h>(headers: &'h [httparse::Header<'_>], name: &'static str) -> impl Iterator<Item = &'h [u8]> {
+/// Returns the comma-separated values of all headers called `name`.
+fn list_values<'h>(headers: &'h [httparse::Header<'_>], name: &'static str) -> impl Iterator<Item = &'h [u8]> {
     let named = headers.iter().filter(move |header| header.name.eq_ignore_ascii_case(name));
     named.flat_map(|header| header.value.split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
 }
 
-/// RFC 9112, 6.3.
+/// Determines how the body ends (RFC 9112, section 6.3).
 fn framing(method: &Method, status: u16, version: u8, headers: &[httparse::Header<'_>]) -> Result<Framing, Fault> {
     if method == Method::HEAD || matches!(status, 100..=199 | 204 | 304) {
         return Ok(Framing::Sized(0));
     }
-    let mut codings = members(headers, "transfer-encoding").filter(|coding| !coding.is_empty()).peekable();
+    let mut codings = list_values(headers, "transfer-encoding").filter(|coding| !coding.is_empty()).peekable();
     if codings.peek().is_some() {
         if version == 0 {
-            return Err(no_http("a transfer-encoding in HTTP/1.0 makes the response length ambiguous"));
+            return Err(invalid_response("a transfer-encoding in HTTP/1.0 makes the response length ambiguous"));
         }
-        let (first, more) = (codings.next().unwrap_or_default(), codings.next().is_some());
+        let first = codings.next().unwrap_or_default();
+        let more = codings.next().is_some();
         if more || !first.eq_ignore_ascii_case(b"chunked") {
             let coding = String::from_utf8_lossy(first).into_owned();
-            return Err(no_http(format_args!("it has a transfer-encoding that was not asked for ({coding:?})")));
+            return Err(invalid_response(format_args!("unsupported transfer-encoding ({coding:?})")));
         }
         return Ok(Framing::Chunked(Chunked::default()));
     }
     let mut length = None;
-    for value in members(headers, "content-length") {
+    for value in list_values(headers, "content-length") {
         let number = value.iter().all(u8::is_ascii_digit).then(|| std::str::from_utf8(value).ok()?.parse().ok());
         let Some(number) = number.flatten() else {
             let value = String::from_utf8_lossy(value).into_owned();
-            return Err(no_http(format_args!("{value:?} is not a valid content-length")));
+            return Err(invalid_response(format_args!("{value:?} is not a valid content-length")));
         };
         if length.is_some_and(|length| length != number) {
-            return Err(no_http("it has two content-lengths"));
+            return Err(invalid_response("it has two content-lengths"));
         }
         length = Some(number);
     }
     Ok(length.map_or(Framing::Close, Framing::Sized))
 }
 
-/// A length beside chunks does not count, nor does a length or coding of an answer that has no body. Who sent it, or stands
-/// between, may count it all the same, and then what comes next is part of this answer.
-fn has_two_ends(method: &Method, status: u16, headers: &[httparse::Header<'_>]) -> bool {
+/// Returns true if the response has a framing header that must be ignored: a length beside chunked encoding, or a
+/// length or encoding on a status without a body. The server or a proxy may honour that header, and the next bytes
+/// would then belong to this response, so the connection must not be reused.
+fn has_conflicting_framing(method: &Method, status: u16, headers: &[httparse::Header<'_>]) -> bool {
     let has = |name: &str| headers.iter().any(|header| header.name.eq_ignore_ascii_case(name));
     if matches!(status, 204 | 304) && method != Method::HEAD {
-        has("transfer-encoding") || members(headers, "content-length").any(|length| length != b"0")
+        has("transfer-encoding") || list_values(headers, "content-length").any(|length| length != b"0")
     } else {
         has("transfer-encoding") && has("content-length")
     }
 }
 
-/// RFC 9112, 9.3.
-fn is_kept(version: u8, headers: &[httparse::Header<'_>]) -> bool {
-    let says = |word: &[u8]| members(headers, "connection").any(|option| option.eq_ignore_ascii_case(word));
-    !says(b"close") && (version == 1 || says(b"keep-alive"))
+/// Returns true if the connection persists after the response (RFC 9112, section 9.3).
+fn is_keep_alive(version: u8, headers: &[httparse::Header<'_>]) -> bool {
+    let has_option = |word: &[u8]| list_values(headers, "connection").any(|option| option.eq_ignore_ascii_case(word));
+    !has_option(b"close") && (version == 1 || has_option(b"keep-alive"))
 }

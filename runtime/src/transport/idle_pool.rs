@@ -17,16 +17,18 @@ mod schedules;
 use crate::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// The most connections that lie idle: enough for the pages of a few lists and a controller's writes.
+/// The maximum number of idle connections. It is enough for the pages of a few lists and a controller's writes.
 pub const MAX_IDLE: usize = 8;
 
-/// A connection that lay idle for longer is not used again: middleboxes forget connections after a minute or more, and
-/// servers close them.
+/// How long an idle connection stays usable. Middleboxes forget connections after a minute or more, and servers close
+/// them.
 pub const IDLE_FOR: Duration = Duration::from_secs(30);
 
-/// At most [`MAX_IDLE`] connections, none of them used after [`IDLE_FOR`]. What falls out is dropped, under no lock, when the
-/// next one comes or is asked for: until then a connection lies here, also one that its server has closed. Who has timers
-/// calls [`drop_old`](Self::drop_old) when [`next_old`](Self::next_old) says.
+/// A pool of at most [`MAX_IDLE`] connections, each usable for [`IDLE_FOR`].
+///
+/// The pool has no timer. Expired connections are dropped, outside the lock, when one is added or requested; until then
+/// even one that the server has closed stays. An adapter with timers calls [`drop_old`](Self::drop_old) at
+/// [`next_old`](Self::next_old).
 #[derive(Debug)]
 pub struct Idle<C>(Mutex<Vec<(Instant, C)>>);
 
@@ -37,68 +39,68 @@ impl<C> Default for Idle<C> {
 }
 
 impl<C> Idle<C> {
-    /// Keeps a connection, and drops those whose time is over or for which there is no room.
+    /// Adds a connection. Drops the expired ones, and the oldest if the pool is full.
     pub fn keep(&self, connection: C) {
         self.keep_at(connection, Instant::now());
     }
 
-    /// The same at a time of the caller's clock, which is then to be used for every call.
+    /// Like [`keep`](Self::keep), with the caller's clock. All calls must then use that clock.
     pub fn keep_at(&self, connection: C, now: Instant) {
         let mut idle = self.0.lock();
-        let fallen = old(&idle, now).max((idle.len() + 1).saturating_sub(MAX_IDLE));
-        let fallen: Vec<_> = idle.drain(..fallen).collect();
+        let evicted = expired_count(&idle, now).max((idle.len() + 1).saturating_sub(MAX_IDLE));
+        let evicted: Vec<_> = idle.drain(..evicted).collect();
         idle.push((now, connection));
         drop(idle);
-        drop(fallen);
+        drop(evicted);
     }
 
-    /// The connection that was used last. It may be dead: nobody has looked at it since.
+    /// Takes the most recently used connection. It has not been checked since, so it may be dead.
     pub fn take(&self) -> Option<C> {
         self.take_at(Instant::now())
     }
 
-    /// The same at a time of the caller's clock.
+    /// Like [`take`](Self::take), with the caller's clock.
     pub fn take_at(&self, now: Instant) -> Option<C> {
         let mut idle = self.0.lock();
         match idle.pop() {
-            Some((since, connection)) if is_young(since, now) => Some(connection),
-            // Those below are older still.
+            Some((since, connection)) if is_usable(since, now) => Some(connection),
+            // The remaining connections are even older.
             last => {
-                let fallen = std::mem::take(&mut *idle);
+                let evicted = std::mem::take(&mut *idle);
                 drop(idle);
-                drop((last, fallen));
+                drop((last, evicted));
                 None
             }
         }
     }
 
-    /// When the time of the one that lies here longest is over; `None` if none does.
+    /// Returns when the oldest connection expires, or `None` if the pool is empty.
     pub fn next_old(&self) -> Option<Instant> {
         self.0.lock().first().map(|(since, _)| *since + IDLE_FOR)
     }
 
-    /// Drops those whose time is over.
+    /// Drops the expired connections.
     pub fn drop_old(&self, now: Instant) {
         let mut idle = self.0.lock();
-        let old = old(&idle, now);
-        let fallen: Vec<_> = idle.drain(..old).collect();
+        let count = expired_count(&idle, now);
+        let evicted: Vec<_> = idle.drain(..count).collect();
         drop(idle);
-        drop(fallen);
+        drop(evicted);
     }
 
-    /// Drops all of them.
+    /// Drops all connections.
     pub fn clear(&self) {
-        let fallen = std::mem::take(&mut *self.0.lock());
-        drop(fallen);
+        let evicted = std::mem::take(&mut *self.0.lock());
+        drop(evicted);
     }
 }
 
-/// How many of them are too old: those that lie here longest come first.
-fn old<C>(idle: &[(Instant, C)], now: Instant) -> usize {
-    idle.iter().take_while(|(since, _)| !is_young(*since, now)).count()
+/// Counts the expired connections, which are at the front.
+fn expired_count<C>(idle: &[(Instant, C)], now: Instant) -> usize {
+    idle.iter().take_while(|(since, _)| !is_usable(*since, now)).count()
 }
 
-fn is_young(since: Instant, now: Instant) -> bool {
+fn is_usable(since: Instant, now: Instant) -> bool {
     now.saturating_duration_since(since) < IDLE_FOR
 }
 
@@ -107,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_makes_room_and_what_is_too_old_is_never_handed_out() {
+    fn full_pool_evicts_the_oldest_and_expired_connections_are_not_returned() {
         let idle = Idle::default();
         let start = Instant::now();
         for number in 0..=MAX_IDLE {
@@ -119,13 +121,13 @@ mod tests {
 
         idle.keep_at(100, start);
         idle.keep_at(101, start + IDLE_FOR);
-        assert_eq!(idle.0.lock().len(), 1, "a new one takes the place of one whose time is over");
+        assert_eq!(idle.0.lock().len(), 1, "adding a connection drops the expired one");
         assert_eq!(idle.take_at(start + 2 * IDLE_FOR), None);
         assert!(idle.0.lock().is_empty());
     }
 
     #[test]
-    fn who_has_timers_drops_each_when_its_time_is_over_and_not_before() {
+    fn drop_old_removes_connections_exactly_at_expiry() {
         let idle = Idle::default();
         let start = Instant::now();
         assert_eq!(idle.next_old(), None);

@@ -50,7 +50,8 @@ pub(super) fn fetch(config: &Config, oidc: &Oidc) -> Result<Credential, ConfigEr
 /// Takes the tokens that kubectl or a new login may have saved. Returns true if they need a refresh.
 fn reload_and_check_due(oidc: &Oidc, state: &mut OidcState) -> Result<bool, ConfigError> {
     if let Some(saved) = oidc_tokens::load(oidc).filter(|saved| *saved != state.saved) {
-        (state.current, state.saved) = (saved.clone(), saved);
+        state.current = saved.clone();
+        state.saved = saved;
     }
     Ok(state.current.expires()? <= now() + REFRESH_MARGIN)
 }
@@ -80,7 +81,8 @@ fn refresh(config: &Config, oidc: &Oidc, tokens: &OidcTokens) -> Result<OidcToke
     }
 
     let encode = |text: &str| utf8_percent_encode(text, RESERVED).to_string();
-    let (id, secret) = (encode(&oidc.client_id), oidc.client_secret.as_ref().map(|secret| encode(secret.expose())));
+    let id = encode(&oidc.client_id);
+    let secret = oidc.client_secret.as_ref().map(|secret| encode(secret.expose()));
     let post = || http::Request::post(&endpoint).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
     let form = format!("grant_type=refresh_token&refresh_token={}", encode(token.expose()));
     // Some issuers want the client's credentials in a header, others in the form.
@@ -150,7 +152,8 @@ fn call(
 /// Sends one request on a connection of its own.
 fn exchange(route: &Route, outgoing: &Outgoing) -> Result<(u16, Response), Fault> {
     let outgoing = route.authorize_blocking(outgoing, TIMEOUT)?;
-    let (hop, deadline) = (route.first_hop(), Instant::now() + TIMEOUT);
+    let hop = route.first_hop();
+    let deadline = Instant::now() + TIMEOUT;
     let tcp = dial_blocking(hop.host(), (hop.host(), hop.port()).to_socket_addrs()?, deadline);
     let tcp = tcp.map_err(|fault| route.dial_failed(fault))?;
     tcp.set_write_timeout(Some(TIMEOUT))?;

@@ -23,37 +23,37 @@ use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, HeaderValue, USER_AGE
 use informer_core::wire::{Head, Request, Verb};
 use std::sync::Arc;
 
-/// How often one request is sent, in all: on a connection that turns out dead or full, on another one, and on a new one.
+/// The maximum number of sends of one request: on a connection that proves dead or full, on another, and on a new one.
 pub const MAX_SENDS: usize = 3;
 
-/// A connection that gave no head, for [`Outgoing::may_go_again`].
+/// How an attempt failed to get a response head. The input of [`Outgoing::may_go_again`].
 #[derive(Clone, Copy, Debug)]
-#[allow(clippy::exhaustive_structs)] // an adapter of one's own makes it
+#[allow(clippy::exhaustive_structs)] // third-party adapters construct it
 pub struct Unanswered {
-    /// The server cannot have worked on the request: it never got it, or says so.
+    /// The server cannot have processed the request: it never received it, or reported that it did not process it.
     pub unread: bool,
-    /// The connection is gone, not only the request.
+    /// The whole connection failed, not just this request's stream.
     pub dead: bool,
-    /// Some of the answer came.
+    /// Part of the response arrived.
     pub answered: bool,
-    /// The connection was opened for this request: a new one need not fare better.
+    /// The connection was opened for this request, so another new one would probably fail too.
     pub opened: bool,
 }
 
-/// A request as it goes out.
+/// An HTTP request that is ready to be sent.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Outgoing {
-    /// Method, whole URL and headers, but for those that belong to a connection: `Host` and lengths.
+    /// The method, absolute URL and headers. The connection adds `Host` and `Content-Length`.
     pub head: http::Request<()>,
-    /// Empty for none.
+    /// The body; empty if there is none.
     pub body: Vec<u8>,
-    /// It is open for minutes: no other request has its connection meanwhile, but perhaps other watches.
+    /// The request is a watch and stays open for minutes. It shares its connection with other watches at most.
     pub watch: bool,
-    /// It may be sent again if its connection died before any of the answer came.
+    /// The request may be resent if its connection died before any of the response arrived.
     pub repeatable: bool,
-    /// No connection that stands will do, and none of them serves another request: one is suspected dead, or shows a
-    /// certificate that was refused. Certificate files are read again.
+    /// The request needs a new connection, and the existing ones are retired: one is suspected to be dead, or its
+    /// client certificate was rejected. Certificate files are read again.
     pub fresh: bool,
     pub(crate) gate: Option<Arc<SendGate>>,
     pub(crate) warnings: Warnings,
@@ -64,13 +64,15 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// What an informer asks, with the credentials of this moment.
+    /// Builds an informer's request, with the current credentials.
     ///
     /// # Errors
     ///
     /// As [`Config::authorization`]; if there [is no server](Config::offline).
     pub fn request(config: &Config, request: &Request) -> Result<Self, Error> {
-        let (verb, target, refresh) = (request.verb, request.target(), request.refresh_credentials);
+        let verb = request.verb;
+        let target = request.target();
+        let refresh = request.refresh_credentials;
         let encoding = if config.disable_compression { "identity" } else { request.accept_encoding };
         let mut outgoing = Self::new(config, verb, &target, [request.accept, encoding], refresh)?;
         outgoing.fresh |= request.fresh_connection;
@@ -85,7 +87,7 @@ impl Outgoing {
         accepts: [&str; 2],
         refresh: bool,
     ) -> Result<Self, Error> {
-        let unsendable = |source: http::Error| Error::Transport {
+        let invalid_request = |source: http::Error| Error::Transport {
             request: format!("{} {target}", verb.method()),
             reason: format!("the request cannot be written: {source}"),
             source: Some(source.into()),
@@ -126,7 +128,7 @@ impl Outgoing {
             watch: verb == Verb::Watch,
             warnings: config.warnings.clone(),
             fresh: refresh && config.has_certificate(),
-            ..Outgoing::plain(head.body(()).map_err(unsendable)?, Vec::new())
+            ..Outgoing::plain(head.body(()).map_err(invalid_request)?, Vec::new())
         })
     }
 
@@ -144,9 +146,10 @@ impl Outgoing {
         }
     }
 
-    /// Whether a request that was sent `sends` times, and last on a connection that gave no head, is sent on another one. It
-    /// is if the server cannot have worked on it; or if it may be [repeated](Self::repeatable), and its connection, which had
-    /// served others before, died before any of the answer came.
+    /// Returns true if a request that was sent `sends` times without a response may be resent on another connection.
+    ///
+    /// Up to [`MAX_SENDS`], it may if the server cannot have processed it. It also may if it is
+    /// [repeatable](Self::repeatable) and a reused connection died before any of the response arrived.
     pub fn may_go_again(&self, sends: usize, lost: Unanswered) -> bool {
         let Unanswered { unread, dead, answered, opened } = lost;
         sends < MAX_SENDS && (unread || (self.repeatable && dead && !answered && !opened))
@@ -164,7 +167,7 @@ impl Outgoing {
         self.warnings.report(headers);
     }
 
-    /// What stands in an HTTP/1.1 connection's first line: path and query.
+    /// Returns the target for the HTTP/1.1 request line: the path and query, or the whole URL for a forwarding proxy.
     pub fn target(&self) -> &str {
         let path = self.head.uri().path_and_query().map_or("/", |target| target.as_str());
         self.absolute_target.as_deref().unwrap_or(path)
@@ -183,7 +186,7 @@ pub(super) fn sensitive(value: &Secret) -> HeaderValue {
     value
 }
 
-/// What the core reads of an answer's head: its headers are names and values. Values that are no text are passed over.
+/// Converts a response's status and headers for the core. Skips header values that are not UTF-8.
 pub fn head<'h>(status: u16, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) -> Head {
     let mut head = Head::new(status);
     for (name, value) in headers {
@@ -218,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_no_part_of_what_debug_shows() {
+    fn debug_output_omits_the_token() {
         let config = Config::from_url("http://[::1]:8001/base").unwrap().with_token("MARKED");
         let outgoing = Outgoing::request(&config, &watch()).unwrap();
         assert_eq!(outgoing.head.headers()[AUTHORIZATION], "Bearer MARKED");
@@ -228,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_is_fresh_when_it_is_suspect_or_shows_a_refused_certificate() {
+    fn fresh_connection_is_required_if_suspect_or_certificate_rejected() {
         let bare = Config::from_url("https://a").unwrap();
         let known = bare.clone().with_client_certificate("cert", "key");
         let refused = Request { refresh_credentials: true, ..watch() };
@@ -240,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_has_a_type_and_is_not_repeated() {
+    fn write_has_content_type_and_is_not_repeatable() {
         let config = Config::from_url("http://a").unwrap();
         let maps = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
         let call = ApiRequest::merge_patch(&maps, &Key::new("ns", "m"), &1).unwrap();
@@ -250,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_goes_again_if_nobody_worked_on_it_or_if_it_may_and_its_old_connection_just_died() {
+    fn request_is_resent_if_unprocessed_or_repeatable_on_a_dead_reused_connection() {
         let config = Config::from_url("http://a").unwrap();
         let call = ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n")).unwrap();
         let reads = Outgoing::call(&config, &call, false).unwrap();
@@ -265,7 +268,7 @@ mod tests {
             (Unanswered { unread: true, opened: true, dead: false, ..died }, true, true),
         ] {
             assert_eq!((reads.may_go_again(1, lost), writes.may_go_again(1, lost)), (may_read, may_write), "{lost:?}");
-            assert!(!reads.may_go_again(MAX_SENDS, lost), "three times in all");
+            assert!(!reads.may_go_again(MAX_SENDS, lost), "at most three sends");
         }
     }
 }

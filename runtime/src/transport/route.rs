@@ -144,7 +144,9 @@ impl Route {
     /// Starts sending an authorized request.
     pub fn begin<'a>(&self, outgoing: &'a Outgoing) -> Attempts<'a> {
         if outgoing.fresh {
-            self.tls_peers().for_each(|peer| peer.source.suspect());
+            for peer in self.tls_peers() {
+                peer.source.suspect();
+            }
         }
         let new_certificate = outgoing.credential.as_ref().is_some_and(|credential| {
             credential.certificate.is_some()
@@ -180,7 +182,9 @@ impl Route {
 
     /// Reloads certificate files that have changed. Call it before each new connection.
     pub fn reload_files(&self) {
-        self.tls_peers().for_each(|peer| drop(peer.source.current()));
+        for peer in self.tls_peers() {
+            peer.source.current();
+        }
     }
 
     /// The handshakes, in order, of a new connection for an authorized request.

@@ -5,11 +5,11 @@
 //!
 //! let streams = Streams::default();
 //! let stream = streams.enter(1).expect("it has room for one");
-//! assert!(streams.enter(1).is_none() && !streams.end_unused("it lay idle"));
+//! assert!(streams.enter(1).is_none() && !streams.end_unused("idle timeout"));
 //! drop(stream);
-//! assert!(streams.end_unused("it lay idle") && streams.enter(1).is_none());
+//! assert!(streams.end_unused("idle timeout") && streams.enter(1).is_none());
 //! streams.end("the server closed it".into());
-//! assert_eq!(streams.ended().as_deref(), Some("it lay idle"));
+//! assert_eq!(streams.ended().as_deref(), Some("idle timeout"));
 //! ```
 
 #[cfg(all(test, shuttle))]
@@ -18,23 +18,23 @@ mod schedules;
 use crate::sync::{Arc, Mutex};
 use std::fmt;
 
-/// The streams of one connection. Clones are of the same one, and equal.
+/// The stream count of one connection. Clones share the count and compare equal.
 #[derive(Clone, Default)]
 pub struct Streams(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     open: usize,
-    /// No stream is begun any more, and why those that are open break.
+    /// Why the connection ended. Once it is set, no stream can start.
     ended: Option<String>,
 }
 
-/// A stream, which counts while it lives.
+/// A guard that counts as one open stream.
 #[derive(Debug)]
 pub struct Stream(Streams);
 
 impl Streams {
-    /// Begins a stream, if fewer than `most` are open and the connection has not ended.
+    /// Starts a stream, unless `most` are already open or the connection has ended.
     pub fn enter(&self, most: usize) -> Option<Stream> {
         let mut state = self.0.lock();
         if state.open >= most || state.ended.is_some() {
@@ -44,17 +44,17 @@ impl Streams {
         Some(Stream(self.clone()))
     }
 
-    /// True if there is a stream.
+    /// Returns true if any stream is open.
     pub fn are_open(&self) -> bool {
         self.0.lock().open > 0
     }
 
-    /// No stream is begun any more. The first reason counts.
+    /// Marks the connection as ended, so that no stream can start. The first reason is kept.
     pub fn end(&self, why: String) {
         self.0.lock().ended.get_or_insert(why);
     }
 
-    /// The same if there is no stream; false if there is one.
+    /// Like [`end`](Self::end), but does nothing and returns false if a stream is open.
     pub fn end_unused(&self, why: &str) -> bool {
         let mut state = self.0.lock();
         if state.open > 0 {
@@ -86,7 +86,7 @@ impl fmt::Debug for Streams {
 }
 
 impl Stream {
-    /// Those of its connection.
+    /// Returns the stream count of this stream's connection.
     pub fn of(&self) -> &Streams {
         &self.0
     }

@@ -80,7 +80,8 @@ impl Tunnel {
                 return Err(self.fault("the response is not SOCKS5; check the scheme of the proxy URL"));
             }
         };
-        (self.output, self.expects) = (output, expects);
+        self.output = output;
+        self.expects = expects;
         // An HTTP head accumulates; each SOCKS message replaces the one before.
         let start = if self.proxy.socks { 0 } else { self.input.len() };
         self.input.resize(start + len, 0);

@@ -10,22 +10,22 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-/// An informer whose test says what it asks for, and which counts the bytes that come.
+/// A fake informer that emits the test's actions and counts the body bytes.
 #[derive(Default)]
-struct Puppet {
+struct FakeInformer {
     actions: VecDeque<IoAction>,
     bytes: usize,
     stopped: bool,
 }
 
-struct Shown(Arc<Mutex<Puppet>>);
+struct FakeDriver(Arc<Mutex<FakeInformer>>);
 
-impl Drive for Shown {
+impl Drive for FakeDriver {
     fn handle(&mut self, _now: Time, event: IoEvent<'_>) {
-        let mut puppet = self.0.lock();
+        let mut informer = self.0.lock();
         match event {
-            IoEvent::Body(_, bytes) => puppet.bytes += bytes.len(),
-            IoEvent::Stop => puppet.stopped = true,
+            IoEvent::Body(_, bytes) => informer.bytes += bytes.len(),
+            IoEvent::Stop => informer.stopped = true,
             IoEvent::Start | IoEvent::Tick | IoEvent::Connected(_) | IoEvent::Head(..) | IoEvent::End(..) => {}
         }
     }
@@ -50,7 +50,7 @@ async fn until(what: &str, ready: impl Fn() -> bool) {
 }
 
 #[tokio::test]
-async fn a_paused_body_is_left_with_the_server_and_a_cancelled_one_is_closed() {
+async fn paused_body_blocks_the_server_and_cancel_closes_the_connection() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let factory = Factory::new(Client::connect(Config::from_url(&url).unwrap()).unwrap());
@@ -66,16 +66,16 @@ async fn a_paused_body_is_left_with_the_server_and_a_cancelled_one_is_closed() {
         refresh_credentials: false,
         connect_within: Duration::from_secs(10),
     };
-    let puppet = Arc::new(Mutex::new(Puppet::default()));
-    // The pause is there before the task of the request looks for the first time.
-    puppet.lock().actions.extend([IoAction::Send(request), IoAction::Pause(id)]);
+    let informer = Arc::new(Mutex::new(FakeInformer::default()));
+    // The request is paused before its task is first polled.
+    informer.lock().actions.extend([IoAction::Send(request), IoAction::Pause(id)]);
     factory.start();
     let inner = &factory.inner;
-    inner.spawn_driver(Box::new(Shown(Arc::clone(&puppet))));
+    inner.spawn_driver(Box::new(FakeDriver(Arc::clone(&informer))));
 
     let (mut socket, _) = listener.accept().await.unwrap();
     socket.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
-    // More than all buffers between here and there hold: only a reader lets this end.
+    // Write more than all buffers hold, so that this ends only if the client reads.
     let writer = tokio::spawn(async move {
         let part = vec![b'x'; 64 * 1024];
         for _ in 0..1024 {
@@ -85,14 +85,14 @@ async fn a_paused_body_is_left_with_the_server_and_a_cancelled_one_is_closed() {
     });
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert!(!writer.is_finished());
-    assert_eq!(puppet.lock().bytes, 0);
+    assert_eq!(informer.lock().bytes, 0);
 
-    puppet.lock().actions.push_back(IoAction::Resume(id));
+    informer.lock().actions.push_back(IoAction::Resume(id));
     inner.core.hold(false); // wakes the driver
-    until("all of the body", || puppet.lock().bytes == 64 * 1024 * 1024).await;
+    until("all of the body", || informer.lock().bytes == 64 * 1024 * 1024).await;
 
     let mut socket = writer.await.unwrap();
-    puppet.lock().actions.push_back(IoAction::Cancel(id));
+    informer.lock().actions.push_back(IoAction::Cancel(id));
     inner.core.hold(false);
     let mut rest = Vec::new();
     socket.read_to_end(&mut rest).await.unwrap();

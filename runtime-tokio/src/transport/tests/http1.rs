@@ -21,14 +21,14 @@ fn open(stream: Box<dyn Stream>) -> Connection {
 
 const MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 
-/// A write of so many bytes and more.
+/// A create request whose body is at least `bytes` long.
 fn write(bytes: usize) -> Outgoing {
     let call = ApiRequest::create(&MAPS, "ns", &"x".repeat(bytes)).unwrap();
     Outgoing::call(&Config::from_url("http://a").unwrap(), &call, false).unwrap()
 }
 
-async fn answer(mut connection: Connection, outgoing: &Outgoing) -> (u16, Vec<u8>, Connection) {
-    let Ok(head) = connection.send(outgoing).await else { panic!("an answer came") };
+async fn round_trip(mut connection: Connection, outgoing: &Outgoing) -> (u16, Vec<u8>, Connection) {
+    let Ok(head) = connection.send(outgoing).await else { panic!("no response") };
     let mut bytes = Vec::new();
     while let Some(part) = connection.chunk().await {
         bytes.extend_from_slice(&part.unwrap_or_else(|fault| panic!("{fault}")));
@@ -37,12 +37,12 @@ async fn answer(mut connection: Connection, outgoing: &Outgoing) -> (u16, Vec<u8
 }
 
 #[tokio::test]
-async fn an_answer_that_comes_before_the_request_was_taken_is_read_and_the_rest_is_sent() {
+async fn early_response_is_read_while_the_request_is_completed() {
     let (ours, mut theirs) = duplex(256);
     let server = tokio::spawn(async move {
         let mut request = vec![0; 100];
         theirs.read_exact(&mut request).await.unwrap();
-        // It reads on only when this was taken, and ends its answer when the request was.
+        // Read on only after the client has read this half, and send the rest only after the whole request.
         let half = "y".repeat(50_000);
         let head = "HTTP/1.1 413 Large\r\ncontent-length: 100000\r\n\r\n";
         theirs.write_all(format!("{head}{half}").as_bytes()).await.unwrap();
@@ -52,17 +52,17 @@ async fn an_answer_that_comes_before_the_request_was_taken_is_read_and_the_rest_
         theirs.write_all(half.as_bytes()).await.unwrap();
         theirs
     });
-    let (status, body, mut rest) = answer(open(Box::new(ours)), &write(100_000)).await;
+    let (status, body, mut rest) = round_trip(open(Box::new(ours)), &write(100_000)).await;
     assert_eq!((status, body.len()), (413, 100_000));
     let _open = server.await.unwrap();
-    assert!(rest.is_usable(), "all of the request was taken");
+    assert!(rest.is_usable(), "all of the request was written");
 }
 
 #[tokio::test]
-async fn a_connection_that_breaks_before_a_byte_was_taken_says_so() {
+async fn request_is_unread_only_if_no_byte_was_written() {
     let (ours, theirs) = duplex(256);
     drop(theirs);
-    let Err(lost) = open(Box::new(ours)).send(&write(1)).await else { panic!("nobody is there") };
+    let Err(lost) = open(Box::new(ours)).send(&write(1)).await else { panic!("the peer is closed") };
     assert!(lost.unread && lost.dead, "{}", lost.fault);
 
     let (ours, mut theirs) = duplex(256);
@@ -70,19 +70,22 @@ async fn a_connection_that_breaks_before_a_byte_was_taken_says_so() {
         let mut first = [0; 100];
         theirs.read_exact(&mut first).await.unwrap();
     });
-    let Err(lost) = open(Box::new(ours)).send(&write(1000)).await else { panic!("it is gone") };
+    let Err(lost) = open(Box::new(ours)).send(&write(1000)).await else { panic!("the peer is closed") };
     assert!(!lost.unread && lost.dead, "{}", lost.fault);
     server.await.unwrap();
 }
 
-/// What it is given, then a reset, then the end, as a socket of the system.
-struct Reset(Vec<u8>, bool);
+/// Returns `data`, then a reset, then EOF, as an OS socket does.
+struct Reset {
+    data: Vec<u8>,
+    was_reset: bool,
+}
 
 impl AsyncRead for Reset {
     fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let answer = std::mem::take(&mut self.0);
-        room.put_slice(&answer);
-        if answer.is_empty() && !std::mem::replace(&mut self.1, true) {
+        let data = std::mem::take(&mut self.data);
+        room.put_slice(&data);
+        if data.is_empty() && !std::mem::replace(&mut self.was_reset, true) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
         Poll::Ready(Ok(()))
@@ -103,22 +106,25 @@ impl AsyncWrite for Reset {
     }
 }
 
-/// Answers what was written to it, and keeps some of that in a buffer of its own, as TLS does.
-struct Buffering(&'static [u8], bool);
+/// Responds after the first write, but never completes a flush, like TLS with a full socket.
+struct Buffering {
+    response: &'static [u8],
+    was_written: bool,
+}
 
 impl AsyncRead for Buffering {
     fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if !self.1 || self.0.is_empty() {
+        if !self.was_written || self.response.is_empty() {
             return Poll::Pending;
         }
-        room.put_slice(std::mem::take(&mut self.0));
+        room.put_slice(std::mem::take(&mut self.response));
         Poll::Ready(Ok(()))
     }
 }
 
 impl AsyncWrite for Buffering {
     fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.1 = true;
+        self.was_written = true;
         Poll::Ready(Ok(bytes.len()))
     }
 
@@ -132,15 +138,16 @@ impl AsyncWrite for Buffering {
 }
 
 #[tokio::test]
-async fn a_connection_whose_request_lies_in_a_buffer_serves_no_other() {
+async fn connection_with_an_unflushed_request_is_not_reused() {
     let early = b"HTTP/1.1 413 Large\r\ncontent-length: 2\r\n\r\nno";
-    let (status, body, mut rest) = answer(open(Box::new(Buffering(early, false))), &write(100)).await;
+    let (status, body, mut rest) =
+        round_trip(open(Box::new(Buffering { response: early, was_written: false })), &write(100)).await;
     assert_eq!((status, &body[..]), (413, &b"no"[..]));
     assert!(!rest.is_usable());
 }
 
 #[tokio::test]
-async fn a_body_that_is_reset_is_broken_however_often_it_is_asked_for() {
+async fn reset_within_a_body_is_a_sticky_error() {
     let (ours, mut theirs) = duplex(4096);
     let server = tokio::spawn(async move {
         theirs.read_exact(&mut [0; 100]).await.unwrap();
@@ -149,7 +156,7 @@ async fn a_body_that_is_reset_is_broken_however_often_it_is_asked_for() {
     let mut connection = open(Box::new(ours));
     assert!(connection.send(&write(1)).await.is_ok());
     server.await.unwrap();
-    connection.socket.0 = Box::new(Reset(b"and more".to_vec(), false));
+    connection.socket.0 = Box::new(Reset { data: b"and more".to_vec(), was_reset: false });
     for want in ["half", "and more"] {
         assert_eq!(connection.chunk().await.unwrap().unwrap(), want);
     }
@@ -160,11 +167,11 @@ async fn a_body_that_is_reset_is_broken_however_often_it_is_asked_for() {
 }
 
 #[tokio::test]
-async fn a_connection_that_ended_is_found_by_a_task_that_has_used_up_its_turn() {
+async fn closed_connection_is_detected_with_an_exhausted_coop_budget() {
     let (ours, theirs) = duplex(256);
     let mut connection = open(Box::new(ours));
     drop(theirs);
-    // What a task reads that reads much: from here on nothing is ready until it lets others run.
+    // Use up the budget, as a task that reads a lot does. Nothing is ready after that until the task yields.
     poll_fn(|cx| {
         while pin!(consume_budget()).poll(cx).is_ready() {}
         Poll::Ready(())
@@ -174,15 +181,15 @@ async fn a_connection_that_ended_is_found_by_a_task_that_has_used_up_its_turn() 
 }
 
 #[tokio::test]
-async fn a_request_that_is_refused_while_it_is_sent_has_the_answer_and_not_the_fault() {
+async fn request_rejected_during_upload_returns_the_response_not_the_write_error() {
     let (ours, mut theirs) = duplex(4096);
     let server = tokio::spawn(async move {
         let mut first = [0; 100];
         theirs.read_exact(&mut first).await.unwrap();
         theirs.write_all(b"HTTP/1.1 413 Large\r\ncontent-length: 2\r\n\r\nno").await.unwrap();
-        // Its end: what is still to be written is refused.
+        // Dropping the stream makes the remaining writes fail.
     });
-    let (status, body, mut rest) = answer(open(Box::new(ours)), &write(100_000)).await;
+    let (status, body, mut rest) = round_trip(open(Box::new(ours)), &write(100_000)).await;
     assert_eq!((status, &body[..]), (413, &b"no"[..]));
     server.await.unwrap();
     assert!(!rest.is_usable());

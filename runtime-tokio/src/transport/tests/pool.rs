@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-/// Its clones tell whether it is closed.
+/// The strong count shows whether the pool has dropped it.
 type Connection = Arc<()>;
 
 fn is_open(connection: &Connection) -> bool {
@@ -22,7 +22,7 @@ fn tasks() -> usize {
 const MOMENT: Duration = Duration::from_millis(2);
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_connection_is_closed_when_its_time_is_over_though_nobody_asks() {
+async fn idle_connection_is_closed_by_a_timer() {
     let pool = Pool::new(EXECUTOR);
     let [first, second] = [Connection::default(), Connection::default()];
     pool.keep(first.clone());
@@ -43,12 +43,12 @@ async fn an_idle_connection_is_closed_when_its_time_is_over_though_nobody_asks()
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_that_is_used_again_is_as_young_as_its_last_use() {
+async fn reuse_resets_the_idle_timeout() {
     let pool = Pool::new(EXECUTOR);
     let connection = Connection::default();
     pool.keep(connection.clone());
     sleep(IDLE_FOR / 2).await;
-    pool.keep(pool.take().expect("it is young"));
+    pool.keep(pool.take().expect("it has not expired"));
     sleep(IDLE_FOR - MOMENT).await;
     assert!(is_open(&connection));
     sleep(2 * MOMENT).await;
@@ -56,7 +56,7 @@ async fn one_that_is_used_again_is_as_young_as_its_last_use() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pool_that_is_cleared_or_dropped_leaves_no_task() {
+async fn cleared_or_dropped_pool_leaves_no_task() {
     let pool = Pool::new(EXECUTOR);
     for clears in [true, false] {
         let connection = Connection::default();
@@ -74,7 +74,7 @@ async fn a_pool_that_is_cleared_or_dropped_leaves_no_task() {
 }
 
 #[test]
-fn a_timer_that_went_with_its_runtime_is_made_anew() {
+fn timer_is_respawned_after_its_runtime_is_dropped() {
     let pool = Pool::new(EXECUTOR);
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime().block_on(async { pool.keep(Connection::default()) });

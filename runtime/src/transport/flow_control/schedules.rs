@@ -1,4 +1,4 @@
-//! [`Link`]: the reader goes on whenever it may, and a cancel shuts what nobody else will use.
+//! [`Link`]: the reader resumes whenever it may, and a cancel never shuts down a connection that will be reused.
 
 use super::{Link, MAX_UNTAKEN};
 use crate::schedules::{finds, often};
@@ -7,65 +7,67 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Signal};
 use shuttle::thread::spawn;
 
-/// A reader waits after each part of this size.
-const PART: usize = MAX_UNTAKEN + 1;
+/// A chunk of this size blocks the reader.
+const CHUNK: usize = MAX_UNTAKEN + 1;
 
-/// Three parts go from a reader to a driver, which does this for each that it takes.
-fn three_parts(take: fn(&Link<()>)) {
+/// A reader sends three chunks to a driver, which calls `take` for each.
+fn three_chunks(take: fn(&Link<()>)) {
     let link = Arc::new(Link::new(Arc::new(Lives::default()).enter(), None));
     let inbox = Arc::new((Mutex::new(Vec::new()), Signal::new()));
-    let (reads, fills) = (Arc::clone(&link), Arc::clone(&inbox));
+    let reads = Arc::clone(&link);
+    let fills = Arc::clone(&inbox);
     let reader = spawn(move || {
         for number in 0..3 {
             assert!(reads.wait_for_room());
-            reads.came(PART);
-            let mut parts = fills.0.lock();
-            parts.push(number);
-            assert_eq!(parts.len(), 1, "what is not taken is bounded");
-            drop(parts);
+            reads.came(CHUNK);
+            let mut chunks = fills.0.lock();
+            chunks.push(number);
+            assert_eq!(chunks.len(), 1, "unconsumed chunks are bounded");
+            drop(chunks);
             fills.1.notify();
         }
     });
     let mut taken = Vec::new();
     while taken.len() < 3 {
         let seen = inbox.1.generation();
-        let parts = std::mem::take(&mut *inbox.0.lock());
-        if parts.is_empty() {
+        let chunks = std::mem::take(&mut *inbox.0.lock());
+        if chunks.is_empty() {
             inbox.1.wait_past(seen, None);
         }
-        parts.iter().for_each(|_| take(&link));
-        taken.extend(parts);
+        chunks.iter().for_each(|_| take(&link));
+        taken.extend(chunks);
     }
     assert_eq!(taken, [0, 1, 2]);
     reader.join().unwrap();
 }
 
 #[test]
-fn a_reader_goes_on_when_its_parts_are_taken_and_its_pause_is_over() {
+fn reader_resumes_when_chunks_are_consumed_and_pause_ends() {
     often(|| {
-        three_parts(|link| {
+        three_chunks(|link| {
             link.pause(true);
-            link.taken(PART);
+            link.taken(CHUNK);
             link.pause(false);
         });
     });
 }
 
 #[test]
-fn a_driver_that_takes_a_part_and_says_nothing_leaves_its_reader_waiting() {
-    finds(|| three_parts(|link| link.state.lock().untaken -= PART));
+fn detects_chunk_consumed_without_notify() {
+    finds(|| three_chunks(|link| link.state.lock().untaken -= CHUNK));
 }
 
-/// A connection is given back for the next request or shut, never both; and who has waited for the end of a reader that had
-/// one finds it ended.
+/// A connection is either returned to the pool or shut down, never both. The wait group counts the reader until it has
+/// ended.
 #[test]
-fn a_cancel_beside_the_end_of_an_answer_shuts_no_connection_that_was_given_back() {
+fn cancel_racing_with_response_end_does_not_shut_down_a_returned_connection() {
     often(|| {
         let lives = Arc::new(Lives::default());
         let link = Arc::new(Link::new(lives.enter(), None));
         assert!(link.attach(()));
         let ended = Arc::new(AtomicBool::new(false));
-        let (reads, ends) = (Arc::clone(&link), Arc::clone(&ended));
+        let reads = Arc::clone(&link);
+        let ends = Arc::clone(&ended);
         let reader = spawn(move || {
             let kept = reads.wait_for_room() && reads.give_back();
             ends.store(true, Ordering::Release);

@@ -1,4 +1,4 @@
-//! [`Chunked`]: a body in chunks, as it comes.
+//! [`Chunked`]: an incremental decoder for chunked transfer encoding.
 //!
 //! ```text
 //!          ┌──────────────────────────────────────────────────────────┐
@@ -11,23 +11,23 @@
 //!                                     └─ TrailerEnd ◄ TrailerLine
 //! ```
 //!
-//! It keeps no bytes: what was taken needs not be there when more comes. Lines end with CR and LF and nothing else.
+//! The decoder buffers nothing, so the caller can discard consumed bytes. Lines must end with CRLF.
 
-/// The most bytes in what is passed over: the line of a chunk with its extensions, or all trailers.
+/// The limit for skipped data: a chunk's size line with its extensions, or all trailers together.
 const MAX_LINE: usize = 16 * 1024;
 
-/// Where such a body stands.
+/// The decoder's position in a body.
 #[derive(Debug, Default)]
 pub(super) struct Chunked {
-    at: At,
-    /// Bytes of this chunk that are still to come.
+    state: State,
+    /// The bytes that remain in the current chunk.
     left: u64,
-    /// Bytes of this line, or of the trailers.
+    /// The length so far of the current line, or of the trailers.
     line: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum At {
+enum State {
     #[default]
     Size,
     Digits,
@@ -45,27 +45,27 @@ enum At {
 
 impl Chunked {
     pub(super) fn is_done(&self) -> bool {
-        self.at == At::Done
+        self.state == State::Done
     }
 
-    /// Takes what came, appends the content to `out`; returns how many bytes were taken, and why no more are. What lies
-    /// behind the end is not taken.
+    /// Decodes `bytes` and appends the content to `out`. Returns the number of bytes consumed, and the error if there
+    /// is one. Bytes after the end of the body are not consumed.
     pub(super) fn take(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> (usize, Option<&'static str>) {
         let mut used = 0;
-        while used < bytes.len() && self.at != At::Done {
-            if self.at == At::Data {
+        while used < bytes.len() && self.state != State::Done {
+            if self.state == State::Data {
                 let rest = &bytes[used..];
                 let taken = usize::try_from(self.left).map_or(rest.len(), |left| left.min(rest.len()));
                 out.extend_from_slice(&rest[..taken]);
                 self.left -= taken as u64;
                 used += taken;
                 if self.left == 0 {
-                    self.at = At::DataCr;
+                    self.state = State::DataCr;
                 }
                 continue;
             }
             match self.step(bytes[used]) {
-                Ok(at) => self.at = at,
+                Ok(state) => self.state = state,
                 Err(why) => return (used, Some(why)),
             }
             used += 1;
@@ -73,49 +73,51 @@ impl Chunked {
         (used, None)
     }
 
-    /// Where one byte that is not of the content leads.
-    fn step(&mut self, byte: u8) -> Result<At, &'static str> {
+    /// Returns the state after one framing byte.
+    fn step(&mut self, byte: u8) -> Result<State, &'static str> {
         if self.line == MAX_LINE {
-            return Err("the line of a chunk or the trailers are too long");
+            return Err("a chunk size line or the trailer section is too long");
         }
         self.line += 1;
-        Ok(match (self.at, byte) {
-            (At::Size | At::Digits, b'0'..=b'9' | b'a'..=b'f' | b'A'..=b'F') => {
+        Ok(match (self.state, byte) {
+            (State::Size | State::Digits, b'0'..=b'9' | b'a'..=b'f' | b'A'..=b'F') => {
                 let digit = char::from(byte).to_digit(16).map_or(0, u64::from);
                 let larger = self.left.checked_mul(16).ok_or("a chunk is too large")?;
                 self.left = larger + digit; // the last four bits are free
-                At::Digits
+                State::Digits
             }
-            (At::Size, _) => return Err("a chunk begins without its size"),
-            (At::Digits | At::Extension, b'\r') => At::SizeEnd,
-            (At::Digits, b';' | b' ' | b'\t') => At::Extension,
-            (At::Digits, _) => return Err("the size of a chunk is not a number"),
-            (At::Extension, b'\n') => return Err("the line of a chunk ends without CR"),
-            (At::Extension, _) => At::Extension,
-            (At::SizeEnd, b'\n') => {
+            (State::Size, _) => return Err("a chunk begins without its size"),
+            (State::Digits | State::Extension, b'\r') => State::SizeEnd,
+            (State::Digits, b';' | b' ' | b'\t') => State::Extension,
+            (State::Digits, _) => return Err("the size of a chunk is not a number"),
+            (State::Extension, b'\n') => return Err("a chunk size line ends without CR"),
+            (State::Extension, _) => State::Extension,
+            (State::SizeEnd, b'\n') => {
                 self.line = 0;
-                if self.left == 0 { At::Trailer } else { At::Data }
+                if self.left == 0 { State::Trailer } else { State::Data }
             }
-            (At::SizeEnd, _) => return Err("the line of a chunk has a CR inside"),
-            (At::DataCr, b'\r') => At::DataLf,
-            (At::DataLf, b'\n') => {
+            (State::SizeEnd, _) => return Err("a chunk size line has a CR inside"),
+            (State::DataCr, b'\r') => State::DataLf,
+            (State::DataLf, b'\n') => {
                 self.line = 0;
-                At::Size
+                State::Size
             }
-            (At::DataCr | At::DataLf, _) => return Err("a chunk is longer than its size"),
-            (At::Trailer | At::TrailerLine, b'\r') => {
-                if self.at == At::Trailer {
-                    At::LastLf
+            (State::DataCr | State::DataLf, _) => return Err("a chunk is longer than its size"),
+            (State::Trailer | State::TrailerLine, b'\r') => {
+                if self.state == State::Trailer {
+                    State::LastLf
                 } else {
-                    At::TrailerEnd
+                    State::TrailerEnd
                 }
             }
-            (At::Trailer | At::TrailerLine, b'\n') => return Err("a trailer ends without CR"),
-            (At::Trailer | At::TrailerLine, _) => At::TrailerLine,
-            (At::TrailerEnd, b'\n') => At::Trailer,
-            (At::LastLf, b'\n') => At::Done,
-            (At::TrailerEnd | At::LastLf, _) => return Err("a trailer has a CR inside"),
-            (At::Data | At::Done, _) => unreachable!("content and what lies behind the end are not looked at"),
+            (State::Trailer | State::TrailerLine, b'\n') => return Err("a trailer ends without CR"),
+            (State::Trailer | State::TrailerLine, _) => State::TrailerLine,
+            (State::TrailerEnd, b'\n') => State::Trailer,
+            (State::LastLf, b'\n') => State::Done,
+            (State::TrailerEnd | State::LastLf, _) => return Err("a trailer has a CR inside"),
+            (State::Data | State::Done, _) => {
+                unreachable!("take() handles chunk data and stops at the end of the body")
+            }
         })
     }
 }

@@ -12,41 +12,36 @@ fn outgoing(call: &ApiRequest) -> Outgoing {
     Outgoing::call(&Config::from_url("http://a:8001").unwrap(), call, false).unwrap()
 }
 
-/// An exchange whose request was sent.
-fn asked() -> Exchange {
+/// Returns an exchange whose request has been sent.
+fn in_flight() -> Exchange {
     let mut exchange = Exchange::new();
-    ask(&mut exchange);
+    send_get(&mut exchange);
     exchange
 }
 
-fn ask(exchange: &mut Exchange) {
+fn send_get(exchange: &mut Exchange) {
     exchange.begin(&outgoing(&ApiRequest::get(&MAPS, &Key::new("ns", "m")).unwrap())).unwrap();
     exchange.sent(exchange.unsent().len());
 }
 
-/// An answer as it was understood.
+/// What the exchange has returned of a response.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Understood {
+struct Parsed {
     status: Option<u16>,
     body: Vec<u8>,
     done: bool,
 }
 
-/// Reads what there is, in pieces of at most these sizes, over and over; then the end of the stream, if it ends.
-fn play(
-    exchange: &mut Exchange,
-    mut bytes: &[u8],
-    sizes: &[usize],
-    ends: bool,
-) -> Result<Understood, (Understood, Fault)> {
-    let mut understood = Understood::default();
+/// Feeds `bytes` to the exchange in reads that cycle through `sizes`, followed by EOF if `ends`.
+fn play(exchange: &mut Exchange, mut bytes: &[u8], sizes: &[usize], ends: bool) -> Result<Parsed, (Parsed, Fault)> {
+    let mut parsed = Parsed::default();
     let mut sizes = sizes.iter().copied().cycle();
     let mut is_over = false;
     loop {
-        let step = match understood.status {
+        let step = match parsed.status {
             None => exchange.head().map(|head| match head {
                 Some(head) => {
-                    understood.status = Some(head.status);
+                    parsed.status = Some(head.status);
                     false
                 }
                 None => true,
@@ -54,19 +49,19 @@ fn play(
             Some(_) => exchange.part().map(|part| match part {
                 Part::Bytes(bytes) => {
                     assert!(!bytes.is_empty() && bytes.len() <= BUFFER);
-                    understood.body.extend(bytes);
+                    parsed.body.extend(bytes);
                     false
                 }
                 Part::Wait => true,
                 Part::Done => {
-                    understood.done = true;
+                    parsed.done = true;
                     false
                 }
             }),
         };
         match step {
-            Err(fault) => return Err((understood, fault)),
-            Ok(_) if understood.done || is_over => return Ok(understood),
+            Err(fault) => return Err((parsed, fault)),
+            Ok(_) if parsed.done || is_over => return Ok(parsed),
             Ok(false) => {}
             Ok(true) => {
                 let room = exchange.space();
@@ -85,51 +80,51 @@ fn play(
     }
 }
 
-fn understand(answer: &[u8]) -> (Understood, Exchange) {
-    let mut exchange = asked();
-    let understood = play(&mut exchange, answer, &[usize::MAX], false);
-    (understood.unwrap_or_else(|(_, fault)| panic!("{fault}")), exchange)
+fn parse(response: &[u8]) -> (Parsed, Exchange) {
+    let mut exchange = in_flight();
+    let parsed = play(&mut exchange, response, &[usize::MAX], false);
+    (parsed.unwrap_or_else(|(_, fault)| panic!("{fault}")), exchange)
 }
 
-/// Why an answer is none, if the stream ends behind it.
-fn refused(answer: impl AsRef<[u8]>) -> String {
-    let mut exchange = asked();
-    let (_, first) = play(&mut exchange, answer.as_ref(), &[usize::MAX], true).unwrap_err();
+/// Returns the error for an invalid response that is followed by EOF.
+fn parse_error(response: impl AsRef<[u8]>) -> String {
+    let mut exchange = in_flight();
+    let (_, first) = play(&mut exchange, response.as_ref(), &[usize::MAX], true).unwrap_err();
     let again = match &exchange.stage {
-        Stage::Asked(_) => exchange.head().unwrap_err(),
-        Stage::Idle | Stage::Body { .. } | Stage::Over => exchange.part().unwrap_err(),
+        Stage::AwaitingHead(_) => exchange.head().unwrap_err(),
+        Stage::Idle | Stage::Body { .. } | Stage::Finished => exchange.part().unwrap_err(),
     };
-    assert_eq!(first.text, again.text, "it is met again");
+    assert_eq!(first.text, again.text, "errors are sticky");
     assert!(!exchange.is_idle());
     first.text
 }
 
 #[derive(Clone, Debug)]
-struct Answer {
+struct Response {
     bytes: Vec<u8>,
     body: Vec<u8>,
-    /// It has no end of its own.
+    /// The body ends when the connection closes.
     until_close: bool,
-    kept: bool,
+    keep_alive: bool,
 }
 
-fn answers() -> impl Strategy<Value = Answer> {
+fn responses() -> impl Strategy<Value = Response> {
     let chunks = vec((vec(any::<u8>(), 1..200), "(;[a-z]{1,30}(=\"[a-z ]{0,30}\")?)?", any::<bool>()), 0..8);
     let trailers = vec("[a-z-]{1,10}: [ -~]{0,40}", 0..3);
     (0..3u8, 0..3usize, chunks, trailers, any::<bool>(), any::<bool>(), any::<bool>()).prop_map(
-        |(kind, interim, chunks, trailers, old, says, counts)| {
+        |(kind, interim, chunks, trailers, is_http10, has_connection_header, has_length)| {
             let body: Vec<u8> = chunks.iter().flat_map(|(bytes, ..)| bytes.clone()).collect();
             let mut bytes = b"HTTP/1.1 103 Early Hints\r\nlink: a\r\n\r\n".repeat(interim);
-            let old = old && kind != 0;
-            let connection = match (old, says) {
+            let is_http10 = is_http10 && kind != 0;
+            let connection = match (is_http10, has_connection_header) {
                 (true, true) => "connection: upgrade, Keep-Alive\r\n",
                 (false, true) => "Connection: x,close\r\n",
                 (_, false) => "",
             };
-            bytes.extend(format!("HTTP/1.{} 200 OK\r\n{connection}", u8::from(!old)).bytes());
+            bytes.extend(format!("HTTP/1.{} 200 OK\r\n{connection}", u8::from(!is_http10)).bytes());
             match kind {
                 0 => {
-                    let length = if counts { "content-length: 0\r\n" } else { "" };
+                    let length = if has_length { "content-length: 0\r\n" } else { "" };
                     bytes.extend(format!("transfer-encoding: Chunked\r\n{length}\r\n").bytes());
                     for (content, extension, upper) in &chunks {
                         let size =
@@ -149,8 +144,13 @@ fn answers() -> impl Strategy<Value = Answer> {
                 bytes.extend(&body);
             }
             let until_close = kind == 2;
-            let framed_twice = kind == 0 && counts;
-            Answer { bytes, body, until_close, kept: !until_close && !framed_twice && old == says }
+            let framed_twice = kind == 0 && has_length;
+            Response {
+                bytes,
+                body,
+                until_close,
+                keep_alive: !until_close && !framed_twice && is_http10 == has_connection_header,
+            }
         },
     )
 }
@@ -159,46 +159,46 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_answer_is_the_same_however_it_is_cut(answer in answers(), sizes in vec(1..400usize, 1..20)) {
-        let mut exchange = asked();
-        let understood = play(&mut exchange, &answer.bytes, &sizes, answer.until_close).map_err(|(_, fault)| fault.text);
-        prop_assert_eq!(understood, Ok(Understood { status: Some(200), body: answer.body, done: true }));
-        prop_assert_eq!(exchange.is_idle(), answer.kept);
-        if answer.kept {
-            ask(&mut exchange);
+    fn response_parses_the_same_for_any_read_sizes(response in responses(), sizes in vec(1..400usize, 1..20)) {
+        let mut exchange = in_flight();
+        let parsed = play(&mut exchange, &response.bytes, &sizes, response.until_close).map_err(|(_, fault)| fault.text);
+        prop_assert_eq!(parsed, Ok(Parsed { status: Some(200), body: response.body, done: true }));
+        prop_assert_eq!(exchange.is_idle(), response.keep_alive);
+        if response.keep_alive {
+            send_get(&mut exchange);
             let second = play(&mut exchange, b"HTTP/1.1 204 None\r\n\r\n", &sizes, false).map_err(|(_, fault)| fault.text);
-            prop_assert_eq!(second, Ok(Understood { status: Some(204), body: Vec::new(), done: true }));
+            prop_assert_eq!(second, Ok(Parsed { status: Some(204), body: Vec::new(), done: true }));
         }
     }
 
     #[test]
-    fn an_answer_that_was_cut_short_is_never_complete(
-        answer in answers().prop_filter("it has an end", |answer| !answer.until_close),
+    fn truncated_response_is_never_complete(
+        response in responses().prop_filter("it has an end", |response| !response.until_close),
         sizes in vec(1..400usize, 1..20),
         at in any::<prop::sample::Index>(),
     ) {
-        let cut = at.index(answer.bytes.len());
-        let mut exchange = asked();
-        let (understood, fault) = play(&mut exchange, &answer.bytes[..cut], &sizes, true).unwrap_err();
-        prop_assert!(answer.body.starts_with(&understood.body));
+        let cut = at.index(response.bytes.len());
+        let mut exchange = in_flight();
+        let (parsed, fault) = play(&mut exchange, &response.bytes[..cut], &sizes, true).unwrap_err();
+        prop_assert!(response.body.starts_with(&parsed.body));
         prop_assert!(fault.text.contains("closed"), "{}", fault.text);
         prop_assert!(!exchange.is_idle());
     }
 
     #[test]
-    fn nothing_that_comes_breaks_it(bytes in vec(any::<u8>(), 0..300), valid in answers(), at in any::<prop::sample::Index>()) {
+    fn arbitrary_bytes_cause_no_panic_or_hang(bytes in vec(any::<u8>(), 0..300), valid in responses(), at in any::<prop::sample::Index>()) {
         let mut damaged = valid.bytes.clone();
         let place = at.index(damaged.len());
         damaged.splice(place..(place + bytes.len() / 8).min(damaged.len()), bytes.iter().copied());
         for bytes in [&bytes, &damaged] {
-            // Whatever it says: it ends.
-            let _ = play(&mut asked(), bytes, &[7], true);
+            // Any result is acceptable.
+            let _ = play(&mut in_flight(), bytes, &[7], true);
         }
     }
 }
 
 #[test]
-fn a_request_is_written_in_its_own_form() {
+fn request_is_encoded_as_http1() {
     let mut exchange = Exchange::new();
     let call = ApiRequest::merge_patch(&MAPS, &Key::new("ns", "m"), &json!({"a": 1})).unwrap();
     exchange.begin(&outgoing(&call)).unwrap();
@@ -217,7 +217,7 @@ fn a_request_is_written_in_its_own_form() {
 }
 
 #[test]
-fn a_request_whose_head_is_too_large_is_not_sent() {
+fn oversized_request_head_is_not_sent() {
     let config = Config::from_url("http://a").unwrap().with_token("t".repeat(REQUEST_HEAD));
     let call = ApiRequest::get(&MAPS, &Key::new("ns", "m")).unwrap();
     let mut exchange = Exchange::new();
@@ -230,44 +230,44 @@ fn a_request_whose_head_is_too_large_is_not_sent() {
 }
 
 #[test]
-fn answers_without_a_body_are_complete_with_their_head() {
-    for (head, kept) in [
+fn bodyless_responses_are_complete_after_the_head() {
+    for (head, keep_alive) in [
         ("204 No Content", true),
         ("204 No Content\r\ncontent-length: 0", true),
         ("304 Not Modified", true),
         ("200 OK\r\ncontent-length: 0", true),
-        // What is sent as a body all the same would be taken for the next answer.
+        // If the server did send a body, it would be read as the next response.
         ("204 No Content\r\ncontent-length: 5", false),
         ("304 Not Modified\r\ntransfer-encoding: chunked", false),
     ] {
-        let (understood, exchange) = understand(format!("HTTP/1.1 {head}\r\n\r\n").as_bytes());
-        assert!(understood.done && understood.body.is_empty(), "{head}");
-        assert_eq!(exchange.is_idle(), kept, "{head}");
+        let (parsed, exchange) = parse(format!("HTTP/1.1 {head}\r\n\r\n").as_bytes());
+        assert!(parsed.done && parsed.body.is_empty(), "{head}");
+        assert_eq!(exchange.is_idle(), keep_alive, "{head}");
     }
     let mut exchange = Exchange::new();
     let mut head = outgoing(&ApiRequest::get(&MAPS, &Key::new("ns", "m")).unwrap());
     *head.head.method_mut() = Method::HEAD;
     exchange.begin(&head).unwrap();
     exchange.sent(exchange.unsent().len());
-    let understood = play(&mut exchange, b"HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\n", &[9], false).unwrap();
-    assert!(understood.done && exchange.is_idle());
+    let parsed = play(&mut exchange, b"HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\n", &[9], false).unwrap();
+    assert!(parsed.done && exchange.is_idle());
 }
 
 #[test]
-fn interim_answers_are_passed_over_and_a_switch_of_protocols_ends_the_connection() {
-    let (understood, exchange) = understand(
+fn interim_responses_are_skipped_and_101_prevents_reuse() {
+    let (parsed, exchange) = parse(
         b"HTTP/1.1 100 Continue\r\ndate: now\r\n\r\nHTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 404 No\r\ncontent-length: 1\r\n\r\nx",
     );
-    assert_eq!(understood, Understood { status: Some(404), body: b"x".to_vec(), done: true });
+    assert_eq!(parsed, Parsed { status: Some(404), body: b"x".to_vec(), done: true });
     assert!(exchange.is_idle());
-    let (understood, exchange) = understand(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: h2c\r\n\r\n");
-    assert!(understood.done && understood.status == Some(101) && !exchange.is_idle());
+    let (parsed, exchange) = parse(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: h2c\r\n\r\n");
+    assert!(parsed.done && parsed.status == Some(101) && !exchange.is_idle());
 }
 
 #[test]
-fn what_comes_unasked_ends_an_idle_connection() {
-    let (understood, exchange) = understand(b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nxHTTP/1.1 408 Late\r\n\r\n");
-    assert!(understood.done && understood.body == b"x" && !exchange.is_idle());
+fn unsolicited_bytes_or_eof_prevent_reuse() {
+    let (parsed, exchange) = parse(b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nxHTTP/1.1 408 Late\r\n\r\n");
+    assert!(parsed.done && parsed.body == b"x" && !exchange.is_idle());
     for read in [0, 1] {
         let mut exchange = Exchange::new();
         exchange.space()[0] = b'H';
@@ -277,27 +277,27 @@ fn what_comes_unasked_ends_an_idle_connection() {
 }
 
 #[test]
-fn an_answer_whose_end_is_not_clear_is_none() {
+fn ambiguous_response_length_is_rejected() {
     let cases = [
         ("content-length: 1\r\ncontent-length: 2", "two content-lengths"),
         ("content-length: 1, 2", "two content-lengths"),
         ("content-length: +1", "\"+1\" is not a valid content-length"),
         ("content-length: 99999999999999999999", "is not a valid content-length"),
         ("content-length: ", "\"\" is not a valid content-length"),
-        ("transfer-encoding: gzip, chunked", "a transfer-encoding that was not asked for (\"gzip\")"),
-        ("transfer-encoding: chunked\r\ntransfer-encoding: chunked", "that was not asked for"),
+        ("transfer-encoding: gzip, chunked", "unsupported transfer-encoding (\"gzip\")"),
+        ("transfer-encoding: chunked\r\ntransfer-encoding: chunked", "unsupported transfer-encoding"),
     ];
     for (header, why) in cases {
-        let text = refused(format!("HTTP/1.1 200 OK\r\n{header}\r\n\r\nxx"));
-        assert!(text.starts_with("what came is no HTTP/1.1: ") && text.contains(why), "{header}: {text}");
+        let text = parse_error(format!("HTTP/1.1 200 OK\r\n{header}\r\n\r\nxx"));
+        assert!(text.starts_with("invalid HTTP/1.1 response: ") && text.contains(why), "{header}: {text}");
     }
-    assert!(refused("HTTP/1.0 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").contains("length ambiguous"));
-    assert!(refused("HTTP/2 200 OK\r\n\r\n").contains("no HTTP/1.1"));
-    assert!(refused(b"\0\0\0\x04\0\0\0\0\0").contains("no HTTP/1.1"));
+    assert!(parse_error("HTTP/1.0 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").contains("length ambiguous"));
+    assert!(parse_error("HTTP/2 200 OK\r\n\r\n").contains("invalid HTTP/1.1 response"));
+    assert!(parse_error(b"\0\0\0\x04\0\0\0\0\0").contains("invalid HTTP/1.1 response"));
 }
 
 #[test]
-fn chunks_that_are_none_are_refused_after_what_came_before() {
+fn invalid_chunk_fails_after_earlier_data_is_returned() {
     let cases = [
         ("x", "begins without its size"),
         (";a\r\n", "begins without its size"),
@@ -310,55 +310,58 @@ fn chunks_that_are_none_are_refused_after_what_came_before() {
         ("0\r\n\rx", "CR inside"),
     ];
     for (chunk, why) in cases {
-        let answer = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nok\r\n{chunk}");
-        let mut exchange = asked();
-        let (understood, fault) = play(&mut exchange, answer.as_bytes(), &[usize::MAX], false).unwrap_err();
-        assert!(understood.body.starts_with(b"ok") && fault.text.contains(why), "{chunk:?}: {fault}");
-        assert!(exchange.part().unwrap_err().text.contains(why), "{chunk:?}: it is met again");
+        let response = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nok\r\n{chunk}");
+        let mut exchange = in_flight();
+        let (parsed, fault) = play(&mut exchange, response.as_bytes(), &[usize::MAX], false).unwrap_err();
+        assert!(parsed.body.starts_with(b"ok") && fault.text.contains(why), "{chunk:?}: {fault}");
+        assert!(exchange.part().unwrap_err().text.contains(why), "{chunk:?}: errors are sticky");
     }
     let long = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n1;{}", "a".repeat(BUFFER));
-    assert!(refused(long).contains("too long"));
+    assert!(parse_error(long).contains("too long"));
     let long = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n0\r\n{}", "a: b\r\n".repeat(BUFFER));
-    assert!(refused(long).contains("too long"));
+    assert!(parse_error(long).contains("too long"));
 }
 
 #[test]
-fn a_head_has_a_bound() {
+fn response_head_size_is_limited() {
     let headers = |bytes: usize| format!("HTTP/1.1 204 None\r\na: {}\r\n\r\n", "x".repeat(bytes));
     let most = BUFFER - headers(0).len();
-    assert!(understand(headers(most).as_bytes()).0.done);
-    let text = refused(headers(most + 1));
+    assert!(parse(headers(most).as_bytes()).0.done);
+    let text = parse_error(headers(most + 1));
     assert_eq!(text, format!("the response head has more than {BUFFER} bytes"));
     let many = |count| format!("HTTP/1.1 204 None\r\n{}\r\n", "a: b\r\n".repeat(count));
-    assert!(understand(many(2 * MAX_HEADERS).as_bytes()).0.done);
-    assert_eq!(refused(many(BUFFER / 6)), text);
+    assert!(parse(many(2 * MAX_HEADERS).as_bytes()).0.done);
+    assert_eq!(parse_error(many(BUFFER / 6)), text);
 }
 
 #[test]
-fn an_end_without_an_answer_says_what_is_known() {
-    assert_eq!(refused(""), "the server closed the connection without a response");
-    assert_eq!(refused("HTTP/1.1 2"), "the server closed the connection within the response headers");
-    assert_eq!(refused("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nx"), "the connection was closed inside the body");
-    let mut exchange = asked();
+fn early_eof_error_says_where_the_response_ended() {
+    assert_eq!(parse_error(""), "the server closed the connection without a response");
+    assert_eq!(parse_error("HTTP/1.1 2"), "the server closed the connection within the response headers");
+    assert_eq!(
+        parse_error("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nx"),
+        "the connection was closed inside the body"
+    );
+    let mut exchange = in_flight();
     exchange.unsendable(Fault::broken("broken pipe"));
     exchange.filled(0);
     assert_eq!(exchange.head().unwrap_err().text, "broken pipe");
 }
 
 #[test]
-fn what_broke_never_looks_complete_however_often_it_is_asked_for() {
+fn read_error_is_sticky() {
     for head in ["", "content-length: 9\r\n", "transfer-encoding: chunked\r\n"] {
-        let mut exchange = asked();
+        let mut exchange = in_flight();
         let begun = format!("HTTP/1.1 200 OK\r\n{head}\r\n1\r\nx");
-        let understood = play(&mut exchange, begun.as_bytes(), &[usize::MAX], false).unwrap();
-        assert!(!understood.done && !understood.body.is_empty());
+        let parsed = play(&mut exchange, begun.as_bytes(), &[usize::MAX], false).unwrap();
+        assert!(!parsed.done && !parsed.body.is_empty());
         exchange.unreadable(Fault::broken("reset"));
         for _ in 0..3 {
             assert_eq!(exchange.part().unwrap_err().text, "reset", "{head}");
         }
         assert!(!exchange.is_idle());
     }
-    let mut exchange = asked();
+    let mut exchange = in_flight();
     exchange.unreadable(Fault::broken("reset"));
     exchange.unsendable(Fault::broken("broken pipe"));
     for _ in 0..3 {
@@ -367,11 +370,11 @@ fn what_broke_never_looks_complete_however_often_it_is_asked_for() {
 }
 
 #[test]
-fn what_came_before_it_broke_counts() {
-    let mut exchange = asked();
-    let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
-    exchange.space()[..answer.len()].copy_from_slice(answer);
-    exchange.filled(answer.len());
+fn response_buffered_before_a_read_error_is_returned() {
+    let mut exchange = in_flight();
+    let response = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
+    exchange.space()[..response.len()].copy_from_slice(response);
+    exchange.filled(response.len());
     exchange.unreadable(Fault::broken("reset"));
     assert_eq!(exchange.head().unwrap().map(|head| head.status), Some(200));
     assert_eq!((exchange.part().unwrap(), exchange.part().unwrap()), (Part::Bytes(b"{}".to_vec()), Part::Done));
@@ -379,7 +382,7 @@ fn what_came_before_it_broke_counts() {
 }
 
 #[test]
-fn a_token_is_no_part_of_what_debug_shows() {
+fn debug_output_omits_the_token() {
     let config = Config::from_url("http://a").unwrap().with_token("MARKED");
     let call = ApiRequest::get(&MAPS, &Key::new("ns", "m")).unwrap();
     let mut exchange = Exchange::new();
@@ -387,12 +390,12 @@ fn a_token_is_no_part_of_what_debug_shows() {
     let unsent = exchange.unsent().to_vec();
     assert!(String::from_utf8_lossy(&unsent).contains("MARKED"));
     let shown = format!("{exchange:?}");
-    assert_eq!(shown, format!("exchange (Asked(GET), {} bytes to send, 0 read ahead)", unsent.len()));
+    assert_eq!(shown, format!("exchange (AwaitingHead(GET), {} bytes to send, 0 read ahead)", unsent.len()));
 }
 
 #[test]
-fn an_answer_may_come_before_the_request_was_taken_and_counts() {
-    let answer = b"HTTP/1.1 413 Too Large\r\ncontent-length: 2\r\n\r\nno";
+fn response_may_arrive_before_the_request_is_fully_written() {
+    let response = b"HTTP/1.1 413 Too Large\r\ncontent-length: 2\r\n\r\nno";
     let call = ApiRequest::create(&MAPS, "ns", &json!({"data": "x".repeat(1000)})).unwrap();
     let begun = || {
         let mut exchange = Exchange::new();
@@ -401,28 +404,28 @@ fn an_answer_may_come_before_the_request_was_taken_and_counts() {
         exchange
     };
     let mut early = begun();
-    let head = play(&mut early, &answer[..answer.len() - 2], &[usize::MAX], false).unwrap();
+    let head = play(&mut early, &response[..response.len() - 2], &[usize::MAX], false).unwrap();
     assert_eq!(head.status, Some(413));
     early.sent(early.unsent().len());
     early.space()[..2].copy_from_slice(b"no");
     early.filled(2);
     assert_eq!((early.part().unwrap(), early.part().unwrap()), (Part::Bytes(b"no".to_vec()), Part::Done));
-    assert!(early.is_idle(), "all of it went out meanwhile");
+    assert!(early.is_idle(), "the request was completed meanwhile");
 
     let mut unsent = begun();
-    assert!(play(&mut unsent, answer, &[usize::MAX], false).unwrap().done);
+    assert!(play(&mut unsent, response, &[usize::MAX], false).unwrap().done);
     assert!(!unsent.is_idle(), "the server waits for the rest of a request");
 
     let mut broken = begun();
     broken.unsendable(Fault::broken("broken pipe"));
     assert!(broken.unsent().is_empty());
-    assert!(play(&mut broken, answer, &[usize::MAX], false).unwrap().done);
+    assert!(play(&mut broken, response, &[usize::MAX], false).unwrap().done);
     assert!(!broken.is_idle());
 }
 
 #[test]
-fn a_buffer_grows_while_reads_fill_it_and_is_small_when_nothing_comes() {
-    let mut exchange = asked();
+fn buffer_grows_while_reads_fill_it_and_shrinks_when_quiet() {
+    let mut exchange = in_flight();
     let head = b"HTTP/1.1 200 OK\r\n\r\n";
     exchange.space()[..head.len()].copy_from_slice(head);
     exchange.filled(head.len());
@@ -438,17 +441,17 @@ fn a_buffer_grows_while_reads_fill_it_and_is_small_when_nothing_comes() {
     exchange.space();
     exchange.filled(1);
     exchange.rest();
-    assert_eq!(exchange.buffer.len(), BUFFER, "there is something in it");
+    assert_eq!(exchange.buffer.len(), BUFFER, "a buffer with data does not shrink");
     assert!(matches!(exchange.part().unwrap(), Part::Bytes(bytes) if bytes.len() == 1));
     assert_eq!(exchange.space().len(), BUFFER);
     exchange.rest();
     assert_eq!(exchange.space().len(), SMALL_BUFFER);
     exchange.filled(SMALL_BUFFER);
-    assert!(exchange.part().is_ok() && exchange.space().len() == BUFFER, "much came before it rested");
+    assert!(exchange.part().is_ok() && exchange.space().len() == BUFFER, "the last burst was large");
     exchange.filled(10);
     assert!(exchange.part().is_ok());
     exchange.rest();
     exchange.space();
     exchange.filled(SMALL_BUFFER);
-    assert!(exchange.part().is_ok() && exchange.space().len() == 4 * SMALL_BUFFER, "little came");
+    assert!(exchange.part().is_ok() && exchange.space().len() == 4 * SMALL_BUFFER, "the last burst was small");
 }

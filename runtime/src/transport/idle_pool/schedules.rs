@@ -22,7 +22,7 @@ fn a_connection_is_handed_out_once_and_none_is_lost() {
 }
 
 #[test]
-fn a_look_and_a_take_are_not_one_step() {
+fn detects_race_between_check_and_take() {
     finds(|| {
         let idle = Arc::new(Idle::default());
         idle.keep(1);

@@ -1,10 +1,10 @@
-//! [`Streams`]: no request goes out on a connection that closes because it has none.
+//! [`Streams`]: no request starts on a connection that is closing because it is idle.
 
 use super::Streams;
 use crate::schedules::{always, finds};
 use shuttle::thread::spawn;
 
-/// Two requests ask for the one stream while the connection looks whether it has a use.
+/// Two requests compete for the only stream while the connection checks whether it is idle.
 fn an_idle_connection(end_unused: fn(&Streams) -> bool) {
     let streams = Streams::default();
     let requests = [streams.clone(), streams.clone()].map(|streams| spawn(move || streams.enter(1)));
@@ -15,17 +15,17 @@ fn an_idle_connection(end_unused: fn(&Streams) -> bool) {
 }
 
 #[test]
-fn a_connection_that_is_closed_for_want_of_use_has_none_and_gets_none() {
-    always(|| an_idle_connection(|streams| streams.end_unused("it lay idle")));
+fn connection_closed_as_idle_has_no_stream_and_accepts_none() {
+    always(|| an_idle_connection(|streams| streams.end_unused("idle timeout")));
 }
 
 #[test]
-fn a_look_for_streams_and_the_end_are_not_one_step() {
+fn detects_race_between_idle_check_and_end() {
     finds(|| {
         an_idle_connection(|streams| {
             let unused = !streams.are_open();
             if unused {
-                streams.end("it lay idle".into());
+                streams.end("idle timeout".into());
             }
             unused
         });

@@ -1,15 +1,15 @@
 //! [`TlsSource`]: rebuilds the rustls configuration when certificate files change.
 //!
 //! ```text
-//! connection ──► current: stat ── unchanged ──► the configuration at hand
-//!                          └─ changed, or TLS failed before ──► read ── usable ──► a new one
-//!                                                                  └─ not ──► the old one; the next failure says why
+//! new connection ──► stat ── unchanged ──► the loaded configuration
+//!                      └─ changed, or TLS failed ──► read ── valid ──► a new configuration
+//!                                                      └─ invalid ──► the old one; the next TLS error says why
 //! ```
 //!
-//! Authorities and certificates are replaced under running programs: by the kubelet (`ca.crt` of the service account),
-//! by cert-manager, by `kubeadm certs renew`. Looking costs one `stat` for each file and new connection; connections that
-//! stand are not touched. A file that is half written, or a certificate whose key has not followed yet, changes nothing
-//! until it is whole. No lock is held while files are read.
+//! CAs and certificates are replaced while programs run: by the kubelet (the service account's `ca.crt`), by
+//! cert-manager, and by `kubeadm certs renew`. The check costs one `stat` per file for each new connection; established
+//! connections are not affected. A half-written file, or a certificate whose key has not been replaced yet, is ignored
+//! until the set is valid. No lock is held while files are read.
 //!
 //! ```
 //! use informer_runtime::config::{Config, HttpVersion};
@@ -34,7 +34,7 @@ use std::fmt;
 use std::path::Path;
 use std::time::{Instant, SystemTime};
 
-/// What connections to one server need of TLS, kept up to date with the files that it comes from.
+/// The TLS configuration for one server, kept up to date with its certificate files.
 pub struct TlsSource {
     settings: TlsSettings,
     version: HttpVersion,
@@ -44,23 +44,23 @@ pub struct TlsSource {
 
 struct State {
     config: Arc<rustls::ClientConfig>,
-    /// What the files looked like before `config` was read from them.
+    /// The files' metadata just before `config` was read from them.
     stamps: Stamps,
-    /// When the read of them began: of two that overlap, the one that began later counts.
+    /// When that read started. Of two overlapping reads, the one that started later wins.
     read: Instant,
-    /// When TLS failed last: files that were not read since are read again, whatever they look like.
+    /// When TLS last failed. Files that were not read since then are read again, even if their metadata is unchanged.
     suspected: Option<Instant>,
-    /// Why files that have changed are not in use.
-    trouble: Option<ConfigError>,
+    /// Why the changed files could not be loaded.
+    reload_error: Option<ConfigError>,
 }
 
 impl TlsSource {
-    /// Reads what the configuration names; none for a server without TLS. `version` is what is offered to the server.
+    /// Loads the TLS configuration, or returns `None` for a server without TLS. `version` is the HTTP version to offer.
     ///
     /// # Errors
     ///
-    /// As [`client_config`]; a file that cannot be read, unless its content of an earlier time is in the configuration.
-    /// The origin of the configuration stands in front.
+    /// As [`client_config`], or a file cannot be read and `config` holds no earlier copy of it. The message starts with
+    /// the origin of `config`.
     pub fn new(config: &Config, version: HttpVersion) -> Result<Option<Self>, ConfigError> {
         if !config.server.is_tls() {
             return Ok(None);
@@ -69,16 +69,16 @@ impl TlsSource {
         let began = Instant::now();
         let stamps = stamps(&settings.files);
         let built = read(&settings).and_then(|read| client_config(&read, version));
-        let (built, trouble) = match built {
+        let (built, reload_error) = match built {
             Ok(built) => (built, None),
-            // What was read with the kubeconfig is as good as it was then; without that there is nothing to fall back on.
+            // Fall back to the contents that were read with the kubeconfig, if there are any.
             Err(error) => match client_config(&settings, version) {
                 Ok(built) if settings.files != TlsFiles::default() => (built, Some(error)),
                 _ => return Err(error.at(&config.origin)),
             },
         };
-        let stamps = if trouble.is_none() { stamps } else { Stamps::default() };
-        let state = State { config: built, stamps, read: began, suspected: None, trouble };
+        let stamps = if reload_error.is_none() { stamps } else { Stamps::default() };
+        let state = State { config: built, stamps, read: began, suspected: None, reload_error };
         Ok(Some(TlsSource { settings, version, origin: config.origin.clone(), state: Mutex::new(state) }))
     }
 
@@ -87,12 +87,12 @@ impl TlsSource {
         self.settings.files != TlsFiles::default()
     }
 
-    /// The configuration for a connection that begins now.
+    /// Returns the configuration for a new connection, after reloading changed files.
     pub fn current(&self) -> Arc<rustls::ClientConfig> {
         if !self.reads_files() {
             return self.loaded();
         }
-        // Taken before the files are read: what changes meanwhile is seen the next time.
+        // Stat before reading, so that a change during the read is detected next time.
         let stamps = stamps(&self.settings.files);
         self.current_by(stamps, || read(&self.settings).and_then(|read| client_config(&read, self.version)))
     }
@@ -119,7 +119,7 @@ impl TlsSource {
         match built {
             _ if state.read > began => Arc::clone(&state.config),
             Ok(config) => {
-                let new = State { config, stamps, read: began, suspected: state.suspected, trouble: None };
+                let new = State { config, stamps, read: began, suspected: state.suspected, reload_error: None };
                 let old = std::mem::replace(&mut *state, new);
                 let config = Arc::clone(&state.config);
                 drop(state);
@@ -130,25 +130,26 @@ impl TlsSource {
                 // `stamps` stays: the next connection tries again.
                 let error = error.at(&self.origin);
                 tracing::credentials(&error);
-                state.trouble = Some(error);
+                state.reload_error = Some(error);
                 Arc::clone(&state.config)
             }
         }
     }
 
-    /// The files are read again for the next connection, changed or not: the server has refused what they held.
+    /// Forces the next connection to reload the files, changed or not. Call it when the server has rejected their
+    /// contents.
     pub fn suspect(&self) {
         self.state.lock().suspected = Some(Instant::now());
     }
 
-    /// One line about TLS that failed, as [`explain`], and about files that could not be used; they are
-    /// [suspect](Self::suspect) then.
+    /// Describes a TLS failure in one line, as [`explain`] does, and adds the last reload error. Also forces a
+    /// reload, like [`suspect`](Self::suspect).
     pub fn failed(&self, error: &(dyn Error + 'static)) -> String {
         let mut state = self.state.lock();
         state.suspected = Some(Instant::now());
-        match &state.trouble {
+        match &state.reload_error {
             None => explain(error),
-            Some(trouble) => format!("{} (older files are in use: {trouble})", explain(error)),
+            Some(reload_error) => format!("{} (older files are in use: {reload_error})", explain(error)),
         }
     }
 }
@@ -171,7 +172,7 @@ impl fmt::Debug for TlsSource {
     }
 }
 
-/// The settings with what their files hold now.
+/// Returns `settings` with the current contents of its files.
 fn read(settings: &TlsSettings) -> Result<TlsSettings, ConfigError> {
     let bytes = |field: &str, path: &Path| read_file(path, MAX_CREDENTIAL_FILE).map_err(|error| error.at(field));
     let mut read = settings.clone();
@@ -182,7 +183,7 @@ fn read(settings: &TlsSettings) -> Result<TlsSettings, ConfigError> {
         read.client_cert = Some(bytes("client-certificate", path)?);
     }
     if let Some(path) = &settings.files.client_key {
-        // Not as a source: a UTF-8 error carries the bytes.
+        // Do not keep the UTF-8 error as a source: it contains the key.
         let text = String::from_utf8(bytes("client-key", path)?)
             .map_err(|_| fail("client-key: is not PEM (DER?); convert it with `openssl pkey -inform der`"))?;
         read.client_key = Some(Secret::new(text));
@@ -190,15 +191,15 @@ fn read(settings: &TlsSettings) -> Result<TlsSettings, ConfigError> {
     Ok(read)
 }
 
-/// What the three files look like from outside; none where there is no file.
+/// The metadata of the CA, certificate and key files; `None` for a missing file.
 type Stamps = [Option<Stamp>; 3];
 
-/// Time and size tell a file that is written anew, the identity one that another took the place of.
+/// The time and size detect a rewritten file. The identity detects a replaced one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Stamp {
     modified: Option<SystemTime>,
     len: u64,
-    /// Device, inode, and the time of the last change of any kind.
+    /// The device, inode and ctime (seconds and nanoseconds).
     #[cfg(unix)]
     identity: (u64, u64, i64, i64),
 }
@@ -210,7 +211,7 @@ fn stamps(files: &TlsFiles) -> Stamps {
 fn stamp(path: &Path) -> Option<Stamp> {
     #[cfg(unix)]
     use std::os::unix::fs::MetadataExt;
-    // Follows links: a mounted volume swaps them.
+    // Follow symlinks, because a mounted volume is updated by swapping them.
     let found = std::fs::metadata(path).ok()?;
     Some(Stamp {
         modified: found.modified().ok(),

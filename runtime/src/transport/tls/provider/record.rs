@@ -145,7 +145,8 @@ struct Tls12 {
 
 impl MessageEncrypter for Tls12 {
     fn encrypt(&mut self, plain: OutboundPlainMessage<'_>, seq: u64) -> Result<OutboundOpaqueMessage, Error> {
-        let (nonce, len) = (Nonce::new(&self.iv, seq), plain.payload.len());
+        let nonce = Nonce::new(&self.iv, seq);
+        let len = plain.payload.len();
         let mut record = PrefixedPayload::with_capacity(self.encrypted_payload_len(len));
         record.extend_from_slice(&nonce.0[NONCE_LEN - self.explicit..]);
         record.extend_from_chunks(&plain.payload);

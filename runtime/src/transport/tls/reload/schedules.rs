@@ -1,4 +1,4 @@
-//! [`TlsSource`]: whoever connects after files were suspected gets what they held then, or later.
+//! [`TlsSource`]: a connection that starts after `suspect` gets file contents that are no older than that call.
 
 use super::{Stamps, TlsSource, client_config, fail};
 use crate::config::{Config, ConfigError, HttpVersion};
@@ -8,7 +8,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use rustls::ClientConfig;
 use shuttle::thread::{spawn, yield_now};
 
-/// Files whose change does not show from outside.
+/// Files whose change is not visible in their metadata.
 struct Files {
     old: Result<Arc<ClientConfig>, ()>,
     new: Arc<ClientConfig>,
@@ -18,20 +18,21 @@ struct Files {
 impl Files {
     fn read(&self) -> Result<Arc<ClientConfig>, ConfigError> {
         let read = if self.are_new.load(Ordering::Acquire) { Ok(Arc::clone(&self.new)) } else { self.old.clone() };
-        yield_now(); // others go on while the system answers
+        yield_now(); // other threads run during the read
         read.map_err(|()| fail("half written"))
     }
 }
 
-/// The files are replaced, and the server refuses the old ones, while somebody else connects.
-fn a_replacement(old_are_whole: bool, current: fn(&TlsSource, &Files) -> Arc<ClientConfig>) {
+/// The files are replaced and the server rejects the old ones, while another thread connects.
+fn replace_files(old_are_valid: bool, current: fn(&TlsSource, &Files) -> Arc<ClientConfig>) {
     let config = Config::from_url("https://10.0.0.1").unwrap().insecure(true);
     let source = Arc::new(TlsSource::new(&config, HttpVersion::Http1).unwrap().unwrap());
     source.suspect();
     let make = || client_config(&source.settings, HttpVersion::Http1).unwrap();
-    let old = if old_are_whole { Ok(make()) } else { Err(()) };
+    let old = if old_are_valid { Ok(make()) } else { Err(()) };
     let files = Arc::new(Files { old, new: make(), are_new: AtomicBool::new(false) });
-    let (other, reads) = (Arc::clone(&source), Arc::clone(&files));
+    let other = Arc::clone(&source);
+    let reads = Arc::clone(&files);
     let other = spawn(move || current(&other, &reads));
     yield_now(); // they are replaced at any time
     files.are_new.store(true, Ordering::Release);
@@ -40,23 +41,23 @@ fn a_replacement(old_are_whole: bool, current: fn(&TlsSource, &Files) -> Arc<Cli
     other.join().unwrap();
     assert!(Arc::ptr_eq(&current(&source, &files), &files.new), "the old ones are back");
     let refused = source.failed(&std::io::Error::other("refused"));
-    assert_eq!(refused, "refused", "none but the new ones are in use");
+    assert_eq!(refused, "refused", "no reload error remains");
 }
 
 #[test]
-fn files_that_were_read_before_they_were_suspected_do_not_take_the_place_of_new_ones() {
-    seldom(|| a_replacement(true, |source, files| source.current_by(Stamps::default(), || files.read())));
+fn read_started_before_suspect_does_not_overwrite_newer_files() {
+    seldom(|| replace_files(true, |source, files| source.current_by(Stamps::default(), || files.read())));
 }
 
 #[test]
-fn files_that_could_not_be_read_before_they_were_replaced_are_no_trouble_any_more() {
-    seldom(|| a_replacement(false, |source, files| source.current_by(Stamps::default(), || files.read())));
+fn read_error_from_before_a_replacement_is_discarded() {
+    seldom(|| replace_files(false, |source, files| source.current_by(Stamps::default(), || files.read())));
 }
 
 #[test]
-fn a_read_that_counts_by_its_end_is_noticed() {
+fn detects_reads_ordered_by_their_end() {
     finds(|| {
-        a_replacement(true, |source, files| {
+        replace_files(true, |source, files| {
             let known = source.state.lock();
             if known.suspected.is_none() {
                 return Arc::clone(&known.config);

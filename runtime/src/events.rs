@@ -17,7 +17,7 @@
 //!     }
 //! }
 //!
-//! /// What is there now; of the pods that are of interest.
+//! /// Returns the running pods of the initial state.
 //! fn collect(pods: &InformerHandle<String>) -> Vec<Obj<String>> {
 //!     let events = Events::filtered(pods, Default::default(), |pod: &Obj<String>| pod.contains("Running"));
 //!     let mut objects = Vec::new();
@@ -83,14 +83,14 @@ mod sealed {
     }
 }
 
-/// What both forms share: a handler's consuming end and what is done with each delivery.
+/// The state that the iterator and the stream share.
 struct Feed<T> {
     registration: Registration,
     deliveries: Deliveries<T>,
     filter: Option<Filtering<T>>,
     on_synced: Option<OnSynced>,
     observer: Option<Observer>,
-    /// Where the task of a stream waits.
+    /// The waker registration of a stream's task.
     #[cfg(feature = "async")]
     place: Place,
 }
@@ -105,7 +105,8 @@ enum NextEvent<E> {
 
 impl<T: Send + Sync + 'static> Feed<T> {
     fn new(informer: &InformerHandle<T>, options: HandlerOptions, filter: Option<Filtering<T>>) -> Self {
-        let (on_synced, observer) = (options.on_synced.clone().map(Quiet::new), informer.observer());
+        let on_synced = options.on_synced.clone().map(Quiet::new);
+        let observer = informer.observer();
         let (registration, deliveries) = informer.channel(options);
         deliveries.channel().take_by_hand();
         Feed {
@@ -121,7 +122,7 @@ impl<T: Send + Sync + 'static> Feed<T> {
 }
 
 impl<T> Feed<T> {
-    /// The next event that is there. Ends: each round takes a delivery.
+    /// Returns the next buffered event. The loop terminates because each iteration consumes a delivery.
     fn next<E: Event<T>>(&mut self) -> NextEvent<E> {
         loop {
             let passed = match self.deliveries.try_next() {

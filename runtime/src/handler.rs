@@ -1,8 +1,8 @@
 //! Event handlers: their options, registrations and buffers.
 //!
 //! ```text
-//! driver ── push a batch ──► [ ring, behind its lock ] ── lend ──► Deliveries ──► the user's function, by reference
-//!                 └── recall ──► [ place ] ◄── claim each step ──────┘
+//! driver ── push a batch ──► [ ring, under its lock ] ── borrow ──► Deliveries ──► the user's function, by reference
+//!                 └── recall ──► [ position ] ◄── claim ──────────────┘
 //! ```
 //!
 //! A handler locks its ring buffer once per batch, and claims a few notifications at a time by advancing a shared

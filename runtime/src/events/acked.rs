@@ -73,12 +73,12 @@ impl ItemOptions {
     }
 }
 
-/// What consumers and items share.
+/// The state that consumers and items share.
 struct Shared<T> {
     machine: Mutex<Acknowledged<T>>,
-    /// Locked before all others, for as long as an item is looked for.
+    /// Locked first, and held during the whole search for an item.
     filter: Option<Mutex<Filtering<T>>>,
-    /// Locked before `machine`: who takes a delivery moves it over before the next one can be taken.
+    /// Locked before `machine`, so that deliveries reach the machine in order.
     deliveries: Mutex<Deliveries<T>>,
     channel: Arc<Channel<T>>,
     lister: Lister<T>,
@@ -96,7 +96,7 @@ impl<T> Drop for Shared<T> {
     }
 }
 
-/// The consumers; items do not count as such.
+/// Removes the handler when the last consumer is dropped. Items do not hold it.
 struct Owner<T>(Arc<Shared<T>>);
 
 impl<T> Drop for Owner<T> {
@@ -121,14 +121,14 @@ pub enum NextItem<T> {
     Item(Item<T>),
     /// Wait past this generation of the signal, or until the instant.
     Wait(u64, Option<Instant>),
-    /// The informer stopped or the registration was removed: nothing comes any more.
+    /// The informer stopped or the registration was removed. No more items follow.
     Closed,
 }
 
 impl<T: Send + Sync + 'static> ItemSource<T> {
     /// Adds the handler.
     pub fn new(informer: &InformerHandle<T>, options: ItemOptions) -> Self {
-        ItemSource::over(informer, options, None)
+        ItemSource::with_filter(informer, options, None)
     }
 
     /// Adds a handler for the objects that match `keep`. An object that was delivered and stops matching is delivered
@@ -144,10 +144,10 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         options: ItemOptions,
         keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        ItemSource::over(informer, options, Some(Mutex::new(Filtering::new(keep))))
+        ItemSource::with_filter(informer, options, Some(Mutex::new(Filtering::new(keep))))
     }
 
-    fn over(informer: &InformerHandle<T>, options: ItemOptions, filter: Option<Mutex<Filtering<T>>>) -> Self {
+    fn with_filter(informer: &InformerHandle<T>, options: ItemOptions, filter: Option<Mutex<Filtering<T>>>) -> Self {
         let ItemOptions { handler, limiter } = options;
         let on_synced = handler.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = informer.channel(handler);
@@ -174,17 +174,18 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
     /// informer waits for.
     pub fn next_item(&self) -> NextItem<T> {
         let shared = &self.0.0;
-        // Ends: each round moves one delivery over.
+        // The loop terminates because each iteration moves one delivery to the machine.
         loop {
             let seen = shared.channel.signal().generation();
-            // Before the locks, and so dropped behind them.
-            let (mut passed, mut made) = (Passed::default(), Passed::default());
+            // Declared before the guards, so that they are dropped after the locks are released.
+            let mut passed = Passed::default();
+            let mut made = Passed::default();
             let mut filter = shared.lock_filter();
             let mut deliveries = shared.deliveries.lock();
             let next = deliveries.next_keeping(&mut passed);
-            let told = match (&next, &mut filter) {
+            let filtered = match (&next, &mut filter) {
                 (Next::Delivery(Lent::Notification(notification)), Some(filter)) => {
-                    shared.judge(filter, notification, &mut made)
+                    shared.apply_filter(filter, notification, &mut made)
                 }
                 (Next::Delivery(Lent::Notification(notification)), None) => Some(*notification),
                 (Next::Delivery(Lent::Synced) | Next::Empty(_) | Next::Closed, _) => None,
@@ -194,8 +195,8 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let was_empty = matches!(next, Next::Empty(_));
             match next {
                 Next::Delivery(Lent::Notification(_)) => {
-                    if let Some(told) = told {
-                        machine.tell(now, told);
+                    if let Some(filtered) = filtered {
+                        machine.tell(now, filtered);
                     }
                 }
                 Next::Delivery(Lent::Synced) => machine.told_initial(),
@@ -206,7 +207,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                 }
             }
             drop(deliveries);
-            // Before it is taken, so that who waits for the end waits for this one, too.
+            // Count the item before taking it, so that `wait_finished` also waits for it.
             if !shared.channel.hand_out() {
                 machine.stop();
                 return NextItem::Closed;
@@ -229,9 +230,9 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             drop(filter);
             drop((passed, made));
             if synced {
-                shared.tell_synced();
+                shared.report_synced();
             }
-            // Behind the call: who waits for the end waits for that, too.
+            // After `on_synced`, so that `wait_finished` also waits for that callback.
             if taken.is_none() {
                 shared.channel.hand_back();
             }
@@ -275,7 +276,7 @@ impl<T> fmt::Debug for ItemSource<T> {
 }
 
 impl<T> Shared<T> {
-    /// The filter, if there is one, for as long as an item is looked for.
+    /// Locks the filter, if there is one. Panics where waiting for that lock could deadlock.
     fn lock_filter(&self) -> Option<MutexGuard<'_, Filtering<T>>> {
         let filter = self.filter.as_ref()?;
         if let Err(error) = guard::refuse_held(Level::Taking, "taking an item of a filtered stream") {
@@ -284,8 +285,8 @@ impl<T> Shared<T> {
         Some(filter.lock())
     }
 
-    /// What the machine is to be told of a notification; `made` keeps it if it is another one.
-    fn judge<'a>(
+    /// Returns the notification to pass to the machine, if any. If the filter creates a new one, `made` owns it.
+    fn apply_filter<'a>(
         &self,
         filter: &mut Filtering<T>,
         notification: &'a Notification<T>,
@@ -293,9 +294,9 @@ impl<T> Shared<T> {
     ) -> Option<&'a Notification<T>> {
         let _others_wait = lock_order::enter(Held::Filter);
         match guard::call(|| filter.apply(notification)) {
-            Ok(told) => told.map(|told| match told {
-                Cow::Borrowed(told) => told,
-                Cow::Owned(told) => made.keep(told),
+            Ok(filtered) => filtered.map(|filtered| match filtered {
+                Cow::Borrowed(filtered) => filtered,
+                Cow::Owned(filtered) => made.keep(filtered),
             }),
             Err(text) => {
                 let call = HandlerCall::of(notification);
@@ -305,26 +306,27 @@ impl<T> Shared<T> {
         }
     }
 
-    fn answer(&self, given: Given<T>, verdict: Verdict) {
-        // Its objects may be the last handles, and a user's type may do anything when it is dropped: not under the lock.
+    fn acknowledge(&self, given: Given<T>, verdict: Verdict) {
+        // These may be the last handles. Keep them, so that the user's destructors do not run under the lock.
         let objects = [given.object().cloned(), given.last().cloned()];
         let mut machine = self.machine.lock();
         let finished = machine.answer(self.clock.now(), given, verdict);
-        let (ready, synced) = (machine.ready() > 0, machine.poll_synced());
+        let ready = machine.ready() > 0;
+        let synced = machine.poll_synced();
         drop(machine);
         objects.into_iter().for_each(drop_quietly);
         if ready || finished.due.is_some() {
-            // For another consumer, or due before what they wait for.
+            // Another consumer can take a key, or must shorten its timeout.
             self.channel.signal().notify();
         }
         tell(self.observer.as_ref(), &Observed::Reconcile(&finished));
         if synced {
-            self.tell_synced();
+            self.report_synced();
         }
         self.channel.hand_back();
     }
 
-    fn tell_synced(&self) {
+    fn report_synced(&self) {
         let on_synced = self.on_synced.lock().take();
         self.channel.synced(on_synced, |panic| tell(self.observer.as_ref(), panic));
     }
@@ -336,7 +338,7 @@ impl<T> Shared<T> {
 /// after a backoff.
 #[must_use = "an item that is dropped unacknowledged counts as a failure and is retried"]
 pub struct Item<T> {
-    /// There until it is answered.
+    /// `None` once the item is acknowledged.
     given: Option<Given<T>>,
     watched: bool,
     shared: Arc<Shared<T>>,
@@ -344,7 +346,7 @@ pub struct Item<T> {
 
 impl<T> Item<T> {
     fn given(&self) -> &Given<T> {
-        self.given.as_ref().expect("an answer consumes the item")
+        self.given.as_ref().expect("acknowledging consumes the item")
     }
 
     /// Namespace and name.
@@ -382,31 +384,31 @@ impl<T> Item<T> {
 
     /// Reports success. The key is delivered again when it changes.
     pub fn done(self) {
-        self.answer(Verdict::Done);
+        self.acknowledge(Verdict::Done);
     }
 
     /// Reports success, and delivers the key again after `span` even if it does not change.
     pub fn again_after(self, span: Duration) {
-        self.answer(Verdict::RequeueAfter(span));
+        self.acknowledge(Verdict::RequeueAfter(span));
     }
 
     /// Reports a failure. The key is delivered again with its newest state after a backoff, or when it changes.
     pub fn retry(self, reason: impl fmt::Display) {
-        self.answer(Verdict::Retry(reason.to_string()));
+        self.acknowledge(Verdict::Retry(reason.to_string()));
     }
 
     /// Reports a permanent failure. The key is delivered again only when it changes.
     pub fn give_up(self, reason: impl fmt::Display) {
-        self.answer(Verdict::GiveUp(reason.to_string()));
+        self.acknowledge(Verdict::GiveUp(reason.to_string()));
     }
 
-    fn answer(mut self, verdict: Verdict) {
+    fn acknowledge(mut self, verdict: Verdict) {
         self.end(verdict);
     }
 
     fn end(&mut self, verdict: Verdict) {
         if let Some(given) = self.given.take() {
-            self.shared.answer(given, verdict);
+            self.shared.acknowledge(given, verdict);
         }
     }
 }
@@ -444,12 +446,12 @@ impl<T> fmt::Debug for Items<T> {
 }
 
 impl<T: Send + Sync + 'static> Items<T> {
-    /// The items of an informer.
+    /// Adds a handler for all objects of the informer.
     pub fn new(informer: &InformerHandle<T>, options: ItemOptions) -> Self {
         Items(ItemSource::new(informer, options))
     }
 
-    /// The items of the objects for which `keep` holds, as [`ItemSource::filtered`].
+    /// Adds a handler for the objects that match `keep`. See [`ItemSource::filtered`].
     pub fn filtered(
         informer: &InformerHandle<T>,
         options: ItemOptions,

@@ -7,7 +7,7 @@ use informer_core::listener::filter::Filter;
 use informer_core::{Key, Obj};
 use std::borrow::Cow;
 
-/// A filter that drops what its handler was told of one by one.
+/// A filter that drops its objects one by one, catching their panics.
 pub(crate) struct Filtering<T>(Quiet<Filter<T>>);
 
 impl<T> Filtering<T> {
@@ -19,7 +19,7 @@ impl<T> Filtering<T> {
         self.0.apply(notification)
     }
 
-    /// What the handler has under this key.
+    /// The object that the handler last received for this key.
     pub(crate) fn get(&self, key: &Key) -> Option<&Obj<T>> {
         self.0.get(key)
     }
@@ -40,7 +40,8 @@ pub fn filtered<T>(
 where
     T: Send + Sync + 'static,
 {
-    let (mut filter, mut function) = (Filtering::new(keep), Quiet::new(function));
+    let mut filter = Filtering::new(keep);
+    let mut function = Quiet::new(function);
     move |event: &Notification<T>| {
         if let Some(event) = filter.apply(event) {
             function(&event);

@@ -12,7 +12,7 @@ use std::marker::PhantomData;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-/// Events in a row before other tasks get their turn, even if there are more.
+/// How many events are returned in a row before the task yields.
 const BURST: u32 = 64;
 
 /// An informer's notifications as a [`Stream`] for any executor. Dropping it removes the handler.
@@ -34,7 +34,7 @@ const BURST: u32 = 64;
 #[must_use = "notifications pile up until they are taken, and dropping this removes it"]
 pub struct EventStream<T, E = Notification<T>> {
     feed: Feed<T>,
-    /// How many more may be ready at once.
+    /// How many events remain in this burst.
     left: u32,
     event: PhantomData<fn() -> E>,
 }
@@ -42,7 +42,7 @@ pub struct EventStream<T, E = Notification<T>> {
 impl<T: Send + Sync + 'static> EventStream<T> {
     /// Adds a handler for all objects of the informer.
     pub fn new(informer: &InformerHandle<T>, options: HandlerOptions) -> Self {
-        EventStream::over(Feed::new(informer, options, None))
+        EventStream::from_feed(Feed::new(informer, options, None))
     }
 
     /// Adds a handler for the objects that match `keep`. An object that starts or stops matching is delivered as added
@@ -52,12 +52,12 @@ impl<T: Send + Sync + 'static> EventStream<T> {
         options: HandlerOptions,
         keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        EventStream::over(Feed::new(informer, options, Some(Filtering::new(keep))))
+        EventStream::from_feed(Feed::new(informer, options, Some(Filtering::new(keep))))
     }
 }
 
 impl<T, E> EventStream<T, E> {
-    fn over(feed: Feed<T>) -> Self {
+    fn from_feed(feed: Feed<T>) -> Self {
         EventStream { feed, left: BURST, event: PhantomData }
     }
 
@@ -70,7 +70,7 @@ impl<T, E> EventStream<T, E> {
 impl<T> EventStream<T> {
     /// Also yields [`Delivery::Synced`] once, after the initial state, even if that is empty.
     pub fn with_synced(self) -> EventStream<T, Delivery<T>> {
-        EventStream::over(self.feed)
+        EventStream::from_feed(self.feed)
     }
 }
 

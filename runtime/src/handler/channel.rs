@@ -13,17 +13,17 @@ use informer_core::store::{QuarantineChange, Snapshot};
 /// One handler's ring, filled by the driver and emptied by the handler's thread or task.
 pub struct Channel<T> {
     pub(super) buffer: Mutex<Buffer<T>>,
-    /// How far the handler has come in what it was lent; [`NOTHING_LENT`] if it may walk no further. Everyone but the
-    /// handler's own claims changes it under the lock of `buffer`.
-    pub(super) place: AtomicUsize,
-    /// How many are claimed at once.
-    pub(super) claim: usize,
-    /// How many may wait before the handler is woken.
+    /// The end of what the handler has claimed in its borrowed batch or snapshot, or [`NOTHING_LENT`] if it must return
+    /// to the ring. Only the handler's claims change it without the lock on `buffer`.
+    pub(super) position: AtomicUsize,
+    /// How many notifications the handler claims at once.
+    pub(super) claim_size: usize,
+    /// How many notifications may accumulate before `push` wakes a parked handler.
     wake_after: usize,
     pub(super) signal: Signal,
     pub(super) shared: Arc<Shared>,
-    /// Tells the driver that a full ring has room again, or that nobody takes from it any more.
-    pub(super) driver: Box<Post>,
+    /// Reports to the driver that a full ring has room again, or that the receiver is gone.
+    pub(super) driver: Box<ReportFn>,
     /// The factory's log, and the informer's resource.
     panic_log: Option<(Arc<PanicLog>, String)>,
 }
@@ -36,43 +36,44 @@ pub(crate) enum Report {
     Closed,
 }
 
-type Post = dyn Fn(Report) + Send + Sync;
+type ReportFn = dyn Fn(Report) + Send + Sync;
 
 pub(super) struct Buffer<T> {
     pub(super) ring: Ring<T>,
-    /// The handler found nothing, and waits for the signal or is about to.
+    /// The handler found the ring empty, and waits for the signal or is about to.
     pub(super) parked: bool,
-    /// Notifications that came since then.
-    pub(super) unheard: usize,
-    /// Whoever holds the deliveries asks for them in a loop of their own, and has so many in hand. Then there is no call of
-    /// ours for which a wait for the end could be, and who waits may well be that loop.
-    by_hand: Option<usize>,
+    /// The number of notifications pushed since the handler parked.
+    pub(super) pushed_since_parked: usize,
+    /// The number of unacknowledged items, if the user's own loop pulls from this channel (an iterator or a stream).
+    /// There is then no callback to wait for: the handler is finished once it is closed and this is zero. Waiting for
+    /// the receiver's drop could deadlock, because the waiter may be that loop.
+    unacknowledged: Option<usize>,
     /// Dropped on close, because it may own the registration of this channel.
     on_quarantine: Option<OnQuarantine>,
     on_install_change: Option<OnInstallChange>,
 }
 
-/// After how many notifications of a burst a handler that waits is woken, even if its driver has more for it at once: one
-/// that wakes up for each commit sleeps and wakes more than it works. One that keeps less exactly is woken when half of that
-/// waits, so that it comes in time.
+/// How many notifications of a burst accumulate before a parked handler is woken, although the driver has more to push.
+/// Waking it for each commit would cost more than the deliveries. A handler with a smaller buffer is woken at half of
+/// its limit, so that it does not overflow.
 const WAKE_AFTER: usize = 2 * 1024;
 
-/// The most notifications that a handler claims at once: to claim costs more than all else that is done for one.
-const CLAIM: usize = 8;
+/// The maximum number of notifications per claim. A claim costs more than the rest of a delivery.
+const MAX_CLAIM: usize = 8;
 
-/// A handler with a small bound claims less, down to each one alone: what is claimed does not count against the bound, and
-/// is not merged.
-const CLAIM_OF_LIMIT: usize = 128;
+/// A handler claims one notification per this many of its buffer limit, and at least one. Claimed notifications do not
+/// count against the limit and are not coalesced, so a small buffer needs small claims.
+const LIMIT_PER_CLAIM: usize = 128;
 
-/// More notifications than fit into a batch, and more places than a snapshot has.
+/// A position beyond any batch or snapshot, which means that the handler has nothing to claim.
 pub(super) const NOTHING_LENT: usize = usize::MAX;
 
-/// What became of a batch.
+/// The result of pushing a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pushed {
-    /// It waits, or nobody will take it any more.
+    /// The batch was buffered, or discarded because the handler is closed.
     Kept,
-    /// It waits, and more than [`Overflow::Pause`] allows does.
+    /// The batch was buffered, and the buffer exceeds the limit of [`Overflow::Pause`].
     Full,
     /// The handler fell behind under [`Overflow::Disconnect`].
     Fallen,
@@ -87,24 +88,24 @@ pub(super) struct Shared {
     pub(super) finished: AtomicBool,
     pub(super) panics: AtomicU64,
     pub(super) changed: Signal,
-    /// Also told when the handler is synced: the factory's, and those of controllers that wait for it.
+    /// Notified when the handler syncs or finishes: the factory's signal, and those of controllers that wait for it.
     pub(super) listeners: Mutex<Vec<Arc<Signal>>>,
 }
 
 impl<T> Channel<T> {
-    pub(crate) fn new(id: HandlerId, options: &HandlerOptions, listener: Arc<Signal>, driver: Box<Post>) -> Self {
+    pub(crate) fn new(id: HandlerId, options: &HandlerOptions, listener: Arc<Signal>, driver: Box<ReportFn>) -> Self {
         let limit = options.overflow.limit().unwrap_or(usize::MAX);
         Channel {
             buffer: Mutex::new(Buffer {
                 ring: Ring::new(options.overflow).with_recreated(options.recreated),
                 parked: false,
-                unheard: 0,
-                by_hand: None,
+                pushed_since_parked: 0,
+                unacknowledged: None,
                 on_quarantine: options.on_quarantine.clone(),
                 on_install_change: options.on_install_change.clone(),
             }),
-            place: AtomicUsize::new(NOTHING_LENT),
-            claim: (limit / CLAIM_OF_LIMIT).clamp(1, CLAIM),
+            position: AtomicUsize::new(NOTHING_LENT),
+            claim_size: (limit / LIMIT_PER_CLAIM).clamp(1, MAX_CLAIM),
             wake_after: WAKE_AFTER.min(limit / 2),
             driver,
             panic_log: None,
@@ -137,32 +138,33 @@ impl<T> Channel<T> {
     }
 
     pub(crate) fn replay(&self, snapshot: Snapshot<T>) {
-        self.fill(|buffer| buffer.ring.replay(snapshot));
+        self.with_open_buffer(|buffer| buffer.ring.replay(snapshot));
         self.wake();
     }
 
-    /// The initial state begins with what was preloaded, and is not complete.
+    /// Starts the initial state with the preloaded objects. [`complete`](Self::complete) ends it.
     pub(crate) fn begin(&self, snapshot: Snapshot<T>) {
-        self.fill(|buffer| buffer.ring.begin(snapshot));
+        self.with_open_buffer(|buffer| buffer.ring.begin(snapshot));
         self.wake();
     }
 
-    /// The initial state is complete.
+    /// Marks the initial state as complete.
     pub(crate) fn complete(&self) {
-        self.fill(|buffer| buffer.ring.complete());
+        self.with_open_buffer(|buffer| buffer.ring.complete());
         self.wake();
     }
 
     pub(crate) fn resync(&self, snapshot: Snapshot<T>) {
-        self.fill(|buffer| buffer.ring.resync(snapshot));
+        self.with_open_buffer(|buffer| buffer.ring.resync(snapshot));
         self.wake();
     }
 
-    /// Adds changes. A handler that waits is woken if that makes many; else it sees them when it is [woken](Self::wake).
+    /// Buffers a batch. Wakes a parked handler only if many notifications have accumulated; otherwise the driver calls
+    /// [`wake`](Self::wake) later.
     pub(crate) fn push(&self, batch: &Batch<T>) -> Pushed {
-        let Some((pushed, waits)) = self.fill(|buffer| {
+        let Some((pushed, should_wake)) = self.with_open_buffer(|buffer| {
             let ring = &mut buffer.ring;
-            self.look(ring);
+            self.sync_position(ring);
             if !ring.fits(batch.len()) {
                 self.recall(ring);
             }
@@ -172,12 +174,12 @@ impl<T> Channel<T> {
                 (false, true) => Pushed::Full,
                 (false, false) => Pushed::Kept,
             };
-            buffer.unheard += batch.len();
-            (pushed, buffer.unheard > self.wake_after && std::mem::take(&mut buffer.parked))
+            buffer.pushed_since_parked += batch.len();
+            (pushed, buffer.pushed_since_parked > self.wake_after && std::mem::take(&mut buffer.parked))
         }) else {
             return Pushed::Kept;
         };
-        if waits {
+        if should_wake {
             self.signal.notify();
         }
         pushed
@@ -196,66 +198,66 @@ impl<T> Channel<T> {
     /// True if the handler has finished with everything and has asked for more.
     pub(crate) fn is_drained(&self) -> bool {
         let buffer = self.buffer.lock();
-        buffer.parked && !buffer.ring.has_work() && buffer.by_hand.unwrap_or(0) == 0
+        buffer.parked && !buffer.ring.has_work() && buffer.unacknowledged.unwrap_or(0) == 0
     }
 
-    /// True while more waits than [`Overflow::Pause`] allows.
+    /// True while the buffer exceeds the limit of [`Overflow::Pause`].
     pub(crate) fn is_full(&self) -> bool {
         self.buffer.lock().ring.is_full()
     }
 
-    /// Nothing is put into the ring of a closed handler: nobody would take it out.
-    fn fill<R>(&self, fill: impl FnOnce(&mut Buffer<T>) -> R) -> Option<R> {
+    /// Runs `change` on the buffer, unless the handler is closed and would never drain it.
+    fn with_open_buffer<R>(&self, change: impl FnOnce(&mut Buffer<T>) -> R) -> Option<R> {
         let mut buffer = self.buffer.lock();
         if self.shared.closed.load(Ordering::Acquire) {
             return None;
         }
-        Some(fill(&mut buffer))
+        Some(change(&mut buffer))
     }
 
-    /// Wakes the handler if it waits and there is something for it.
+    /// Wakes the handler if it is parked and has work.
     pub(crate) fn wake(&self) {
         let mut buffer = self.buffer.lock();
-        let waits = buffer.ring.has_work() && std::mem::take(&mut buffer.parked);
+        let should_wake = buffer.ring.has_work() && std::mem::take(&mut buffer.parked);
         drop(buffer);
-        if waits {
+        if should_wake {
             self.signal.notify();
         }
     }
 
-    /// Tells the ring how far its handler is.
-    pub(super) fn look(&self, ring: &mut Ring<T>) {
-        let place = self.place.load(Ordering::Acquire);
-        if place != NOTHING_LENT {
-            ring.walked(place);
+    /// Updates the ring with the handler's position.
+    pub(super) fn sync_position(&self, ring: &mut Ring<T>) {
+        let position = self.position.load(Ordering::Acquire);
+        if position != NOTHING_LENT {
+            ring.walked(position);
         }
     }
 
-    /// Takes back what the handler was lent and has not claimed.
+    /// Takes back the notifications that the handler has borrowed but not claimed.
     pub(super) fn recall(&self, ring: &mut Ring<T>) {
-        let place = self.place.swap(NOTHING_LENT, Ordering::AcqRel);
-        if place != NOTHING_LENT {
-            ring.recall(place);
+        let position = self.position.swap(NOTHING_LENT, Ordering::AcqRel);
+        if position != NOTHING_LENT {
+            ring.recall(position);
         }
     }
 
-    /// Claims what is between two places, if it was not taken back.
+    /// Claims the positions `from..to`. Returns false if they were recalled.
     pub(super) fn claim(&self, from: usize, to: usize) -> bool {
-        self.place.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
+        self.position.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
 
-    /// What whoever takes from this waits on.
+    /// The signal that the receiver waits on.
     pub(crate) fn signal(&self) -> &Signal {
         &self.signal
     }
 
     /// See [`Deliveries::synced`].
     pub(crate) fn synced(&self, on_synced: Option<OnSynced>, tell: impl FnOnce(&Observed<'_>)) {
-        if let Some(Err(text)) = on_synced.map(|told| guard::call(&**told)) {
+        if let Some(Err(text)) = on_synced.map(|callback| guard::call(&**callback)) {
             self.mark_panic(HandlerCall::Synced, &text, tell);
         }
         self.shared.synced.store(true, Ordering::Release);
-        self.shared.tell();
+        self.shared.notify_state_change();
     }
 
     /// See [`Deliveries::mark_panic`].
@@ -271,58 +273,59 @@ impl<T> Channel<T> {
         tell(&Observed::HandlerPanic { handler: &self.shared.name, call, text });
     }
 
-    /// The handler fell behind: it is removed.
+    /// Removes a handler that fell behind.
     pub(crate) fn disconnect(&self) {
         self.shared.removed.store(true, Ordering::Release);
         self.close();
     }
 
-    /// Nothing more is delivered; what is buffered is dropped. A running call completes.
+    /// Stops delivery and drops the buffered notifications. A running call completes.
     pub(crate) fn close(&self) {
         let mut buffer = self.buffer.lock();
         self.shared.closed.store(true, Ordering::Release);
         self.recall(&mut buffer.ring);
         let left = buffer.ring.take();
-        let nothing_runs = buffer.by_hand == Some(0);
+        let nothing_runs = buffer.unacknowledged == Some(0);
         let callbacks = (buffer.on_quarantine.take(), buffer.on_install_change.take());
         drop(buffer);
         crate::guard::drop_quietly(callbacks);
         self.signal.notify();
-        // Who waits for a sync need not wait for the call that runs: nothing of the initial state follows it any more.
+        // Wake sync waiters now: no more of the initial state will be delivered, so the running call is irrelevant.
         self.shared.changed.notify();
-        // Objects, perhaps a snapshot of the whole store: dropped under no lock, and not kept by a registration. A driver
-        // that ends has other handlers to close.
+        // This may be a snapshot of the whole store. Drop it outside the lock, and now, so that a registration does not
+        // keep it alive. Catch panics, because a stopping driver has other handlers to close.
         drop_each(left.into_objects());
         if nothing_runs {
             self.shared.finish();
         }
     }
 
-    /// Nothing is called for this handler: it is finished as soon as it is closed and nothing is in hand.
+    /// Marks the channel as pulled by the user's own loop. It is finished once it is closed and no item is
+    /// unacknowledged.
     pub(crate) fn take_by_hand(&self) {
-        self.in_hand(|_| 0);
+        self.update_unacknowledged(|_| 0);
     }
 
-    /// Something is given away of which the end is to be waited for. False if the handler is closed, and nothing is to be
-    /// given any more.
+    /// Counts one more unacknowledged item. Returns false if the handler is closed; the item must then not be
+    /// delivered.
     pub(crate) fn hand_out(&self) -> bool {
         let mut buffer = self.buffer.lock();
         let open = !self.shared.closed.load(Ordering::Acquire);
         if open {
-            buffer.by_hand = buffer.by_hand.map(|count| count + 1);
+            buffer.unacknowledged = buffer.unacknowledged.map(|count| count + 1);
         }
         open
     }
 
-    /// It is back.
+    /// Undoes one [`hand_out`](Self::hand_out).
     pub(crate) fn hand_back(&self) {
-        self.in_hand(|count| count - 1);
+        self.update_unacknowledged(|count| count - 1);
     }
 
-    fn in_hand(&self, change: impl FnOnce(usize) -> usize) {
+    fn update_unacknowledged(&self, change: impl FnOnce(usize) -> usize) {
         let mut buffer = self.buffer.lock();
-        let count = change(buffer.by_hand.unwrap_or_default());
-        buffer.by_hand = Some(count);
+        let count = change(buffer.unacknowledged.unwrap_or_default());
+        buffer.unacknowledged = Some(count);
         let closed = self.shared.closed.load(Ordering::Acquire);
         drop(buffer);
         if closed && count == 0 {
@@ -334,10 +337,10 @@ impl<T> Channel<T> {
 impl Shared {
     pub(super) fn finish(&self) {
         self.finished.store(true, Ordering::Release);
-        self.tell();
+        self.notify_state_change();
     }
 
-    fn tell(&self) {
+    fn notify_state_change(&self) {
         self.changed.notify();
         for listener in &*self.listeners.lock() {
             listener.notify();

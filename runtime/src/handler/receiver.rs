@@ -11,9 +11,9 @@ use informer_core::listener::{self, Notification, Turn, Walk};
 /// The consuming end of a handler, for an adapter's loop.
 pub struct Deliveries<T> {
     pub(super) channel: Arc<Channel<T>>,
-    /// What is delivered now, and what may follow it.
+    /// The cursor over the current batch or snapshot.
     pub(super) walk: Option<Walk<T>>,
-    /// Up to this place of the walk everything is ours, unless the handler is closed.
+    /// The end of the claimed range of `walk`. It is delivered unless the handler is closed.
     claimed: usize,
 }
 
@@ -22,7 +22,7 @@ pub struct Deliveries<T> {
 pub enum Lent<'a, T> {
     /// A change to pass to the handler.
     Notification(&'a Notification<T>),
-    /// Everything that belonged to the initial state was delivered before. Comes once.
+    /// The whole initial state has been delivered. Occurs once.
     Synced,
 }
 
@@ -41,13 +41,13 @@ impl<T> Lent<'_, T> {
 pub enum Next<'a, T> {
     /// Something to deliver.
     Delivery(Lent<'a, T>),
-    /// Nothing yet: wait past this generation.
+    /// Nothing is buffered. Wait past this generation of the signal.
     Empty(u64),
     /// The handler was removed or the informer stopped.
     Closed,
 }
 
-/// The same without the notification, which is the current one of the walk.
+/// [`Next`] without the borrow. The notification is the current one of the cursor.
 #[derive(Clone, Copy)]
 enum Found {
     Notification,
@@ -66,7 +66,8 @@ impl<T> Deliveries<T> {
         self.next_keeping(&mut Passed::default())
     }
 
-    /// The same for who holds a lock: what is done with is given away, to be dropped behind it.
+    /// Like [`try_next`](Self::try_next), for a caller that holds a lock. Moves the delivered objects into `passed`, to
+    /// be dropped after that lock is released.
     pub(crate) fn next_keeping(&mut self, passed: &mut Passed<T>) -> Next<'_, T> {
         match self.find(passed) {
             Found::Empty(seen) => Next::Empty(seen),
@@ -75,8 +76,8 @@ impl<T> Deliveries<T> {
         }
     }
 
-    /// What is done with lives in `passed` until the ring has let go of it, too: so it is dropped by its owner, and not under
-    /// the ring's lock.
+    /// Advances to the next delivery. `passed` keeps the delivered objects alive until the ring has released its
+    /// references, so that their destructors do not run under the ring's lock.
     fn find(&mut self, passed: &mut Passed<T>) -> Found {
         if self.advance_claimed() {
             return Found::Notification;
@@ -85,7 +86,7 @@ impl<T> Deliveries<T> {
             passed.made = walk.take_made();
             let from = walk.place();
             if from >= self.claimed && walk.advance().is_some() {
-                let to = walk.reach(self.channel.claim - 1);
+                let to = walk.reach(self.channel.claim_size - 1);
                 if self.channel.claim(from, to) {
                     self.claimed = to;
                     return Found::Notification;
@@ -96,7 +97,7 @@ impl<T> Deliveries<T> {
         self.take_turn()
     }
 
-    /// Goes on to the next one if it was claimed together with the one before, and nobody has closed the handler since.
+    /// Advances to the next notification if it is already claimed and the handler is still open.
     fn advance_claimed(&mut self) -> bool {
         match &mut self.walk {
             Some(walk) if walk.place() < self.claimed && !self.channel.shared.closed.load(Ordering::Acquire) => {
@@ -106,20 +107,20 @@ impl<T> Deliveries<T> {
         }
     }
 
-    /// The notification that was found last, and those that were claimed together with it. Before each of these it is to be
-    /// seen whether the handler [is closed](Self::is_closed).
+    /// The current notification and the rest of its claim. The caller must check [`is_closed`](Self::is_closed) before
+    /// delivering each further one.
     pub(crate) fn claimed(&self) -> &[Notification<T>] {
         self.walk.as_ref().map_or(&[], |walk| walk.stretch(self.claimed))
     }
 
-    /// That the last call was for this one of the [claimed](Self::claimed).
+    /// Makes the notification at this index of [`claimed`](Self::claimed) the current one.
     pub(crate) fn go_to(&mut self, number: usize) {
         if let Some(walk) = &mut self.walk {
             walk.go_to(number);
         }
     }
 
-    /// True once nothing is to be delivered any more.
+    /// True once delivery has stopped.
     pub(crate) fn is_closed(&self) -> bool {
         self.channel.shared.closed.load(Ordering::Acquire)
     }
@@ -137,7 +138,7 @@ impl<T> Deliveries<T> {
         let found = match turn {
             Some(Turn::Walk(walk)) => {
                 if buffer.ring.is_lent() {
-                    self.channel.place.store(walk.place(), Ordering::Release);
+                    self.channel.position.store(walk.place(), Ordering::Release);
                 }
                 self.claimed = walk.place();
                 self.walk = Some(walk);
@@ -145,7 +146,8 @@ impl<T> Deliveries<T> {
             }
             Some(Turn::Synced) => Found::Synced,
             None => {
-                (buffer.parked, buffer.unheard) = (true, 0);
+                buffer.parked = true;
+                buffer.pushed_since_parked = 0;
                 Found::Empty(self.channel.signal.generation())
             }
         };
@@ -161,7 +163,7 @@ impl<T> Deliveries<T> {
             (Found::Notification, Some(walk)) => Lent::Notification(walk.current()),
             (Found::Synced, _) => Lent::Synced,
             (Found::Notification | Found::Empty(_) | Found::Closed, _) => {
-                unreachable!("a notification is the current one of a walk, and nothing else is delivered")
+                unreachable!("a delivery is either Synced or the cursor's current notification")
             }
         }
     }
@@ -171,7 +173,7 @@ impl<T> Deliveries<T> {
         self.channel.signal()
     }
 
-    /// The part that several may hold.
+    /// The channel, which unlike the receiver can be shared.
     pub(crate) fn channel(&self) -> Arc<Channel<T>> {
         Arc::clone(&self.channel)
     }
@@ -179,7 +181,7 @@ impl<T> Deliveries<T> {
     /// Blocks until the next delivery. `None` when the handler is closed.
     pub fn next_blocking(&mut self) -> Option<Lent<'_, T>> {
         loop {
-            // Not in the head of the match: it would be kept while this waits.
+            // A separate statement, so that `Passed` is dropped before the wait.
             let found = self.find(&mut Passed::default());
             match found {
                 Found::Empty(seen) => _ = self.channel.signal.wait_past(seen, None),
@@ -189,11 +191,11 @@ impl<T> Deliveries<T> {
         }
     }
 
-    /// The same for a task.
+    /// Like [`next_blocking`](Self::next_blocking), for an async task.
     #[cfg(feature = "async")]
     pub async fn next(&mut self) -> Option<Lent<'_, T>> {
         loop {
-            // Not in the head of the match: it would be kept while this waits.
+            // A separate statement, so that `Passed` is dropped before the wait.
             let found = self.find(&mut Passed::default());
             match found {
                 Found::Empty(seen) => self.channel.signal.past(seen).await,
@@ -217,11 +219,11 @@ impl<T> Deliveries<T> {
     }
 }
 
-/// What a handler is done with: its objects are nothing to it any more. Dropping it drops them, quietly.
+/// Delivered objects whose drop is deferred. Dropping this drops them and catches their panics.
 pub(crate) struct Passed<T> {
     /// The last notification, if it was not part of a batch.
     made: Option<Notification<T>>,
-    /// What it walked to the end, or as far as it was left to it.
+    /// A cursor that has reached its end or was recalled.
     walk: Option<Walk<T>>,
 }
 
@@ -232,7 +234,7 @@ impl<T> Default for Passed<T> {
 }
 
 impl<T> Passed<T> {
-    /// Also this one, which was made for the handler, is to be dropped like that.
+    /// Keeps a notification that a filter created, so that its drop is deferred too.
     pub(crate) fn keep(&mut self, made: Notification<T>) -> &Notification<T> {
         self.made.insert(made)
     }
@@ -252,7 +254,7 @@ impl<T> Drop for Passed<T> {
 }
 
 impl<T> Drop for Deliveries<T> {
-    /// The loop has ended: nothing runs any more, and nothing is to wait for it, in whatever way it ended.
+    /// Marks the handler as finished, however its loop ended, so that nothing waits for it.
     fn drop(&mut self) {
         if !self.channel.shared.closed.load(Ordering::Acquire) {
             self.channel.close();

@@ -33,7 +33,7 @@ impl Registration {
         let shared = Arc::clone(&channel.shared);
         let count = move || {
             let mut buffer = channel.buffer.lock();
-            channel.look(&mut buffer.ring);
+            channel.sync_position(&mut buffer.ring);
             (buffer.ring.len(), buffer.ring.stats())
         };
         Registration { shared, remove, count: Arc::new(count), in_async_runtime }
@@ -140,7 +140,7 @@ impl Registration {
         self.shared.closed.load(Ordering::Acquire)
     }
 
-    /// A blocking wait inside a handler waits for itself; inside an asynchronous runtime it holds up its tasks.
+    /// Fails inside a handler, which would wait for itself, and on an async runtime, whose tasks would be blocked.
     fn refuse_wait(&self, what: &'static str) -> Result<(), Error> {
         guard::refuse_inside(what)?;
         match self.in_async_runtime {

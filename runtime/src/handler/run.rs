@@ -36,14 +36,15 @@ pub trait HandlerLoop: Send {
 pub enum Step {
     /// Delivered something.
     Delivered,
-    /// There is nothing: wait past this generation of the signal.
+    /// Nothing is buffered. Wait past this generation of the signal.
     Empty(u64),
     /// The handler was removed or the informer stopped: drop the loop.
     Closed,
 }
 
-/// The loop of a handler that is a function. In this order: who has waited until the deliveries are over has waited for the drop
-/// of the functions, too.
+/// The loop of a handler that is a function.
+///
+/// The field order matters: the callbacks are dropped before `deliveries`, whose drop marks the handler as finished.
 pub(crate) struct FunctionLoop<T, F> {
     function: Quiet<F>,
     on_synced: Option<OnSynced>,
@@ -74,8 +75,10 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
             Next::Empty(seen) => return Step::Empty(seen),
             Next::Closed => return Step::Closed,
             Next::Delivery(Lent::Notification(_)) => {
-                let (function, deliveries) = (&mut *self.function, &mut self.deliveries);
-                // One guard for all that are claimed; after a panic the next step goes on behind the one that it was about.
+                let function = &mut *self.function;
+                let deliveries = &mut self.deliveries;
+                // One `catch_unwind` covers the whole claim. After a panic, the next step resumes at the next
+                // notification.
                 let mut last = 0;
                 let delivered = guard::call(|| {
                     for (number, notification) in deliveries.claimed().iter().enumerate() {

@@ -1,4 +1,4 @@
-//! [`Channel`]: nothing is delivered twice, out of order or after a removal, and nobody waits for ever.
+//! [`Channel`]: nothing is delivered twice, out of order or after a removal, and no wait hangs.
 
 use super::channel::NOTHING_LENT;
 use super::{Channel, Deliveries, HandlerOptions, Lent, Next, Pushed, Registration};
@@ -18,13 +18,13 @@ fn object(n: u32) -> Obj<u32> {
     Obj::new(Key::new("", &format!("o{n}")), Uid::new("u"), Version::new(&format!("{n}")), n)
 }
 
-/// The commit in which these objects are added.
+/// A batch that adds these objects.
 fn added<const N: usize>(numbers: [u32; N]) -> Batch<u32> {
     let added = |n| Notification::Added { object: object(n), initial: false, cause: Cause::Watch };
     Batch::from(Vec::from(numbers.map(added)))
 }
 
-/// The commit in which these objects go from one number to the next.
+/// A batch that updates each named object from the previous number to the given one.
 fn updated<const N: usize>(steps: [(&str, u32); N]) -> Batch<u32> {
     let updated = |(name, to): (&str, u32)| {
         let at = |n: u32| Obj::new(Key::new("", name), Uid::new("u"), Version::new(&format!("{n}")), n);
@@ -37,31 +37,31 @@ fn channel() -> (Arc<Channel<u32>>, Deliveries<u32>) {
     channel_with(Overflow::default(), Arc::default())
 }
 
-/// One that tells `room` when it has some again.
+/// Creates a channel that notifies `room` when its ring has room again.
 fn channel_with(overflow: Overflow, room: Arc<Signal>) -> (Arc<Channel<u32>>, Deliveries<u32>) {
     let options = HandlerOptions { overflow, ..HandlerOptions::named("h") };
     let channel = Arc::new(Channel::new(HandlerId(1), &options, Arc::default(), Box::new(move |_| room.notify())));
     (Arc::clone(&channel), Deliveries::new(channel))
 }
 
-/// What a driver does with a commit before it waits.
+/// Pushes a batch and wakes the handler, as a driver does before it waits.
 fn feed(channel: &Channel<u32>, batch: &Batch<u32>) -> Pushed {
     let pushed = channel.push(batch);
     channel.wake();
     pushed
 }
 
-/// Which object it tells of; none for the end of the initial state.
+/// The value of the delivered object, or `None` for the end of the initial state.
 fn number(delivery: &Lent<'_, u32>) -> Option<u32> {
-    if let Lent::Notification(told) = delivery { Some(**told.object()) } else { None }
+    if let Lent::Notification(delivered) = delivery { Some(**delivered.object()) } else { None }
 }
 
-/// What is delivered next, which there is or will be.
+/// Waits for the next delivery.
 fn next(deliveries: &mut Deliveries<u32>) -> Option<u32> {
     number(&deliveries.next_blocking().expect("it is not closed"))
 }
 
-/// What is delivered until the handler is closed.
+/// Collects deliveries until the handler is closed.
 fn all(deliveries: &mut Deliveries<u32>) -> Vec<u32> {
     let mut all = Vec::new();
     while let Some(delivery) = deliveries.next_blocking() {
@@ -71,7 +71,7 @@ fn all(deliveries: &mut Deliveries<u32>) -> Vec<u32> {
 }
 
 #[test]
-fn what_is_pushed_is_delivered_once_and_in_order() {
+fn pushed_notifications_are_delivered_once_and_in_order() {
     often(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
@@ -86,9 +86,9 @@ fn what_is_pushed_is_delivered_once_and_in_order() {
     });
 }
 
-/// The ring takes back what is lent, and merges it with what comes: each `old` is what was delivered last.
+/// The ring recalls the borrowed batch and coalesces it with new ones. Each `old` must be the last delivered object.
 #[test]
-fn what_is_merged_while_it_is_walked_is_neither_lost_nor_told_twice() {
+fn coalescing_during_delivery_neither_loses_nor_repeats_a_change() {
     often(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Coalesce { limit: 1 }, Arc::default());
         let driver = spawn(move || {
@@ -96,28 +96,29 @@ fn what_is_merged_while_it_is_walked_is_neither_lost_nor_told_twice() {
             feed(&channel, &updated([("a", 2)]));
             feed(&channel, &updated([("b", 2), ("a", 3)]));
         });
-        let mut told = BTreeMap::from([("a".to_string(), 0), ("b".to_string(), 0)]);
-        while told.values().sum::<u32>() < 5 {
+        let mut delivered = BTreeMap::from([("a".to_string(), 0), ("b".to_string(), 0)]);
+        while delivered.values().sum::<u32>() < 5 {
             let Some(Lent::Notification(Notification::Updated { old, new, .. })) = deliveries.next_blocking() else {
-                panic!("there are but updates");
+                panic!("expected an update");
             };
-            let before = told.insert(new.key().as_str().to_string(), **new);
+            let before = delivered.insert(new.key().as_str().to_string(), **new);
             assert_eq!(before, Some(**old), "the one that was delivered before");
         }
         driver.join().unwrap();
-        assert_eq!(told.into_values().collect::<Vec<_>>(), [3, 2]);
+        assert_eq!(delivered.into_values().collect::<Vec<_>>(), [3, 2]);
         assert!(matches!(deliveries.try_next(), Next::Empty(_)));
     });
 }
 
-/// A recreation that is told as one is passed by one claim: what is taken back is either both of it or none.
+/// One claim covers both the delete and the add of a flagged recreation, so a recall takes both or neither.
 #[test]
-fn a_recreation_is_told_as_one_also_if_it_is_taken_back_and_merged() {
-    /// The commit in which these objects turn out to be other ones.
+fn flagged_recreation_stays_one_update_when_recalled_and_coalesced() {
+    /// A batch in which these objects get new uids.
     fn recreated<const N: usize>(steps: [(&str, u32); N]) -> Batch<u32> {
         let recreated = |(name, to): (&str, u32)| {
             let at = |n: u32| Obj::new(Key::new("", name), Uid::new(&format!("{n}")), Version::new(&format!("{n}")), n);
-            let (old, cause) = (at(to - 1), Cause::Relist);
+            let old = at(to - 1);
+            let cause = Cause::Relist;
             let deleted = Notification::Deleted { object: old.clone(), old, cause, final_state_known: false };
             [deleted, Notification::Added { object: at(to), initial: false, cause }]
         };
@@ -134,25 +135,25 @@ fn a_recreation_is_told_as_one_also_if_it_is_taken_back_and_merged() {
             feed(&channel, &recreated([("a", 2)]));
             feed(&channel, &recreated([("b", 2), ("a", 3)]));
         });
-        let mut told = BTreeMap::from([("a".to_string(), 0), ("b".to_string(), 0)]);
-        while told.values().sum::<u32>() < 5 {
-            let Some(Lent::Notification(told_now @ Notification::Updated { old, new, .. })) =
+        let mut delivered = BTreeMap::from([("a".to_string(), 0), ("b".to_string(), 0)]);
+        while delivered.values().sum::<u32>() < 5 {
+            let Some(Lent::Notification(notification @ Notification::Updated { old, new, .. })) =
                 deliveries.next_blocking()
             else {
-                panic!("there are but updates");
+                panic!("expected an update");
             };
-            assert!(told_now.is_recreation());
-            let before = told.insert(new.key().as_str().to_string(), **new);
+            assert!(notification.is_recreation());
+            let before = delivered.insert(new.key().as_str().to_string(), **new);
             assert_eq!(before, Some(**old), "the one that was delivered before");
         }
         driver.join().unwrap();
-        assert_eq!(told.into_values().collect::<Vec<_>>(), [3, 2]);
+        assert_eq!(delivered.into_values().collect::<Vec<_>>(), [3, 2]);
         assert!(matches!(deliveries.try_next(), Next::Empty(_)));
     });
 }
 
 #[test]
-fn whoever_counts_what_waits_does_not_disturb_the_walk() {
+fn reading_pending_does_not_disturb_delivery() {
     often(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2, 3]));
@@ -160,17 +161,17 @@ fn whoever_counts_what_waits_does_not_disturb_the_walk() {
         let counter = registration.clone();
         let counter = spawn(move || {
             let counts = [counter.pending(), counter.pending()];
-            assert!(counts[0] <= 3 && counts[1] <= counts[0], "nothing comes, so it gets less: {counts:?}");
+            assert!(counts[0] <= 3 && counts[1] <= counts[0], "without pushes the count cannot grow: {counts:?}");
         });
         let got: Vec<_> = (0..3).map(|_| next(&mut deliveries)).collect();
         assert_eq!(got, [Some(1), Some(2), Some(3)]);
-        assert_eq!(registration.pending(), 0, "it is walked, though nobody has told the ring");
+        assert_eq!(registration.pending(), 0, "pending() accounts for the handler's position");
         counter.join().unwrap();
         assert!(matches!(deliveries.try_next(), Next::Empty(_)));
     });
 }
 
-/// What a paused driver does.
+/// Waits as a paused driver does.
 fn wait_for_room(channel: &Channel<u32>, room: &Signal) {
     loop {
         let seen = room.generation();
@@ -182,7 +183,7 @@ fn wait_for_room(channel: &Channel<u32>, room: &Signal) {
 }
 
 #[test]
-fn a_driver_that_waits_for_room_is_told_of_it_and_nothing_is_lost() {
+fn paused_driver_is_notified_of_room_and_nothing_is_lost() {
     often(|| {
         let room = Arc::new(Signal::new());
         let (channel, mut deliveries) = channel_with(Overflow::Pause { limit: 1 }, Arc::clone(&room));
@@ -202,7 +203,7 @@ fn a_driver_that_waits_for_room_is_told_of_it_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_handler_that_falls_behind_ends_after_a_prefix() {
+fn disconnected_handler_receives_a_prefix() {
     often(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Disconnect { limit: 1 }, Arc::default());
         let driver = spawn(move || {
@@ -222,13 +223,13 @@ fn a_handler_that_falls_behind_ends_after_a_prefix() {
 }
 
 #[test]
-fn a_handler_that_is_closed_beside_its_driver_ends_after_a_prefix() {
+fn handler_closed_during_pushes_receives_a_prefix() {
     often(|| {
         let (channel, mut deliveries) = channel();
         let closer = Arc::clone(&channel);
         let driver = spawn(move || {
             for batch in [added([1, 2]), added([3])] {
-                assert_eq!(feed(&channel, &batch), Pushed::Kept, "nobody falls behind who is gone");
+                assert_eq!(feed(&channel, &batch), Pushed::Kept, "a closed handler cannot overflow");
             }
         });
         let closer = spawn(move || closer.close());
@@ -236,22 +237,22 @@ fn a_handler_that_is_closed_beside_its_driver_ends_after_a_prefix() {
         assert_eq!(got, (1..=got.len() as u32).collect::<Vec<_>>());
         driver.join().unwrap();
         closer.join().unwrap();
-        assert!(!deliveries.channel.buffer.lock().ring.has_work(), "nobody would take out what is left");
+        assert!(!deliveries.channel.buffer.lock().ring.has_work(), "a closed ring stays empty");
     });
 }
 
-/// Neither from the ring nor from what was lent.
+/// This covers both the ring and the borrowed batch.
 #[test]
-fn nothing_is_taken_once_a_close_has_returned() {
+fn nothing_is_delivered_after_close_returns() {
     often(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2, 3]));
         feed(&channel, &added([4]));
         let returned = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&returned);
+        let flag = Arc::clone(&returned);
         let closer = spawn(move || {
             channel.close();
-            told.store(true, Ordering::Release);
+            flag.store(true, Ordering::Release);
         });
         loop {
             let late = returned.load(Ordering::Acquire);
@@ -265,12 +266,13 @@ fn nothing_is_taken_once_a_close_has_returned() {
     });
 }
 
-/// Also in the middle of a batch.
+/// The removal may happen in the middle of a batch.
 #[test]
-fn a_handler_may_be_removed_from_inside_itself() {
+fn handler_can_remove_itself() {
     often(|| {
         let (channel, mut deliveries) = channel();
-        let (held, driver) = (Arc::downgrade(&channel), Arc::clone(&channel));
+        let held = Arc::downgrade(&channel);
+        let driver = Arc::clone(&channel);
         let remove = move |_| held.upgrade().into_iter().for_each(|channel| channel.close());
         let registration = Registration::new(channel, Arc::new(remove), None);
         let driver = spawn(move || {
@@ -290,9 +292,9 @@ fn a_handler_may_be_removed_from_inside_itself() {
     });
 }
 
-/// The driver attaches between two commits; a handler sees every object once, whether it stood in the snapshot or came.
+/// The handler is attached between two commits. It sees each object once, from the snapshot or from a later commit.
 #[test]
-fn a_late_handler_gets_the_state_and_then_what_follows() {
+fn handler_added_after_sync_gets_the_snapshot_and_later_changes() {
     often(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
@@ -311,15 +313,15 @@ fn a_late_handler_gets_the_state_and_then_what_follows() {
         let mut got: Vec<_> = (0..8).map(|_| next(&mut deliveries)).collect();
         driver.join().unwrap();
         assert!(matches!(deliveries.try_next(), Next::Empty(_)));
-        // A snapshot has an order of its own.
+        // The order within a snapshot is unspecified.
         got[..2].sort_unstable();
         got[4..7].sort_unstable();
-        assert_eq!(got[..4], [Some(1), Some(2), None, Some(3)], "the state, that it is complete, what followed");
-        assert_eq!(got[4..], [1, 2, 3, 4].map(Some), "the repeat, what followed");
+        assert_eq!(got[..4], [Some(1), Some(2), None, Some(3)], "snapshot, synced marker, next change");
+        assert_eq!(got[4..], [1, 2, 3, 4].map(Some), "resync, next change");
     });
 }
 
-/// A controller that waits for its sources, as the registration tells it.
+/// Waits for the handler as a controller waits for its sources.
 fn wait(registration: &Registration, signal: &Signal) {
     loop {
         let seen = signal.generation();
@@ -331,7 +333,7 @@ fn wait(registration: &Registration, signal: &Signal) {
 }
 
 #[test]
-fn whoever_asks_to_be_told_when_a_handler_is_synced_is_told() {
+fn listener_is_notified_when_the_handler_syncs() {
     often(|| {
         let (channel, deliveries) = channel();
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
@@ -344,7 +346,7 @@ fn whoever_asks_to_be_told_when_a_handler_is_synced_is_told() {
 }
 
 #[test]
-fn a_handler_that_ends_before_it_is_synced_keeps_nobody_waiting() {
+fn listener_is_notified_when_the_handler_ends_unsynced() {
     often(|| {
         let (channel, deliveries) = channel();
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
@@ -357,7 +359,7 @@ fn a_handler_that_ends_before_it_is_synced_keeps_nobody_waiting() {
 }
 
 #[test]
-fn a_wait_for_a_generation_that_is_read_behind_an_empty_look_loses_a_delivery() {
+fn detects_generation_read_after_the_empty_check() {
     finds(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || feed(&channel, &added([1])));
@@ -370,7 +372,7 @@ fn a_wait_for_a_generation_that_is_read_behind_an_empty_look_loses_a_delivery() 
 }
 
 #[test]
-fn a_driver_that_wakes_before_it_pushes_leaves_its_handler_asleep() {
+fn detects_wake_before_push() {
     finds(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
@@ -382,9 +384,9 @@ fn a_driver_that_wakes_before_it_pushes_leaves_its_handler_asleep() {
     });
 }
 
-/// Even though it waits past the generation from before it looked: who finds nobody parked tells nobody.
+/// Reading the generation early does not help, because the driver notifies only a parked handler.
 #[test]
-fn a_handler_that_says_that_it_waits_after_it_has_let_go_of_the_lock_sleeps_for_ever() {
+fn detects_parking_after_releasing_the_lock() {
     finds(|| {
         let (channel, deliveries) = channel();
         let driver = spawn(move || feed(&channel, &added([1])));
@@ -402,18 +404,19 @@ fn a_handler_that_says_that_it_waits_after_it_has_let_go_of_the_lock_sleeps_for_
 }
 
 #[test]
-fn a_claim_that_looks_and_stores_in_two_steps_delivers_twice() {
+fn detects_non_atomic_claim() {
     finds(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Coalesce { limit: 1 }, Arc::default());
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
         let driver = spawn(move || feed(&channel, &added([3])));
         let walk = deliveries.walk.as_mut().unwrap();
-        let (from, to) = (walk.place(), walk.advance().unwrap());
-        let place = &deliveries.channel.place;
+        let from = walk.place();
+        let to = walk.advance().unwrap();
+        let position = &deliveries.channel.position;
         let mut got = Vec::new();
-        if place.load(Ordering::Acquire) == from {
-            place.store(to, Ordering::Release);
+        if position.load(Ordering::Acquire) == from {
+            position.store(to, Ordering::Release);
             got.push(Some(2));
         }
         while got.last() != Some(&Some(3)) {
@@ -425,33 +428,33 @@ fn a_claim_that_looks_and_stores_in_two_steps_delivers_twice() {
 }
 
 #[test]
-fn a_recall_that_looks_and_stores_in_two_steps_delivers_twice() {
+fn detects_non_atomic_recall() {
     finds(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
         let driver = spawn(move || {
             let mut buffer = channel.buffer.lock();
-            let place = channel.place.load(Ordering::Acquire);
-            channel.place.store(NOTHING_LENT, Ordering::Release);
+            let place = channel.position.load(Ordering::Acquire);
+            channel.position.store(NOTHING_LENT, Ordering::Release);
             buffer.ring.recall(place);
         });
         assert_eq!(next(&mut deliveries), Some(2));
         driver.join().unwrap();
-        assert!(matches!(deliveries.try_next(), Next::Empty(_)), "told twice");
+        assert!(matches!(deliveries.try_next(), Next::Empty(_)), "delivered twice");
     });
 }
 
 #[test]
-fn a_driver_that_is_told_of_room_before_there_is_any_waits_for_ever() {
+fn detects_room_reported_too_early() {
     finds(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Pause { limit: 1 }, Arc::default());
         assert_eq!(feed(&channel, &added([1, 2, 3])), Pushed::Full);
         let room = Arc::new(Signal::new());
-        let told = Arc::clone(&room);
+        let notifier = Arc::clone(&room);
         let driver = spawn(move || wait_for_room(&channel, &room));
         for n in 1..=3 {
-            told.notify();
+            notifier.notify();
             assert_eq!(next(&mut deliveries), Some(n));
         }
         driver.join().unwrap();
@@ -459,7 +462,7 @@ fn a_driver_that_is_told_of_room_before_there_is_any_waits_for_ever() {
 }
 
 #[test]
-fn a_handler_that_is_marked_as_closed_and_not_told_sleeps_for_ever() {
+fn detects_close_without_notify() {
     finds(|| {
         let (channel, mut deliveries) = channel();
         let closer = spawn(move || {
@@ -472,17 +475,17 @@ fn a_handler_that_is_marked_as_closed_and_not_told_sleeps_for_ever() {
 }
 
 #[test]
-fn a_close_that_does_not_wait_for_who_is_taking_is_noticed() {
+fn detects_close_without_the_lock() {
     finds(|| {
         let (channel, deliveries) = channel();
         feed(&channel, &added([1]));
         let returned = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&returned);
+        let flag = Arc::clone(&returned);
         let closer = spawn(move || {
             channel.shared.closed.store(true, Ordering::Release);
-            told.store(true, Ordering::Release);
+            flag.store(true, Ordering::Release);
         });
-        // What `try_next` does, with the look at the flag before the lock.
+        // Like `try_next`, but checks the flag before taking the lock.
         let open = !deliveries.channel.shared.closed.load(Ordering::Acquire);
         let late = returned.load(Ordering::Acquire);
         let taken = open && deliveries.channel.buffer.lock().ring.turn().is_some();
@@ -492,18 +495,18 @@ fn a_close_that_does_not_wait_for_who_is_taking_is_noticed() {
 }
 
 #[test]
-fn a_close_that_leaves_to_the_handler_what_it_was_lent_is_noticed() {
+fn detects_close_without_recall() {
     finds(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
         let returned = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&returned);
+        let flag = Arc::clone(&returned);
         let closer = spawn(move || {
             let buffer = channel.buffer.lock();
             channel.shared.closed.store(true, Ordering::Release);
             drop(buffer);
-            told.store(true, Ordering::Release);
+            flag.store(true, Ordering::Release);
         });
         let late = returned.load(Ordering::Acquire);
         let taken = matches!(deliveries.try_next(), Next::Delivery(_));
@@ -513,11 +516,11 @@ fn a_close_that_leaves_to_the_handler_what_it_was_lent_is_noticed() {
 }
 
 #[test]
-fn a_controller_that_looks_before_it_asks_to_be_told_waits_for_ever() {
+fn detects_sync_check_before_listener_registration() {
     finds(|| {
         let (channel, deliveries) = channel();
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
-        // It is told once: the end of a handler tells, too.
+        // Return `deliveries`, because dropping it would notify a second time.
         let handler = spawn(move || {
             deliveries.synced(None, |_| {});
             deliveries

@@ -1,4 +1,5 @@
-//! [`Items`](super::Items): a key is with one consumer at a time, and comes until its newest state is dealt with.
+//! [`Items`](super::Items): a key is with one consumer at a time, and is redelivered until its newest state is
+//! acknowledged.
 
 use super::{Item, ItemOptions, Items, NextItem};
 use crate::error::Refusal;
@@ -17,7 +18,7 @@ use shuttle::thread::spawn;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A stream of what is fed by hand, with retries that wait for no time: under the checker none passes.
+/// A stream over a manually populated informer. Retries have no delay, because time does not pass under shuttle.
 fn stream(handler: HandlerOptions) -> (FactoryCore, Feeder<u32>, Items<u32>) {
     let (factory, informer, feeder) = fed();
     let limiter = Limiter::exponential(Duration::ZERO, Duration::ZERO);
@@ -25,21 +26,22 @@ fn stream(handler: HandlerOptions) -> (FactoryCore, Feeder<u32>, Items<u32>) {
     (factory, feeder, items)
 }
 
-/// What consumers know together.
+/// The state that the consumers share.
 #[derive(Default)]
 struct Seen {
-    in_hand: Mutex<BTreeSet<Key>>,
+    in_flight: Mutex<BTreeSet<Key>>,
     done: Mutex<BTreeMap<Key, u32>>,
 }
 
-/// Deals with each key at its third attempt, until `wanted` is dealt with; whoever sees that ends the stream for all.
+/// Succeeds at the third attempt for each key. Ends the stream for all consumers once all of `wanted` is done.
 fn consume(items: Items<u32>, seen: &Seen, wanted: &[Obj<u32>]) {
     let registration = items.source().registration().clone();
     for item in items {
-        let (key, n) = (item.key().clone(), **item.object().expect("nothing is deleted"));
-        assert!(seen.in_hand.lock().insert(key.clone()), "{key} is with two at once");
+        let key = item.key().clone();
+        let n = **item.object().expect("nothing is deleted");
+        assert!(seen.in_flight.lock().insert(key.clone()), "{key} is with two consumers at once");
         let attempt = item.attempt();
-        seen.in_hand.lock().remove(&key);
+        seen.in_flight.lock().remove(&key);
         match attempt {
             1 => item.retry("on purpose"),
             2 => drop(item),
@@ -58,7 +60,7 @@ fn consume(items: Items<u32>, seen: &Seen, wanted: &[Obj<u32>]) {
 }
 
 #[test]
-fn consumers_that_fail_and_drop_items_beside_a_writer_end_with_the_newest_state_of_each_key() {
+fn failing_consumers_end_with_the_newest_state_of_each_key() {
     seldom(|| {
         let (_factory, feeder, items) = stream(HandlerOptions::default());
         feeder.list([object("a", 1), object("b", 1)], Version::new("1")).unwrap();
@@ -73,25 +75,26 @@ fn consumers_that_fail_and_drop_items_beside_a_writer_end_with_the_newest_state_
     });
 }
 
-/// Whoever takes an item has the filter meanwhile, and the others wait for it: none of them misses what comes next, and
-/// what is judged in order is told in order.
+/// Consumers take turns holding the filter. None may miss a wake-up, and notifications must keep their order.
 #[test]
-fn consumers_of_a_filtered_stream_beside_a_writer_end_with_what_passes() {
+fn filtered_consumers_end_with_the_matching_objects() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         let items = Items::filtered(&informer, ItemOptions::default(), |object| **object % 2 == 1);
         feeder.list([object("a", 1), object("b", 2)], Version::new("2")).unwrap();
         let has = Arc::new(Mutex::new(BTreeMap::new()));
         let consumers = [items.clone(), items].map(|items| {
-            let (has, registration) = (Arc::clone(&has), items.source().registration().clone());
+            let has = Arc::clone(&has);
+            let registration = items.source().registration().clone();
             spawn(move || {
                 for item in items {
-                    let (key, n) = (item.key().clone(), item.object().map(|object| **object));
+                    let key = item.key().clone();
+                    let n = item.object().map(|object| **object);
                     assert!(n.is_none_or(|n| n % 2 == 1), "{item:?} does not pass");
                     let mut has = has.lock();
                     match n {
                         Some(n) => _ = has.insert(key, n),
-                        None => assert!(has.remove(&key).is_some(), "{key} was never given"),
+                        None => assert!(has.remove(&key).is_some(), "{key} was never delivered"),
                     }
                     let all = has.values().eq([&5]) && has.contains_key("b");
                     drop(has);
@@ -108,9 +111,9 @@ fn consumers_of_a_filtered_stream_beside_a_writer_end_with_what_passes() {
     });
 }
 
-/// Whoever was given an object is told of its end, with what was given, until that is dealt with; then nothing is kept.
+/// A deletion carries the last delivered object and repeats until it is acknowledged. Then no state remains.
 #[test]
-fn a_deletion_beside_retries_is_told_until_it_is_dealt_with() {
+fn deletion_during_retries_is_delivered_until_acknowledged() {
     seldom(|| {
         let (_factory, feeder, mut items) = stream(HandlerOptions::default());
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
@@ -133,9 +136,9 @@ fn a_deletion_beside_retries_is_told_until_it_is_dealt_with() {
     });
 }
 
-/// The writer, whom the full stream holds up, goes on; and who waits for the end waits for the item in hand.
+/// The writer that the full stream blocks must resume, and `wait_finished` must wait for the unacknowledged item.
 #[test]
-fn a_stream_that_is_dropped_beside_its_writer_and_an_item_in_hand_holds_up_nobody() {
+fn dropping_the_stream_unblocks_its_writer_and_waits_for_the_item_in_flight() {
     seldom(|| {
         let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 1 });
         let (_factory, feeder, mut items) = stream(options);
@@ -158,22 +161,23 @@ fn a_stream_that_is_dropped_beside_its_writer_and_an_item_in_hand_holds_up_nobod
         });
         drop(items);
         registration.wait_finished().unwrap();
-        assert!(answered.load(Ordering::Acquire), "it was in hand");
+        assert!(answered.load(Ordering::Acquire), "the item was in flight");
         writer.join().unwrap();
         answers.join().unwrap();
     });
 }
 
-/// [`HandlerOptions::on_synced`] is a call as any other: who has waited for the end has waited for it, too.
+/// `wait_finished` also waits for [`HandlerOptions::on_synced`].
 #[test]
-fn nothing_is_called_for_a_stream_that_is_finished() {
+fn on_synced_is_not_called_after_the_stream_is_finished() {
     fn check(initial: &[Obj<u32>]) {
-        let (registration, late) =
-            (Arc::new(Mutex::<Option<Registration>>::default()), Arc::new(AtomicBool::new(false)));
-        let (known, tells) = (Arc::clone(&registration), Arc::clone(&late));
+        let registration = Arc::new(Mutex::<Option<Registration>>::default());
+        let late = Arc::new(AtomicBool::new(false));
+        let known = Arc::clone(&registration);
+        let late_flag = Arc::clone(&late);
         let on_synced = move || {
             let finished = known.lock().as_ref().is_some_and(Registration::is_finished);
-            tells.fetch_or(finished, Ordering::AcqRel);
+            late_flag.fetch_or(finished, Ordering::AcqRel);
         };
         let options = HandlerOptions { on_synced: Some(Arc::new(on_synced)), ..HandlerOptions::default() };
         let (_factory, feeder, items) = stream(options);
@@ -191,7 +195,7 @@ fn nothing_is_called_for_a_stream_that_is_finished() {
 }
 
 #[test]
-fn an_answer_that_wakes_nobody_leaves_a_change_of_its_key_with_a_consumer_that_sleeps() {
+fn detects_acknowledgement_without_notify() {
     finds(|| {
         let (_factory, feeder, mut items) = stream(HandlerOptions::default());
         feeder.list([object("a", 1)], Version::new("1")).unwrap();

@@ -98,11 +98,15 @@ impl<T> KeyWatches<T> {
     pub(super) fn publish(&self, store: &Store<T>, committed: &mut Committed<T>, is_list: bool) {
         let mut dropped = Vec::new();
         let mut push = |key: &str, state: &dyn Fn() -> KeyState<T>| {
-            self.0.get(key).into_iter().flatten().for_each(|watch| watch.push(state(), &mut dropped));
+            for watch in self.0.get(key).into_iter().flatten() {
+                watch.push(state(), &mut dropped);
+            }
         };
         if is_list {
             // A first list has no notifications.
-            self.0.keys().for_each(|key| push(key, &|| store.lookup(key.as_str()).into()));
+            for key in self.0.keys() {
+                push(key, &|| store.lookup(key.as_str()).into());
+            }
         } else {
             for event in &committed.notifications {
                 let is_deletion = matches!(event, Notification::Deleted { .. });

@@ -3,7 +3,7 @@
 //! This wraps [`informer_core::lister`] in a lock that is held only for the lookup. User code, such as reading labels,
 //! runs after the lock is released, and the handles of a large result are not cloned under it.
 
-use crate::cache::page_views::Part;
+use crate::cache::page_views::ListScope;
 use crate::cache::pages::{Page, Pages};
 use crate::cache::store::SharedStore;
 use crate::sync::Arc;
@@ -87,8 +87,8 @@ impl<T> Lister<T> {
         self.scope().is_empty() || key.borrowed().namespace() == self.scope()
     }
 
-    /// True if there is an object of this key, which stands in the cache as it is, whatever the lister's scope. No
-    /// handle is cloned, which could turn out to be the last one: for who holds a lock.
+    /// True if the cache has exactly this key, regardless of the lister's scope. It is safe to call under a lock,
+    /// because it clones no handle whose drop could run a user's destructor.
     pub(crate) fn has(&self, key: &Key) -> bool {
         self.store.read(|store| store.get(key.as_str()).is_some())
     }
@@ -113,7 +113,7 @@ impl<T> Lister<T> {
     /// An unordered snapshot of all objects in the lister's scope.
     #[doc(alias = "state")]
     pub fn list(&self) -> Objects<T> {
-        self.store.read(|store| self.whole(store)).into_objects()
+        self.store.read(|store| self.select_all(store)).into_objects()
     }
 
     /// A snapshot of the lister's scope, sorted by key, in pages of at most `limit` objects (0 for a single page).
@@ -122,7 +122,7 @@ impl<T> Lister<T> {
     /// unchanged, identical calls share it.
     pub fn pages(&self, limit: usize) -> Pages<T> {
         let all = LabelSelector::everything();
-        Pages::new(self.present(&self.part(&all), |store| self.whole(store)), limit)
+        Pages::new(self.current_view(&self.list_scope(&all), |store| self.select_all(store)), limit)
     }
 
     /// Returns up to `limit` objects after the page that `token` came with. They come from the same snapshot if its
@@ -133,32 +133,36 @@ impl<T> Lister<T> {
     /// If the token is malformed or belongs to a different list.
     pub fn page_after(&self, token: &str, limit: usize) -> Result<Page<T>, TokenError> {
         let all = LabelSelector::everything();
-        self.page(&self.part(&all), token, limit, |store| self.whole(store))
+        self.page(&self.list_scope(&all), token, limit, |store| self.select_all(store))
     }
 
-    fn part<'a>(&'a self, selector: &'a LabelSelector) -> Part<'a> {
-        Part { namespace: self.scope(), selector }
+    fn list_scope<'a>(&'a self, selector: &'a LabelSelector) -> ListScope<'a> {
+        ListScope { namespace: self.scope(), selector }
     }
 
-    fn whole(&self, store: &Store<T>) -> Detached<'_, T> {
+    fn select_all(&self, store: &Store<T>) -> Detached<'_, T> {
         CoreLister::new(store).select_namespace(self.scope()).detach()
     }
 
-    fn present<'a>(&self, part: &Part<'a>, select: impl FnOnce(&Store<T>) -> Detached<'a, T>) -> Arc<View<T>> {
+    fn current_view<'a>(
+        &self,
+        list_scope: &ListScope<'a>,
+        select: impl FnOnce(&Store<T>) -> Detached<'a, T>,
+    ) -> Arc<View<T>> {
         let select = || self.store.read(|store| (store.revision(), store.version().to_version(), select(store)));
-        self.store.views.present(self.store.read(Store::revision), part, select)
+        self.store.views.current_view(self.store.read(Store::revision), list_scope, select)
     }
 
     fn page<'a>(
         &self,
-        part: &Part<'a>,
+        list_scope: &ListScope<'a>,
         token: &str,
         limit: usize,
         select: impl FnOnce(&Store<T>) -> Detached<'a, T>,
     ) -> Result<Page<T>, TokenError> {
         let token = token.parse()?;
-        let view = self.store.views.of_token(part, &token)?;
-        view.unwrap_or_else(|| self.present(part, select)).page(limit, Some(&token))
+        let view = self.store.views.for_token(list_scope, &token)?;
+        view.unwrap_or_else(|| self.current_view(list_scope, select)).page(limit, Some(&token))
     }
 
     /// The number of objects in the lister's scope.
@@ -194,7 +198,7 @@ impl<T: Object> Lister<T> {
 
     /// Like [`pages`](Self::pages), for the objects that match `selector`.
     pub fn pages_matching(&self, selector: &LabelSelector, limit: usize) -> Pages<T> {
-        Pages::new(self.present(&self.part(selector), |store| self.selected(store, selector)), limit)
+        Pages::new(self.current_view(&self.list_scope(selector), |store| self.selected(store, selector)), limit)
     }
 
     /// Like [`page_after`](Self::page_after), for the objects that match `selector`.
@@ -208,7 +212,7 @@ impl<T: Object> Lister<T> {
         token: &str,
         limit: usize,
     ) -> Result<Page<T>, TokenError> {
-        self.page(&self.part(selector), token, limit, |store| self.selected(store, selector))
+        self.page(&self.list_scope(selector), token, limit, |store| self.selected(store, selector))
     }
 
     fn selected<'a>(&'a self, store: &Store<T>, selector: &'a LabelSelector) -> Detached<'a, T> {
@@ -258,7 +262,7 @@ impl<T, V: IndexValue> Index<T, V> {
     ///
     /// If the index was removed, or recreated with another value type.
     pub fn try_get(&self, value: &V::Query) -> Result<Objects<T>, IndexError> {
-        let text = V::to_text(value); // perhaps user code, so before the lock
+        let text = V::to_text(value); // may be user code, so call it before locking
         let selected =
             self.store.read(|store| Ok(CoreLister::new(store).select_value::<V>(&self.name, &text)?.detach()));
         selected.map(Detached::into_objects)

@@ -46,7 +46,7 @@ pub const SLICE: usize = 1_024;
 /// The default check period, the same as client-go's.
 pub const DEFAULT_PERIOD: Duration = Duration::from_secs(1);
 
-/// The wait between two slices: other informers of the same driver have their turn.
+/// The delay between two slices, which lets other informers on the same driver thread run.
 pub(crate) const BETWEEN_SLICES: Duration = Duration::from_millis(1);
 
 type ContentHash<T> = dyn Fn(&T) -> u64 + Send + Sync;
@@ -103,7 +103,9 @@ impl<T> MutationCheck<T> {
 
     fn hash(&self, value: &T) -> u64 {
         let mut hasher = DefaultHasher::new();
-        self.hashes.iter().for_each(|hash| hasher.write_u64(hash(value)));
+        for hash in &self.hashes {
+            hasher.write_u64(hash(value));
+        }
         hasher.finish()
     }
 
@@ -118,36 +120,36 @@ impl<T> fmt::Debug for MutationCheck<T> {
     }
 }
 
-struct Kept<T> {
+struct Tracked<T> {
     object: Obj<T>,
     hash: u64,
 }
 
-/// The hashes of what one store has.
+/// The hashes of one store's objects.
 pub(crate) struct Detector<T> {
     check: MutationCheck<T>,
-    kept: BTreeMap<Key, Kept<T>>,
-    /// The last key that this round has come to.
+    tracked: BTreeMap<Key, Tracked<T>>,
+    /// The last key that the current round has checked.
     last: Option<Key>,
-    /// What was preloaded, and where in it no hash is taken yet.
+    /// The preloaded objects, and the position of the first one that is not hashed yet.
     preloaded: Option<(Snapshot<T>, usize)>,
     due: Option<Time>,
 }
 
 impl<T> Drop for Detector<T> {
     fn drop(&mut self) {
-        drop_each(std::mem::take(&mut self.kept).into_values());
+        drop_each(std::mem::take(&mut self.tracked).into_values());
         drop_each(self.preloaded.take().into_iter().flat_map(|(preloaded, _)| preloaded.into_objects()));
     }
 }
 
 impl<T> Detector<T> {
     pub(crate) fn new(check: MutationCheck<T>) -> Self {
-        Detector { check, kept: BTreeMap::new(), last: None, preloaded: None, due: None }
+        Detector { check, tracked: BTreeMap::new(), last: None, preloaded: None, due: None }
     }
 
-    /// Has the next [ticks](Self::tick) take the hashes of what was preloaded. To be called once, by the driver, which holds
-    /// no lock.
+    /// Schedules the hashing of the preloaded objects for the next [ticks](Self::tick). The driver calls it once,
+    /// outside any lock.
     pub(crate) fn begin(&mut self, preloaded: Snapshot<T>) {
         if !preloaded.is_empty() {
             self.preloaded = Some((preloaded, 0));
@@ -155,12 +157,12 @@ impl<T> Detector<T> {
         }
     }
 
-    /// Takes the hash of an object that nobody else has yet. Gives back what it replaces.
-    fn keep(&mut self, object: &Obj<T>) -> Option<Kept<T>> {
+    /// Hashes an object before it is shared. Returns the entry that it replaces.
+    fn track(&mut self, object: &Obj<T>) -> Option<Tracked<T>> {
         let key = object.key().to_key();
         match self.hash(object) {
-            Some(hash) => self.kept.insert(key, Kept { object: object.clone(), hash }),
-            None => self.kept.remove(&key),
+            Some(hash) => self.tracked.insert(key, Tracked { object: object.clone(), hash }),
+            None => self.tracked.remove(&key),
         }
     }
 
@@ -168,7 +170,8 @@ impl<T> Detector<T> {
         guard::call(|| self.check.hash(object)).ok()
     }
 
-    /// Before a change is in the store: takes the hashes of its next objects, from this one on. True if there are more.
+    /// Hashes one slice of a commit's objects, starting at index `from`, before the commit is applied. Returns true if
+    /// more remain.
     pub(crate) fn before(
         &mut self,
         commit: &Commit<T>,
@@ -178,7 +181,7 @@ impl<T> Detector<T> {
     ) -> bool {
         let mut objects = commit.objects().skip(from);
         for object in objects.by_ref().take(SLICE) {
-            if let Some(old) = self.keep(object) {
+            if let Some(old) = self.track(object) {
                 self.compare(&old, subject, observer);
                 drop_quietly(old);
             }
@@ -186,19 +189,20 @@ impl<T> Detector<T> {
         objects.next().is_some()
     }
 
-    /// After it is. Of a list that deletes many, the others are met when their turn comes.
+    /// Checks the deleted objects of an applied commit. Those beyond the first slice are left to the periodic check.
     pub(crate) fn after(&mut self, notifications: &[Notification<T>], subject: &str, observer: Option<&Observer>) {
         for notification in notifications.iter().take(SLICE) {
             let Notification::Deleted { old, .. } = notification else { continue };
-            // Made again in the same commit, it is another one by now.
-            let is_it = self.kept.get(old.key().as_str()).is_some_and(|kept| Obj::ptr_eq(&kept.object, old));
-            if is_it {
+            // If the key was recreated in the same commit, the entry is already the new object's.
+            let is_same_object =
+                self.tracked.get(old.key().as_str()).is_some_and(|tracked| Obj::ptr_eq(&tracked.object, old));
+            if is_same_object {
                 self.compare_gone(old.key().as_str(), subject, observer);
             }
         }
     }
 
-    /// Compares the next slice, if one is due. `stored` gives what the store has under a key.
+    /// Processes the next slice, if one is due. `stored` looks a key up in the store.
     pub(crate) fn tick(
         &mut self,
         now: Time,
@@ -211,29 +215,29 @@ impl<T> Detector<T> {
             return;
         }
         let more = match self.preloaded.take() {
-            Some((preloaded, at)) => self.keep_preloaded(preloaded, at),
+            Some((preloaded, at)) => self.track_preloaded(preloaded, at),
             None => self.compare_next(stored, subject, observer),
         };
         self.due = Some(now + if more { BETWEEN_SLICES } else { self.check.period });
     }
 
-    /// True if there are more.
-    fn keep_preloaded(&mut self, preloaded: Snapshot<T>, mut at: usize) -> bool {
+    /// Hashes one slice of the preloaded objects. Returns true if more remain.
+    fn track_preloaded(&mut self, preloaded: Snapshot<T>, mut at: usize) -> bool {
         for _ in 0..SLICE {
             let Some(object) = preloaded.next(&mut at) else {
                 drop_each(preloaded.into_objects());
                 return false;
             };
-            // One that was replaced since is known already.
-            if !self.kept.contains_key(object.key().as_str()) {
-                self.keep(object);
+            // An object that was replaced since the preload is already tracked.
+            if !self.tracked.contains_key(object.key().as_str()) {
+                self.track(object);
             }
         }
         self.preloaded = Some((preloaded, at));
         true
     }
 
-    /// True if there are more in this round.
+    /// Checks the next slice. Returns true if more remain in this round.
     fn compare_next(
         &mut self,
         stored: impl Fn(&Key) -> Option<Obj<T>>,
@@ -242,34 +246,34 @@ impl<T> Detector<T> {
     ) -> bool {
         let from = self.last.take().map_or(Bound::Unbounded, Bound::Excluded);
         let keys: Vec<Key> =
-            self.kept.range((from, Bound::Unbounded)).take(SLICE).map(|(key, _)| key.clone()).collect();
+            self.tracked.range((from, Bound::Unbounded)).take(SLICE).map(|(key, _)| key.clone()).collect();
         for key in &keys {
-            let Some(kept) = self.kept.get(key) else { continue };
+            let Some(tracked) = self.tracked.get(key) else { continue };
             let Some(object) = stored(key) else {
                 self.compare_gone(key.as_str(), subject, observer);
                 continue;
             };
-            if !Obj::ptr_eq(&object, &kept.object) {
-                // A list brought an object that the store turned out to have already.
-                drop_quietly(self.keep(&object));
+            if !Obj::ptr_eq(&object, &tracked.object) {
+                // A list delivered an unchanged object, and the store kept its existing copy.
+                drop_quietly(self.track(&object));
                 continue;
             }
-            // Told once per change, so it counts from here on.
-            if let Some(hash) = self.compare(kept, subject, observer)
-                && let Some(kept) = self.kept.get_mut(key)
+            // Store the new hash, so that each mutation is reported once.
+            if let Some(hash) = self.compare(tracked, subject, observer)
+                && let Some(tracked) = self.tracked.get_mut(key)
             {
-                kept.hash = hash;
+                tracked.hash = hash;
             }
         }
         self.last = keys.into_iter().nth(SLICE - 1);
         self.last.is_some()
     }
 
-    /// One that was deleted is looked at once more.
+    /// Checks a deleted object one last time.
     fn compare_gone(&mut self, key: &str, subject: &str, observer: Option<&Observer>) {
-        if let Some(kept) = self.kept.remove(key) {
-            self.compare(&kept, subject, observer);
-            drop_quietly(kept);
+        if let Some(tracked) = self.tracked.remove(key) {
+            self.compare(&tracked, subject, observer);
+            drop_quietly(tracked);
         }
     }
 
@@ -277,10 +281,10 @@ impl<T> Detector<T> {
         self.due.map(|at| Deadline { at, why: "mutation check" })
     }
 
-    /// The new hash, if the content is not what it was.
-    fn compare(&self, kept: &Kept<T>, subject: &str, observer: Option<&Observer>) -> Option<u64> {
-        let hash = self.hash(&kept.object).filter(|hash| *hash != kept.hash)?;
-        let object = &kept.object;
+    /// Reports a mutation and returns the new hash, if the object has changed.
+    fn compare(&self, tracked: &Tracked<T>, subject: &str, observer: Option<&Observer>) -> Option<u64> {
+        let hash = self.hash(&tracked.object).filter(|hash| *hash != tracked.hash)?;
+        let object = &tracked.object;
         tell(observer, &Observed::Mutated { subject, key: object.key(), version: object.version() });
         assert!(!self.check.panics, "{}", Observed::Mutated { subject, key: object.key(), version: object.version() });
         Some(hash)

@@ -9,21 +9,21 @@ use informer_core::Version;
 use informer_core::lister::{Detached, ListId, PageToken, TokenError, View};
 use informer_core::selector::LabelSelector;
 
-/// Which part of a store a list shows.
-pub(crate) struct Part<'a> {
+/// The namespace and selector of a list.
+pub(crate) struct ListScope<'a> {
     pub(crate) namespace: &'a str,
     pub(crate) selector: &'a LabelSelector,
 }
 
-/// The views of one store that someone holds. It holds none itself, and so there are no more than `Pages` alive.
+/// Weak references to the views of one store. A view lives only as long as a `Pages` holds it.
 pub(crate) struct Views<T> {
-    /// What the store caches, in tokens.
+    /// The name of the store's collection, which is part of each token's list id.
     collection: String,
     seed: u64,
-    held: Mutex<Vec<Held<T>>>,
+    entries: Mutex<Vec<Entry<T>>>,
 }
 
-struct Held<T> {
+struct Entry<T> {
     namespace: String,
     selector: LabelSelector,
     revision: u64,
@@ -31,54 +31,59 @@ struct Held<T> {
     view: Weak<View<T>>,
 }
 
-/// Counts the views of all stores of the process: two stores of one factory have one seed.
+/// A process-wide counter for view ids, because the stores of one factory share a seed.
 static VIEWS: StaticU64 = StaticU64::new(0);
 
 impl<T> Views<T> {
     pub(crate) fn new(collection: &str, seed: u64) -> Self {
-        Views { collection: collection.to_string(), seed, held: Mutex::new(Vec::new()) }
+        Views { collection: collection.to_string(), seed, entries: Mutex::new(Vec::new()) }
     }
 
     /// Returns a live view of `revision` if there is one. Otherwise builds one from the revision, version and objects of `select`.
-    pub(crate) fn present<'a>(
+    pub(crate) fn current_view<'a>(
         &self,
         revision: u64,
-        part: &Part<'a>,
+        scope: &ListScope<'a>,
         select: impl FnOnce() -> (u64, Version, Detached<'a, T>),
     ) -> Arc<View<T>> {
-        if let Some(view) = self.find(part, |held| held.revision == revision) {
+        if let Some(view) = self.find(scope, |entry| entry.revision == revision) {
             return view;
         }
         let (revision, version, selected) = select();
         let id = self.seed.wrapping_add(VIEWS.fetch_add(1, Ordering::Relaxed));
-        // The user's code and the sorting: under no lock.
-        let view = Arc::new(View::new(self.list(part), id, version, selected.into_objects().into_vec()));
-        let (namespace, selector) = (part.namespace.to_string(), part.selector.clone());
-        let mut held = self.held.lock();
-        held.retain(|held| held.view.strong_count() > 0);
-        held.push(Held { namespace, selector, revision, id, view: Arc::downgrade(&view) });
+        // This runs user code and sorts, so no lock is held.
+        let view = Arc::new(View::new(self.list(scope), id, version, selected.into_objects().into_vec()));
+        let namespace = scope.namespace.to_string();
+        let selector = scope.selector.clone();
+        let mut entries = self.entries.lock();
+        entries.retain(|entry| entry.view.strong_count() > 0);
+        entries.push(Entry { namespace, selector, revision, id, view: Arc::downgrade(&view) });
         view
     }
 
-    /// The view that a token is of, if someone holds it.
+    /// Returns the view that issued `token`, if it is still alive.
     ///
     /// # Errors
     ///
-    /// If the token is of another list.
-    pub(crate) fn of_token(&self, part: &Part<'_>, token: &PageToken) -> Result<Option<Arc<View<T>>>, TokenError> {
-        if token.list() != self.list(part) {
+    /// If the token belongs to a different list.
+    pub(crate) fn for_token(
+        &self,
+        scope: &ListScope<'_>,
+        token: &PageToken,
+    ) -> Result<Option<Arc<View<T>>>, TokenError> {
+        if token.list() != self.list(scope) {
             return Err(TokenError::OtherList);
         }
-        Ok(self.find(part, |held| held.id == token.snapshot()))
+        Ok(self.find(scope, |entry| entry.id == token.snapshot()))
     }
 
-    fn list(&self, part: &Part<'_>) -> ListId {
-        ListId::new(&self.collection, part.namespace, part.selector)
+    fn list(&self, scope: &ListScope<'_>) -> ListId {
+        ListId::new(&self.collection, scope.namespace, scope.selector)
     }
 
-    fn find(&self, part: &Part<'_>, wanted: impl Fn(&Held<T>) -> bool) -> Option<Arc<View<T>>> {
-        let held = self.held.lock();
-        let same = |held: &&Held<T>| held.namespace == part.namespace && held.selector == *part.selector;
-        held.iter().filter(same).filter(|held| wanted(held)).find_map(|held| held.view.upgrade())
+    fn find(&self, scope: &ListScope<'_>, wanted: impl Fn(&Entry<T>) -> bool) -> Option<Arc<View<T>>> {
+        let entries = self.entries.lock();
+        let same = |entry: &&Entry<T>| entry.namespace == scope.namespace && entry.selector == *scope.selector;
+        entries.iter().filter(same).filter(|entry| wanted(entry)).find_map(|entry| entry.view.upgrade())
     }
 }

@@ -8,8 +8,8 @@
 //! use informer_runtime::cache::lister::Lister;
 //! use informer_runtime::cache::pages::Page;
 //!
-//! /// What a web server answers to `?after=TOKEN`.
-//! fn answer(pods: &Lister<DynamicObject>, after: Option<&str>) -> Result<String, informer_runtime::Error> {
+//! /// Renders the response to `?after=TOKEN`.
+//! fn respond(pods: &Lister<DynamicObject>, after: Option<&str>) -> Result<String, informer_runtime::Error> {
 //!     let page: Page<DynamicObject> = match after {
 //!         None => pods.pages(100).first(),
 //!         Some(token) => pods.page_after(token, 100)?,
@@ -69,7 +69,7 @@ impl<T> Pages<T> {
 
     /// The first page.
     pub fn first(&self) -> Page<T> {
-        self.view.page(self.limit, None).expect("no token, no fault of one")
+        self.view.page(self.limit, None).expect("only a token can be invalid")
     }
 
     /// The page after `token`. A token from another snapshot continues after its key in this one.

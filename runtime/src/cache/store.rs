@@ -23,17 +23,17 @@ use informer_core::store::checkpoint::Saved;
 use informer_core::store::{BadItem, Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
 
-/// A list that changes more objects than this is built aside, so that readers wait for a swap and not for the work.
-const ASIDE: usize = 256;
+/// A list that changes more objects than this is applied to a copy, so that readers wait only for a swap.
+const MAX_IN_PLACE: usize = 256;
 
 /// A cache that many threads read.
 pub struct SharedStore<T> {
-    /// Held by whoever changes the store, while it prepares the change. Readers never take it. [`changing`](Self::changing)
-    /// takes it.
+    /// Serializes writers, including while they prepare a change. Readers never take it. Lock it with
+    /// [`lock_writer`](Self::lock_writer).
     writer: Mutex<()>,
-    /// What it is a cache of.
-    of: Arc<str>,
-    /// Its objects have no namespace, and one that is named beside a name means nothing (B097).
+    /// The collection's name, for messages.
+    name: Arc<str>,
+    /// The objects have no namespace, so a namespace in a caller's key is ignored.
     cluster_scoped: bool,
     store: RwLock<Store<T>>,
     pub(crate) views: Views<T>,
@@ -45,14 +45,14 @@ pub struct SharedStore<T> {
     on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
-/// The right to change one store.
-struct Changing<'a> {
+/// Exclusive permission to change one store.
+struct WriterGuard<'a> {
     _writer: MutexGuard<'a, ()>,
     _section: Section,
 }
 
 impl<T> Drop for SharedStore<T> {
-    /// Whoever has the last handle may be the driver, and a thread that drives others, too.
+    /// Catches destructor panics, because the last handle may be dropped on a thread that drives other informers.
     fn drop(&mut self) {
         let store = std::mem::replace(&mut *self.store.write(), Store::new(0));
         let (objects, functions) = store.dismantle();
@@ -62,24 +62,22 @@ impl<T> Drop for SharedStore<T> {
 }
 
 impl<T> SharedStore<T> {
-    /// An empty cache of what is called `collection`, with these indexes.
+    /// Creates an empty cache for `collection` with these indexes.
     ///
     /// # Panics
     ///
-    /// If two of them have one name.
+    /// If two indexes have the same name.
     pub(crate) fn new(collection: &Arc<str>, seed: u64, indexes: impl IntoIterator<Item = IndexDef<T>>) -> Self {
         let mut store = Store::new(seed);
         for index in indexes {
             store.add_index(index).expect("a new store has no index");
         }
-        let (writer, store) = (Mutex::new(()), RwLock::new(store));
-        let (of, views) = (Arc::clone(collection), Views::new(collection, seed));
         SharedStore {
-            writer,
-            of,
+            writer: Mutex::new(()),
+            name: Arc::clone(collection),
             cluster_scoped: false,
-            store,
-            views,
+            store: RwLock::new(store),
+            views: Views::new(collection, seed),
             key_watches: Mutex::default(),
             has_quarantined: AtomicBool::new(false),
             unread: AtomicBool::new(false),
@@ -87,42 +85,42 @@ impl<T> SharedStore<T> {
         }
     }
 
-    /// The same, of a collection whose objects have no namespace.
+    /// Marks the collection as cluster-scoped.
     pub(crate) fn cluster_scoped(mut self) -> Self {
         self.cluster_scoped = true;
         self
     }
 
     pub(crate) fn name(&self) -> &str {
-        &self.of
+        &self.name
     }
 
-    /// A namespace that a user names, as it counts here.
+    /// Normalizes a caller's namespace: it is empty for a cluster-scoped collection.
     pub(crate) fn namespace<'n>(&self, namespace: &'n str) -> &'n str {
         if self.cluster_scoped { "" } else { namespace }
     }
 
-    /// A key that a user made, as the objects here have it.
+    /// Normalizes a caller's key: it loses its namespace in a cluster-scoped collection.
     pub(crate) fn key(&self, key: Key) -> Key {
         if self.cluster_scoped { Key::new("", key.name()) } else { key }
     }
 
-    /// A cache of these objects, which nothing changes any more. Of a key that comes twice the last one counts. They are of
-    /// a collection without namespaces if none of them has one: where there are some, no object is without.
+    /// Creates a fixed cache of these objects. If a key repeats, the last object wins. The cache is cluster-scoped if
+    /// no object has a namespace, because every object of a namespaced collection has one.
     pub(crate) fn given(objects: impl IntoIterator<Item = Obj<T>>) -> Self {
-        let objects: Vec<_> = objects.into_iter().collect(); // perhaps user code, so before the lock
+        let objects: Vec<_> = objects.into_iter().collect(); // may be user code, so run it before locking
         let cluster_scoped = objects.iter().all(|object| object.key().namespace().is_empty());
-        let store = SharedStore::new(&Arc::from("objects given by hand"), random_seed(), []);
+        let store = SharedStore::new(&Arc::from("fixed objects"), random_seed(), []);
         let store = if cluster_scoped { store.cluster_scoped() } else { store };
-        let twice = store.store.write().preload(objects, Version::default());
-        twice.into_iter().for_each(drop_quietly);
+        let duplicates = store.store.write().preload(objects, Version::default());
+        duplicates.into_iter().for_each(drop_quietly);
         store
     }
 
-    /// Waits until nobody else changes it. Whoever runs code of the user's must know that this thread may.
-    fn changing(&self, doing: &'static str) -> Changing<'_> {
+    /// Locks out other writers. A caller that may be running inside user code must check the lock order first.
+    fn lock_writer(&self, doing: &'static str) -> WriterGuard<'_> {
         let _writer = self.writer.lock();
-        Changing { _writer, _section: lock_order::enter(Held::Writer { of: Arc::clone(&self.of), doing }) }
+        WriterGuard { _writer, _section: lock_order::enter(Held::Writer { of: Arc::clone(&self.name), doing }) }
     }
 
     /// The last decoded version of the object with this key. For a cluster-scoped resource, the key's namespace is
@@ -199,17 +197,19 @@ impl<T> SharedStore<T> {
     }
 
     pub(crate) fn commit(&self, mut commit: Commit<T>) -> Committed<T> {
-        let _changing = self.changing("a change is committed");
-        // What a list has, and the store too: compared under no lock.
+        let _writer = self.lock_writer("a change is committed");
+        // Compare the listed objects with the cached ones, outside the store's lock.
         commit.settle(&CatchUnwind, |key| self.read(|store| store.fresh_slot(key)));
-        // One look for all that is to be known: each time the lock is taken, readers on other processors lose sight of it.
-        let (indexers, many) = self.read(|store| {
+        // Read everything under one lock. Each acquisition invalidates the lock's cache line for readers on other
+        // cores.
+        let (indexers, is_large) = self.read(|store| {
             store.warm(&commit);
-            (store.indexers(), commit.staged().is_some_and(|staged| staged.changes(store) > ASIDE))
+            (store.indexers(), commit.staged().is_some_and(|staged| staged.changes(store) > MAX_IN_PLACE))
         });
-        // An index may have come since the objects were decoded; from here on none can.
+        // An index may have been added since the objects were decoded. The writer lock prevents further ones.
         commit.reindex(&indexers, &CatchUnwind);
-        let (watches, is_list) = (self.key_watches.lock(), commit.is_list());
+        let watches = self.key_watches.lock();
+        let is_list = commit.is_list();
         let apply = |store: &mut Store<T>| {
             let committed = store.commit(commit);
             if store.quarantined().next().is_some() {
@@ -224,15 +224,15 @@ impl<T> SharedStore<T> {
             }
             committed
         };
-        if !many {
+        if !is_large {
             let committed = apply(&mut self.store.write());
             return publish(committed);
         }
-        let mut aside = self.read(Store::clone);
-        let committed = apply(&mut aside);
-        std::mem::swap(&mut *self.store.write(), &mut aside);
+        let mut copy = self.read(Store::clone);
+        let committed = apply(&mut copy);
+        std::mem::swap(&mut *self.store.write(), &mut copy);
         let committed = publish(committed);
-        drop(aside); // the old root, under no lock that readers take
+        drop(copy); // the old root, under no lock that readers take
         committed
     }
 
@@ -248,41 +248,41 @@ impl<T> SharedStore<T> {
 
     /// Changes a store that has no informer, under the write lock. Return removed values, so that they drop outside it.
     pub(crate) fn edit<R>(&self, change: impl FnOnce(&mut Store<T>) -> R) -> R {
-        let _changing = self.changing("a value is written");
+        let _writer = self.lock_writer("a value is written");
         change(&mut self.store.write())
     }
 
     /// Like `edit`, but changes a copy and swaps it in: readers do not wait, and a panic changes nothing.
     pub(crate) fn edit_copy<R>(&self, change: impl FnOnce(&mut Store<T>) -> R) -> R {
-        let changing = self.changing("its values are replaced");
+        let writer = self.lock_writer("its values are replaced");
         let mut copy = self.read(Store::clone);
         let result = change(&mut copy);
         std::mem::swap(&mut *self.store.write(), &mut copy);
-        drop(changing); // before the old values
+        drop(writer); // before the old values
         result
     }
 
-    /// Gives the store the state of an earlier run, before anybody else has it. Gives back what it has twice.
+    /// Loads the saved state of an earlier run, before the store is shared. Returns the objects with duplicate keys.
     pub(crate) fn preload(&self, saved: Saved<T>) -> Vec<Obj<T>> {
         let (objects, version) = saved.into_parts();
         self.store.write().preload(objects, version)
     }
 
-    /// Adds an index. It is filled from a snapshot while readers go on; the informer's next change waits.
+    /// Adds an index. It is built from a snapshot, so readers continue, but the informer's next commit waits.
     ///
     /// # Errors
     ///
-    /// [`Error::WouldDeadlock`] where this thread changes a cache already; else [`Error::Index`] says what is wrong.
+    /// [`Error::WouldDeadlock`] if this thread is already changing a cache, or [`Error::Index`].
     pub(crate) fn add_index(&self, def: IndexDef<T>) -> Result<(), Error> {
         refuse_held(Level::Changing, "adding an index")?;
-        let _dropped_last = def.clone(); // what its function has captured is the user's, and goes under no lock
-        let _changing = self.changing("an index is filled");
+        let _dropped_last = def.clone(); // so that the user's closure is dropped outside the locks
+        let _writer = self.lock_writer("an index is filled");
         let begun = self.inspect(|store| store.begin_index(def))?;
         let prepared = begun.build(&CatchUnwind)?;
         Ok(self.store.write().install_index(prepared)?)
     }
 
-    /// Takes an index away.
+    /// Removes an index.
     ///
     /// # Errors
     ///
@@ -290,10 +290,10 @@ impl<T> SharedStore<T> {
     pub(crate) fn remove_index(&self, name: &str) -> Result<(), Error> {
         refuse_held(Level::Changing, "remove_index()")?;
         let removed = {
-            let _changing = self.changing("an index is taken away");
+            let _writer = self.lock_writer("an index is taken away");
             self.store.write().remove_index(name)?
         };
-        drop(removed); // a large one takes its time, and its function is the user's: under no lock
+        drop(removed); // outside the locks: it may be large, and holds a user's closure
         Ok(())
     }
 }

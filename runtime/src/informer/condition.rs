@@ -24,7 +24,7 @@ pub struct ConditionWait<T, F> {
     last: Option<String>,
 }
 
-/// What a look at the recorded states found.
+/// The result of checking the recorded states.
 enum Progress<T> {
     Met(Option<Obj<T>>),
     /// Wait past this generation of [`ConditionWait::signal`].
@@ -46,11 +46,13 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         let is_elsewhere = inner.scope.namespace.as_ref().is_some_and(|own| own != key.namespace());
         let lacks_namespace = inner.resource.namespaced && !inner.status.fed && key.namespace().is_empty();
         if (is_elsewhere && inner.namespaces.is_none()) || lacks_namespace {
-            let (key, subject) = (informer_core::Escaped(&key), &inner.status.subject);
+            let key = informer_core::Escaped(&key);
+            let subject = &inner.status.subject;
             return Err(Error::InvalidSpec(format!("cannot wait for {key}: its namespace is not one of {subject}")));
         }
-        let (status, namespaces, namespace) =
-            (Arc::clone(&inner.status), inner.namespaces.clone(), key.namespace().to_string());
+        let status = Arc::clone(&inner.status);
+        let namespaces = inner.namespaces.clone();
+        let namespace = key.namespace().to_string();
         let watch = Arc::new(KeyWatch::new(move || match &namespaces {
             Some(namespaces) => namespaces.is_ready(&namespace),
             None => status.synced.load(Ordering::Acquire),
@@ -88,9 +90,11 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         use std::pin::pin;
         use std::task::Poll;
 
-        let (inner, mut timer, mut is_late) = (Arc::clone(&self.inner), pin!(timer), false);
+        let inner = Arc::clone(&self.inner);
+        let mut timer = pin!(timer);
+        let mut timed_out = false;
         loop {
-            let mut changed = pin!(match self.check(is_late)? {
+            let mut changed = pin!(match self.check(timed_out)? {
                 Progress::Met(object) => return Ok(object),
                 Progress::Pending { is_synced, seen } => Self::signal(&inner, is_synced).past(seen),
             });
@@ -98,7 +102,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
                 Poll::Ready(()) => Poll::Ready(true),
                 Poll::Pending => changed.as_mut().poll(cx).map(|()| false),
             };
-            is_late = std::future::poll_fn(woken).await;
+            timed_out = std::future::poll_fn(woken).await;
         }
     }
 
@@ -107,11 +111,12 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         if is_synced || inner.namespaces.is_some() { &inner.status.moved } else { &inner.shared.changed }
     }
 
-    fn check(&mut self, is_late: bool) -> Result<Progress<T>, Error> {
+    fn check(&mut self, timed_out: bool) -> Result<Progress<T>, Error> {
         let inner = Arc::clone(&self.inner);
         let generations = [false, true].map(|is_synced| Self::signal(&inner, is_synced).generation());
         // Read before the states: a stop comes after the last change.
-        let (is_stopped, is_synced) = (inner.status.stopped.load(Ordering::Acquire), self.watch.is_synced());
+        let is_stopped = inner.status.stopped.load(Ordering::Acquire);
+        let is_synced = self.watch.is_synced();
         // Later states wait for the next round, so that a busy object cannot postpone the timeout.
         for _ in 0..self.watch.len() {
             let Some(state) = self.watch.next() else { break };
@@ -123,7 +128,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
             Why::Stopped
         } else if !inner.status.started.load(Ordering::Acquire) && !inner.status.fed {
             Why::NotStarted
-        } else if is_late {
+        } else if timed_out {
             Why::Late
         } else {
             guard::refuse_held(Level::Driven, "wait_until()")?;
@@ -186,11 +191,12 @@ mod tests {
     }
 
     #[test]
-    fn wait_until_bounds_its_backlog_and_leaves_nothing_behind() {
+    fn wait_until_bounds_its_backlog_and_releases_its_watch() {
         let factory = FactoryCore::new(crate::Config::offline(), FactoryOptions::default());
         let (nodes, feeder) = factory.fed(FedSpec::<DynamicObject>::of(NODES)).unwrap();
         feeder.list([node(1)], Version::new("1")).unwrap();
-        let (key, mut calls) = (Key::new("ignored", "a"), 0);
+        let key = Key::new("ignored", "a");
+        let mut calls = 0;
         let is_last = |node: Option<&Obj<DynamicObject>>| {
             calls += 1;
             node.is_some_and(|node| node.version().as_str() == "2000")

@@ -5,7 +5,7 @@
 //! their order.
 //!
 //! ```text
-//! driver ── offer ──► batches ◄── take a part ── helper          one part: 1/16 of a list's items
+//! driver ── offer ──► batches ◄── take a part ── pool thread     one part: 1/16 of a list's items
 //!    └─ take a part, take a part … ─► wait for the last part ─► join
 //! ```
 //!
@@ -23,46 +23,46 @@ use crate::sync::{Life, Lives};
 use informer_core::Obj;
 use informer_core::decode::{Codec, DecodeJob, Decoded, DecodedPart, Indexers};
 
-/// A batch in which less is to be built is decoded by its driver alone: waking a thread takes tens of microseconds, and so
-/// does decoding the half of this. A list of unchanged objects wakes nobody.
-const SHARED_BYTES: usize = 16 * 1024;
+/// The driver decodes a batch alone if it has fewer bytes to decode than this. Waking a thread takes tens of
+/// microseconds, as long as decoding half of this. A list of unchanged objects therefore wakes no thread.
+const MIN_SHARED_BYTES: usize = 16 * 1024;
 
-/// Into how many parts a batch is divided, at least. More make the wait for the last one shorter, fewer are cheaper to hand
-/// out. There is room for a whole part of a list at once ([`MOST_ROOM`]).
+/// How many parts a list's batch is divided into. More parts shorten the wait for the last one; fewer are cheaper to
+/// distribute. Parts are made smaller if one would not fit in [`MAX_PREGROW`].
 const LIST_PARTS: usize = 16;
 
-/// The same for events of a watch, each of which replaces an object: one is dropped and one is made, a few at a time, so
-/// that the allocator finds what was just freed in its smallest and fastest lists.
+/// How many parts a batch of watch events is divided into. Each event replaces an object. Small parts alternate
+/// dropping and decoding, so the allocator finds the freed memory in its fastest caches.
 const EVENT_PARTS: usize = 64;
 
-/// The most helpers by default. What stands before the decoding and after it is a tenth of the work and one thread's: more
-/// would wait for that.
-const MAX_HELPERS: usize = 7;
+/// The default limit of threads. A tenth of the work, before and after decoding, is serial, so more threads would only
+/// wait for it.
+const MAX_DEFAULT_THREADS: usize = 7;
 
-/// The number of the driver's thread; helpers count from 1.
+/// The worker number of the driver's thread. Pool threads count from 1.
 const DRIVER: usize = 0;
 
-/// Bytes of heap that a typed object takes for each byte of its JSON, rather too many than too few: a Pod of 6.9 KB takes
-/// 49 KB with what the allocator adds.
+/// A generous estimate of a typed object's heap bytes per byte of JSON. A Pod of 6.9 KB takes 49 KB, including
+/// allocator overhead.
 const HEAP_PER_JSON: usize = 8;
 
-/// The most room that is made at a time. From 128 KiB on glibc maps an allocation by itself, and trims what it gets back.
-const MOST_ROOM: usize = 120 * 1024;
+/// The limit for [`pregrow_heap`]. From 128 KiB, glibc uses `mmap` for an allocation and trims freed memory.
+const MAX_PREGROW: usize = 120 * 1024;
 
-/// A batch as a helper sees it.
+/// A batch with its object type erased, as the pool's threads see it.
 trait Batch: Send + Sync {
-    /// Takes parts and decodes them until none is left to take. `worker` is the number of the calling thread.
-    fn help(&self, worker: usize);
-    /// No helper is left: its driver goes on alone.
-    fn desert(&self);
+    /// Claims and decodes parts until none is left. `worker` is the number of the calling thread.
+    fn decode_parts(&self, worker: usize);
+    /// Notifies the driver that no pool thread is left, so that it decodes the rest itself.
+    fn abandon(&self);
 }
 
-/// The threads of one factory.
+/// The decode threads of one factory.
 pub(crate) struct DecodePool {
-    most: usize,
-    /// Drivers are tasks that move from thread to thread. What one makes is then dropped by another thread, at the expense
-    /// of both; so a driver leaves batches to helpers, as long as there are some.
-    wandering: bool,
+    max_threads: usize,
+    /// Drivers are tasks that migrate between threads. Objects that such a driver decodes would be freed on another
+    /// thread, which slows both, so it leaves large batches to the pool's threads if there are any.
+    drivers_are_tasks: bool,
     lives: Arc<Lives>,
     state: Mutex<State>,
     offered: Condvar,
@@ -70,38 +70,45 @@ pub(crate) struct DecodePool {
 
 #[derive(Default)]
 struct State {
-    batches: Vec<(u64, Arc<dyn Batch>)>,
+    batches: Vec<Offered>,
     offers: u64,
     threads: usize,
     idle: usize,
     closed: bool,
 }
 
+/// A batch that may still have unclaimed parts.
+#[derive(Clone)]
+struct Offered {
+    number: u64,
+    batch: Arc<dyn Batch>,
+}
+
 impl DecodePool {
-    /// At most `most` threads (255), each of them a life.
-    pub(crate) fn new(most: usize, lives: Arc<Lives>) -> Self {
+    /// Creates a pool of up to `max_threads` threads, capped at 255. Each thread joins the wait group `lives`.
+    pub(crate) fn new(max_threads: usize, lives: Arc<Lives>) -> Self {
         DecodePool {
-            most: most.min(usize::from(u8::MAX)),
-            wandering: false,
+            max_threads: max_threads.min(usize::from(u8::MAX)),
+            drivers_are_tasks: false,
             lives,
             state: Mutex::default(),
             offered: Condvar::new(),
         }
     }
 
-    /// The same for drivers that are tasks.
-    pub(crate) fn of_tasks(most: usize, lives: Arc<Lives>) -> Self {
-        DecodePool { wandering: true, ..DecodePool::new(most, lives) }
+    /// Like [`new`](Self::new), for drivers that are async tasks.
+    pub(crate) fn of_tasks(max_threads: usize, lives: Arc<Lives>) -> Self {
+        DecodePool { drivers_are_tasks: true, ..DecodePool::new(max_threads, lives) }
     }
 
-    /// As many as there are processors beside the driver's; one more if that leaves its own to helpers, too.
-    pub(crate) fn by_default(wandering: bool) -> usize {
-        let beside =
-            std::thread::available_parallelism().map_or(0, |processors| (processors.get() - 1).min(MAX_HELPERS));
-        if beside > 0 { beside + usize::from(wandering) } else { 0 }
+    /// The default pool size: one thread per processor besides the driver's, and one more if drivers do not decode.
+    pub(crate) fn by_default(drivers_are_tasks: bool) -> usize {
+        let spare = std::thread::available_parallelism()
+            .map_or(0, |processors| (processors.get() - 1).min(MAX_DEFAULT_THREADS));
+        if spare > 0 { spare + usize::from(drivers_are_tasks) } else { 0 }
     }
 
-    /// Decodes a batch that was probed. The threads that do drop what it replaces on the way.
+    /// Decodes a probed batch. The decoding threads also drop the `replaced` objects.
     pub(crate) fn decode<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         job: DecodeJob,
@@ -109,60 +116,62 @@ impl DecodePool {
         indexers: &Indexers<T>,
         replaced: Vec<Obj<T>>,
     ) -> Decoded<T> {
-        if self.most == 0 || job.unbuilt() < 2 || job.unbuilt_bytes() < SHARED_BYTES {
+        if self.max_threads == 0 || job.unbuilt() < 2 || job.unbuilt_bytes() < MIN_SHARED_BYTES {
             replaced.into_iter().for_each(drop_quietly);
-            make_room(&job, job.unbuilt());
+            pregrow_heap(&job, job.unbuilt());
             return job.decode(codec, indexers, &CatchUnwind);
         }
-        let (codec, indexers) = (Quiet::new(codec.clone()), Quiet::new(indexers.clone()));
+        let codec = Quiet::new(codec.clone());
+        let indexers = Quiet::new(indexers.clone());
         let parts = if job.is_list() { LIST_PARTS } else { EVENT_PARTS };
         let part = job.len().div_ceil(parts);
         let shared = Arc::new(SharedJob {
-            part: if job.is_list() { part.min((MOST_ROOM / heap_of(&job, 1).max(1)).max(1)) } else { part },
+            part: if job.is_list() { part.min((MAX_PREGROW / estimated_heap(&job, 1).max(1)).max(1)) } else { part },
             job,
             codec,
             indexers,
             next: AtomicUsize::new(0),
-            replaced: by_maker(replaced, self.most + 1),
-            state: Mutex::new(Parts { decoded: 0, parts: Vec::with_capacity(parts), lost: false, deserted: false }),
+            replaced: by_maker(replaced, self.max_threads + 1),
+            state: Mutex::new(Parts { decoded: 0, parts: Vec::with_capacity(parts), lost: false, abandoned: false }),
             changed: Condvar::new(),
         });
-        let (number, is_served) = self.offer(Arc::clone(&shared) as Arc<dyn Batch>);
-        let offer = Offer { helpers: self, number };
-        if !(self.wandering && is_served) {
-            shared.help(DRIVER);
+        let (number, has_thread) = self.offer(Arc::clone(&shared) as Arc<dyn Batch>);
+        let offer = Offer { pool: self, number };
+        if !(self.drivers_are_tasks && has_thread) {
+            shared.decode_parts(DRIVER);
         }
         let decoded = shared.join();
         drop(offer);
         decoded
     }
 
-    /// Gives the number of the offer, and whether there is a thread that will see it.
+    /// Publishes a batch. Returns its number, and whether a pool thread exists to decode it.
     fn offer(self: &Arc<Self>, batch: Arc<dyn Batch>) -> (u64, bool) {
         let mut state = self.state.lock();
         state.offers += 1;
         let number = state.offers;
-        state.batches.push((number, batch));
-        let starts = (self.wandering || state.idle == 0) && state.threads < self.most && !state.closed;
-        let is_served = state.threads > 0;
+        state.batches.push(Offered { number, batch });
+        let starts = (self.drivers_are_tasks || state.idle == 0) && state.threads < self.max_threads && !state.closed;
+        let has_thread = state.threads > 0;
         state.threads += usize::from(starts);
         let worker = state.threads;
         drop(state);
         self.offered.notify_all();
         let started = starts && self.start(worker);
-        (number, is_served || started)
+        (number, has_thread || started)
     }
 
-    /// False if the system gives no thread: others decode, or the driver, and the next batch tries again.
+    /// Spawns a thread, or returns false. Other threads or the driver then decode, and the next batch tries again.
     fn start(self: &Arc<Self>, worker: usize) -> bool {
-        let (helpers, life) = (Arc::clone(self), self.lives.enter());
+        let pool = Arc::clone(self);
+        let life = self.lives.enter();
         let run = move || {
-            let ended = Ended { helpers: &helpers, life: Some(life) };
-            while let Some((number, batch)) = helpers.next() {
-                batch.help(worker);
-                helpers.withdraw(number);
+            let exit = ThreadExit { pool: &pool, life: Some(life) };
+            while let Some(Offered { number, batch }) = pool.next() {
+                batch.decode_parts(worker);
+                pool.withdraw(number);
             }
-            drop(ended);
+            drop(exit);
         };
         let started = thread::Builder::new().name("informer-decode".into()).spawn(run).is_ok();
         if !started {
@@ -171,12 +180,12 @@ impl DecodePool {
         started
     }
 
-    /// The next batch that has parts left; `None` when it is over. What was offered before that is still decoded.
-    fn next(&self) -> Option<(u64, Arc<dyn Batch>)> {
+    /// Waits for a batch. Returns `None` once the pool is closed and no offered batch remains.
+    fn next(&self) -> Option<Offered> {
         let mut state = self.state.lock();
         loop {
-            if let Some((number, batch)) = state.batches.first() {
-                return Some((*number, Arc::clone(batch)));
+            if let Some(offered) = state.batches.first() {
+                return Some(offered.clone());
             }
             if state.closed {
                 return None;
@@ -187,44 +196,46 @@ impl DecodePool {
         }
     }
 
-    /// All parts of a batch are taken.
+    /// Removes a batch whose parts have all been claimed.
     fn withdraw(&self, number: u64) {
-        self.state.lock().batches.retain(|(known, _)| *known != number);
+        self.state.lock().batches.retain(|offered| offered.number != number);
     }
 
-    /// Ends the threads when they have decoded what was offered; does not wait. From here on drivers decode alone.
+    /// Lets the threads exit after the offered batches, without waiting for them. Drivers then decode alone.
     pub(crate) fn close(&self) {
         self.state.lock().closed = true;
         self.offered.notify_all();
     }
 }
 
-/// A batch that is offered. Also where its driver panics it is withdrawn.
+/// Withdraws an offered batch when dropped, even if its driver panics.
 struct Offer<'a> {
-    helpers: &'a DecodePool,
+    pool: &'a DecodePool,
     number: u64,
 }
 
 impl Drop for Offer<'_> {
     fn drop(&mut self) {
-        self.helpers.withdraw(self.number);
+        self.pool.withdraw(self.number);
     }
 }
 
-/// A thread ends, in whatever way.
-struct Ended<'a> {
-    helpers: &'a DecodePool,
+/// Accounts for a thread's exit when dropped, even after a panic.
+struct ThreadExit<'a> {
+    pool: &'a DecodePool,
     life: Option<Life>,
 }
 
-impl Drop for Ended<'_> {
+impl Drop for ThreadExit<'_> {
     fn drop(&mut self) {
-        let mut state = self.helpers.state.lock();
+        let mut state = self.pool.state.lock();
         state.threads -= 1;
-        // The last one may have ended by a panic, or just before an offer.
-        let deserted = if state.threads == 0 { state.batches.clone() } else { Vec::new() };
+        // The last thread may exit with batches pending: after a panic, or just as one is offered.
+        let abandoned = if state.threads == 0 { state.batches.clone() } else { Vec::new() };
         drop(state);
-        deserted.iter().for_each(|(_, batch)| batch.desert());
+        for offered in &abandoned {
+            offered.batch.abandon();
+        }
         drop(self.life.take());
     }
 }
@@ -235,26 +246,26 @@ struct SharedJob<T> {
     indexers: Quiet<Indexers<T>>,
     /// Items in a part.
     part: usize,
-    /// The first item that nobody has taken.
+    /// The first unclaimed item.
     next: AtomicUsize,
-    /// Not more than there are items; a list for each thread, by its number.
+    /// The objects to drop, at most one per item, grouped by the worker that decoded them.
     replaced: Vec<Mutex<Vec<Obj<T>>>>,
     state: Mutex<Parts<T>>,
-    /// The last part came, or was lost.
+    /// Notified when the last part is finished or lost, or the batch is abandoned.
     changed: Condvar,
 }
 
 struct Parts<T> {
     decoded: usize,
     parts: Vec<DecodedPart<T>>,
-    /// A thread ended by a panic before it delivered what it took.
+    /// A thread panicked before it delivered its part.
     lost: bool,
-    /// No helper is left.
-    deserted: bool,
+    /// No pool thread is left.
+    abandoned: bool,
 }
 
 impl<T: Send + Sync + 'static> Batch for SharedJob<T> {
-    fn help(&self, worker: usize) {
+    fn decode_parts(&self, worker: usize) {
         let _decoding = lock_order::enter(Held::Decoding);
         loop {
             let from = self.next.fetch_add(self.part, Ordering::Relaxed);
@@ -263,36 +274,36 @@ impl<T: Send + Sync + 'static> Batch for SharedJob<T> {
             }
             let range = from..(from + self.part).min(self.job.len());
             self.drop_replaced(worker, range.len());
-            make_room(&self.job, range.len());
-            let mut taken = Taken { shared: self, items: range.len(), part: None };
-            taken.part = Some(self.job.part(range, worker as u8, &self.codec, &self.indexers, &CatchUnwind));
+            pregrow_heap(&self.job, range.len());
+            let mut claimed = ClaimedPart { shared: self, items: range.len(), part: None };
+            claimed.part = Some(self.job.part(range, worker as u8, &self.codec, &self.indexers, &CatchUnwind));
         }
     }
 
-    fn desert(&self) {
-        self.state.lock().deserted = true;
+    fn abandon(&self) {
+        self.state.lock().abandoned = true;
         self.changed.notify_all();
     }
 }
 
-/// Lets the heap of this thread grow at once for some objects of a list. Events replace objects, and their heap does not
-/// grow.
+/// Grows this thread's heap in one step for `objects` objects of a list. Watch events replace objects, so they need no
+/// growth.
 ///
-/// glibc grows the heap of every thread but the first just as far as each allocation needs, a page or two, by a system
-/// call under the lock of the address space: nine for a Pod, a sixth of all its processor time. What is allocated and given
-/// back at once stays at the top of the heap. Other allocators lose some ten nanoseconds.
-fn make_room(job: &DecodeJob, objects: usize) {
+/// glibc grows the heap of every thread but the first only as far as each allocation needs, a page or two. Each step is
+/// a system call under the address-space lock: nine per Pod, and a sixth of its processor time. A block that is
+/// allocated and freed at once stays at the top of the heap. Other allocators lose about ten nanoseconds.
+fn pregrow_heap(job: &DecodeJob, objects: usize) {
     if job.is_list() && objects > 0 {
-        drop(std::hint::black_box(Vec::<u8>::with_capacity(heap_of(job, objects).min(MOST_ROOM))));
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(estimated_heap(job, objects).min(MAX_PREGROW))));
     }
 }
 
-/// What so many objects of a batch that is not empty take of the heap, if their types are large.
-fn heap_of(job: &DecodeJob, objects: usize) -> usize {
+/// Estimates the heap size of `objects` objects of a non-empty batch, assuming a large type.
+fn estimated_heap(job: &DecodeJob, objects: usize) -> usize {
     (job.bytes() / job.len()).saturating_mul(objects).saturating_mul(HEAP_PER_JSON)
 }
 
-/// Sorts objects by the thread that made them, one of `threads`.
+/// Groups objects by the worker that decoded them, into `threads` lists.
 fn by_maker<T>(objects: Vec<Obj<T>>, threads: usize) -> Vec<Mutex<Vec<Obj<T>>>> {
     let mut sorted: Vec<Vec<Obj<T>>> = (0..threads).map(|_| Vec::new()).collect();
     for object in objects {
@@ -302,46 +313,48 @@ fn by_maker<T>(objects: Vec<Obj<T>>, threads: usize) -> Vec<Mutex<Vec<Obj<T>>>> 
 }
 
 impl<T: Send + Sync + 'static> SharedJob<T> {
-    /// Drops at most so many of the objects that this thread has made: so it gives memory back to the part of the heap that
-    /// it takes memory from, and meets nobody there.
-    fn drop_replaced(&self, worker: usize, most: usize) {
+    /// Drops up to `limit` of the replaced objects that this worker decoded. Their memory returns to this thread's own
+    /// arena, without contention.
+    fn drop_replaced(&self, worker: usize, limit: usize) {
         let replaced = {
             let mut mine = self.replaced[worker].lock();
-            let left = mine.len().saturating_sub(most);
+            let left = mine.len().saturating_sub(limit);
             mine.split_off(left)
         };
         replaced.into_iter().for_each(drop_quietly);
     }
 
-    /// Waits for the parts that helpers took.
+    /// Waits for the parts that other threads have claimed, and assembles the batch.
     fn join(&self) -> Decoded<T> {
         let mut state = self.state.lock();
         while state.decoded < self.job.len() {
-            if std::mem::take(&mut state.deserted) {
+            if std::mem::take(&mut state.abandoned) {
                 drop(state);
-                self.help(DRIVER);
+                self.decode_parts(DRIVER);
                 state = self.state.lock();
             } else {
                 state = self.changed.wait(state);
             }
         }
-        assert!(!state.lost, "a thread that decoded a part of a batch has panicked outside of user code");
+        assert!(!state.lost, "a decode thread has panicked outside of user code");
         let parts = std::mem::take(&mut state.parts);
         drop(state);
-        // Of threads that did not come.
-        (0..self.replaced.len()).for_each(|worker| self.drop_replaced(worker, usize::MAX));
+        // Drop the objects of workers that took no part in this batch.
+        for worker in 0..self.replaced.len() {
+            self.drop_replaced(worker, usize::MAX);
+        }
         self.job.join(parts)
     }
 }
 
-/// Some items that a thread has taken. It delivers them, or tells that they are lost: nobody waits for ever.
-struct Taken<'a, T> {
+/// A part that a thread has claimed. Dropping it delivers the part or marks it as lost, so the driver never hangs.
+struct ClaimedPart<'a, T> {
     shared: &'a SharedJob<T>,
     items: usize,
     part: Option<DecodedPart<T>>,
 }
 
-impl<T> Drop for Taken<'_, T> {
+impl<T> Drop for ClaimedPart<'_, T> {
     fn drop(&mut self) {
         let mut state = self.shared.state.lock();
         state.decoded += self.items;
@@ -372,16 +385,12 @@ mod tests {
         Resource::namespaced("example.com", "v1", "widgets", "Widget")
     }
 
-    /// Reads a list of `objects` widgets, each of 1 KiB, and gives the store.
-    pub(super) fn list<T: Send + Sync + 'static>(
-        objects: usize,
-        codec: &Codec<T>,
-        helpers: &Arc<DecodePool>,
-    ) -> Store<T> {
-        relist(Store::new(7), objects, codec, helpers)
+    /// Lists `objects` widgets of 1 KiB each, and returns the store.
+    pub(super) fn list<T: Send + Sync + 'static>(objects: usize, codec: &Codec<T>, pool: &Arc<DecodePool>) -> Store<T> {
+        relist(Store::new(7), objects, codec, pool)
     }
 
-    /// A store that has the same objects, for another machine.
+    /// Returns a store that is preloaded with the objects of `from`.
     fn preloaded<T: Send + Sync + 'static>(from: &Store<T>) -> Store<T> {
         let mut store = Store::new(7);
         let left = store.preload(from.snapshot().iter().cloned(), Version::new("9"));
@@ -389,12 +398,12 @@ mod tests {
         store
     }
 
-    /// The same for a store that was preloaded with some of them.
+    /// Like [`list`], into a store that may be preloaded.
     fn relist<T: Send + Sync + 'static>(
         mut store: Store<T>,
         objects: usize,
         codec: &Codec<T>,
-        helpers: &Arc<DecodePool>,
+        pool: &Arc<DecodePool>,
     ) -> Store<T> {
         let item = |n: usize| {
             let pad = "x".repeat(1024);
@@ -407,7 +416,8 @@ mod tests {
         config.reflector.strategy = ListStrategy::Paged;
         config.preloaded = (!store.is_empty()).then(|| store.version().to_version());
         let mut machine = Informer::new(config, 7);
-        let (id, head) = (RequestId(1), Head::new(200));
+        let id = RequestId(1);
+        let head = Head::new(200);
         let inputs = [
             Input::Start,
             Input::Head { id, head: &head },
@@ -421,7 +431,7 @@ mod tests {
                 match machine.poll_output() {
                     Output::Decode(mut job) => {
                         job.probe(&store);
-                        let decoded = helpers.decode(job, codec, &store.indexers(), Vec::new());
+                        let decoded = pool.decode(job, codec, &store.indexers(), Vec::new());
                         machine.handle(Time::ZERO, Input::Decoded(decoded));
                     }
                     Output::Commit(commit) => {
@@ -440,92 +450,92 @@ mod tests {
         store.snapshot().iter().map(|object| object.key().to_string()).collect()
     }
 
-    fn wait_for_the_end(helpers: &DecodePool) {
-        helpers.close();
-        let mut seen = helpers.lives.signal().generation();
-        while helpers.lives.count() > 0 {
-            helpers.lives.signal().wait_past(seen, None);
-            seen = helpers.lives.signal().generation();
+    fn close_and_wait(pool: &DecodePool) {
+        pool.close();
+        let mut seen = pool.lives.signal().generation();
+        while pool.lives.count() > 0 {
+            pool.lives.signal().wait_past(seen, None);
+            seen = pool.lives.signal().generation();
         }
     }
 
     #[test]
-    fn a_large_batch_is_decoded_by_two_threads_and_keeps_its_order() {
-        let helpers = Arc::new(DecodePool::new(1, Arc::default()));
-        // The first two calls wait for one another: on one thread that would never end.
-        let (both, calls) = (Barrier::new(2), AtomicUsize::new(0));
+    fn large_batch_is_decoded_by_two_threads_in_order() {
+        let pool = Arc::new(DecodePool::new(1, Arc::default()));
+        // The first two calls wait for each other, which would hang on a single thread.
+        let both = Barrier::new(2);
+        let calls = AtomicUsize::new(0);
         let codec = Codec::<DynamicObject>::new(widgets()).map(move |_| {
             if calls.fetch_add(1, Ordering::Relaxed) < 2 {
                 both.wait();
             }
             Ok(current().id())
         });
-        let store = list(200, &codec, &helpers);
+        let store = list(200, &codec, &pool);
         let threads: BTreeSet<String> = store.snapshot().iter().map(|object| format!("{:?}", **object)).collect();
         assert_eq!(threads.len(), 2, "{threads:?}");
         let expected: Vec<String> = (0..200).map(|n| format!("w{n:04}")).collect();
         assert_eq!(names(&store), expected);
-        wait_for_the_end(&helpers);
+        close_and_wait(&pool);
     }
 
     #[test]
-    fn whoever_decodes_a_part_knows_that_an_informer_waits_for_it() {
-        let helpers = Arc::new(DecodePool::of_tasks(2, Arc::default()));
+    fn decode_threads_record_the_driven_lock_level() {
+        let pool = Arc::new(DecodePool::of_tasks(2, Arc::default()));
         let codec = Codec::<DynamicObject>::new(widgets()).map(|_| Ok(lock_order::inside(lock_order::Level::Driven)));
-        let places: BTreeSet<_> =
-            list(200, &codec, &helpers).snapshot().iter().map(|place| (**place).clone()).collect();
+        let places: BTreeSet<_> = list(200, &codec, &pool).snapshot().iter().map(|place| (**place).clone()).collect();
         let want = "a decoder, a transform or other code that an informer waits for".to_string();
         assert_eq!(places, [Some(want)].into());
-        wait_for_the_end(&helpers);
+        close_and_wait(&pool);
     }
 
-    fn on_which_threads(objects: usize, helpers: &Arc<DecodePool>) -> BTreeSet<String> {
+    fn on_which_threads(objects: usize, pool: &Arc<DecodePool>) -> BTreeSet<String> {
         let codec = Codec::<DynamicObject>::new(widgets()).map(|_| Ok::<ThreadId, _>(current().id()));
-        list(objects, &codec, helpers).snapshot().iter().map(|object| format!("{:?}", **object)).collect()
+        list(objects, &codec, pool).snapshot().iter().map(|object| format!("{:?}", **object)).collect()
     }
 
     #[test]
     fn a_small_batch_starts_no_thread() {
-        let helpers = Arc::new(DecodePool::new(3, Arc::default()));
-        assert_eq!(on_which_threads(10, &helpers), [format!("{:?}", current().id())].into());
-        assert_eq!(helpers.lives.count(), 0);
+        let pool = Arc::new(DecodePool::new(3, Arc::default()));
+        assert_eq!(on_which_threads(10, &pool), [format!("{:?}", current().id())].into());
+        assert_eq!(pool.lives.count(), 0);
     }
 
     #[test]
-    fn a_list_of_which_little_is_to_be_built_starts_no_thread_however_large_it_is() {
+    fn large_list_with_few_changes_starts_no_thread() {
         let codec = Codec::<DynamicObject>::new(widgets()).map(|_| Ok::<ThreadId, _>(current().id()));
         let none = Arc::new(DecodePool::new(0, Arc::default()));
-        for helpers in [DecodePool::new(3, Arc::default()), DecodePool::of_tasks(3, Arc::default())] {
-            let helpers = Arc::new(helpers);
-            let store = relist(preloaded(&list(200, &codec, &none)), 210, &codec, &helpers);
-            assert_eq!((store.len(), helpers.lives.count()), (210, 0));
-            // Two hundred more are worth one.
-            assert_eq!(relist(preloaded(&store), 410, &codec, &helpers).len(), 410);
-            assert_ne!(helpers.lives.count(), 0);
-            wait_for_the_end(&helpers);
+        for pool in [DecodePool::new(3, Arc::default()), DecodePool::of_tasks(3, Arc::default())] {
+            let pool = Arc::new(pool);
+            let store = relist(preloaded(&list(200, &codec, &none)), 210, &codec, &pool);
+            assert_eq!((store.len(), pool.lives.count()), (210, 0));
+            // Two hundred new objects are enough to start a thread.
+            assert_eq!(relist(preloaded(&store), 410, &codec, &pool).len(), 410);
+            assert_ne!(pool.lives.count(), 0);
+            close_and_wait(&pool);
         }
     }
 
     #[test]
-    fn a_driver_that_is_a_task_leaves_large_batches_to_helpers_as_long_as_there_are_some() {
-        let helpers = Arc::new(DecodePool::of_tasks(2, Arc::default()));
+    fn task_driver_leaves_large_batches_to_the_pool_while_it_has_threads() {
+        let pool = Arc::new(DecodePool::of_tasks(2, Arc::default()));
         let me = format!("{:?}", current().id());
-        let threads = on_which_threads(200, &helpers);
+        let threads = on_which_threads(200, &pool);
         assert!(!threads.is_empty() && !threads.contains(&me), "{threads:?}");
-        assert_eq!(on_which_threads(10, &helpers), [me.clone()].into(), "a small batch is its own");
-        wait_for_the_end(&helpers);
-        assert_eq!(on_which_threads(200, &helpers), [me].into());
+        assert_eq!(on_which_threads(10, &pool), [me.clone()].into(), "the driver decodes a small batch");
+        close_and_wait(&pool);
+        assert_eq!(on_which_threads(200, &pool), [me].into());
     }
 
     #[test]
-    fn a_batch_that_its_helpers_desert_is_decoded_by_its_driver() {
+    fn abandoned_batch_is_decoded_by_its_driver() {
         let shared = shared_job(3);
-        shared.desert();
+        shared.abandon();
         assert_eq!(shared.join().len(), 3);
     }
 
     #[test]
-    fn helpers_may_be_refused_and_close_for_good() {
+    fn empty_or_closed_pool_leaves_decoding_to_the_driver() {
         let alone: BTreeSet<String> = [format!("{:?}", current().id())].into();
         let none = Arc::new(DecodePool::new(0, Arc::default()));
         assert_eq!(on_which_threads(200, &none), alone);
@@ -533,35 +543,35 @@ mod tests {
 
         let closed = Arc::new(DecodePool::new(3, Arc::default()));
         assert!(!on_which_threads(200, &closed).is_empty());
-        wait_for_the_end(&closed);
+        close_and_wait(&closed);
         assert_eq!(on_which_threads(200, &closed), alone);
         assert_eq!(closed.lives.count(), 0);
         assert!(closed.state.lock().batches.is_empty());
     }
 
     #[test]
-    fn a_panic_of_a_decoder_costs_one_object_on_whatever_thread() {
-        let helpers = Arc::new(DecodePool::new(3, Arc::default()));
+    fn decoder_panic_loses_only_its_object() {
+        let pool = Arc::new(DecodePool::new(3, Arc::default()));
         let codec = Codec::<DynamicObject>::new(widgets()).map(|object| {
             assert!(!object.json().contains("w0100"), "not this one");
             Ok(())
         });
-        let store = list(200, &codec, &helpers);
+        let store = list(200, &codec, &pool);
         assert_eq!(store.len(), 199);
         assert!(store.get("w0100").is_none() && store.get("w0101").is_some());
-        wait_for_the_end(&helpers);
+        close_and_wait(&pool);
     }
 
     #[test]
-    fn what_a_thread_loses_is_no_reason_to_wait_for_ever() {
+    fn lost_part_makes_join_panic_instead_of_hang() {
         let shared = shared_job(2);
-        drop(Taken { shared: &shared, items: 1, part: None });
-        drop(Taken { shared: &shared, items: 1, part: None });
+        drop(ClaimedPart { shared: &shared, items: 1, part: None });
+        drop(ClaimedPart { shared: &shared, items: 1, part: None });
         let joined = crate::guard::call(|| shared.join().len());
         assert!(joined.unwrap_err().contains("has panicked outside of user code"));
     }
 
-    /// A batch that nobody has seen.
+    /// A batch with no claimed part.
     fn shared_job(objects: usize) -> SharedJob<()> {
         SharedJob {
             part: 1,
@@ -570,7 +580,7 @@ mod tests {
             indexers: Quiet::new(Store::new(7).indexers()),
             next: AtomicUsize::new(0),
             replaced: vec![Mutex::default()],
-            state: Mutex::new(Parts { decoded: 0, parts: Vec::new(), lost: false, deserted: false }),
+            state: Mutex::new(Parts { decoded: 0, parts: Vec::new(), lost: false, abandoned: false }),
             changed: Condvar::new(),
         }
     }
@@ -581,7 +591,8 @@ mod tests {
         let mut config = InformerConfig::new(widgets());
         config.reflector.strategy = ListStrategy::Paged;
         let mut machine = Informer::<()>::new(config, 7);
-        let (id, head) = (RequestId(1), Head::new(200));
+        let id = RequestId(1);
+        let head = Head::new(200);
         machine.handle(Time::ZERO, Input::Start);
         machine.handle(Time::ZERO, Input::Head { id, head: &head });
         machine.handle(Time::ZERO, Input::Body { id, bytes: body.as_bytes() });

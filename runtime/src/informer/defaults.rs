@@ -17,7 +17,7 @@ type TypedTransform<T> = Arc<dyn Fn(&mut T) + Send + Sync>;
 /// Settings for every informer of a factory; see [`FactoryOptions::defaults`](crate::factory::FactoryOptions::defaults).
 ///
 /// A value in an [`InformerSpec`] overrides the default. Selectors and transforms add up.
-/// [`InformerSpec::without_defaults`] opts out. A fed informer or custom source takes only the resync period.
+/// [`InformerSpec::without_defaults`] opts out. A manually populated informer or custom source takes only the resync period.
 ///
 /// ```
 /// use informer_runtime::factory::FactoryOptions;
@@ -178,7 +178,9 @@ impl InformerDefaults {
             );
             spec.codec = spec.codec.map_json(move |json| {
                 let mut object = serde_json::from_str(&String::from_utf8_lossy(json))?;
-                transforms.iter().for_each(|transform| transform(&mut object));
+                for transform in &transforms {
+                    transform(&mut object);
+                }
                 Ok(serde_json::to_vec(&object)?)
             });
         }
@@ -199,7 +201,8 @@ impl<T: 'static> InformerSpec<T> {
     /// Applies `defaults` now, in place of the factory's. Call it after the spec's transforms and before
     /// [`read_saved`](Self::read_saved), which needs the final namespace and selectors.
     pub fn with_defaults(mut self, defaults: &InformerDefaults) -> Self {
-        let (config, explicit) = (&mut self.config.reflector, &self.explicit);
+        let config = &mut self.config.reflector;
+        let explicit = &self.explicit;
         if config.resource.namespaced {
             fill(&mut config.namespace, explicit.namespace, defaults.namespace.clone().map(Some));
         }

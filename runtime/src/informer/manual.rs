@@ -20,7 +20,7 @@
 //!
 //! ```text
 //!  Feeder ── list, apply ──► ┌──────┐
-//!                            │ Seat │ ── whoever has it drives: commits, notifies, fires timers
+//!                            │ Seat │ ── the thread that holds the driver commits, notifies, fires timers
 //!  adapter ── Drive ───────► └──────┘
 //! ```
 //!
@@ -43,7 +43,7 @@
 //! feeder.apply(Change::Applied(light("a", "3", false)))?;
 //! feeder.apply(Change::Deleted(light("b", "4", true)))?;
 //! assert_eq!((informer.lister().len(), by_state.get(&false).len()), (1, 1));
-//! feeder.delete(&Key::new("hall", "a"))?; // all that the source knows
+//! feeder.delete(&Key::new("hall", "a"))?; // the final state is unknown
 //! assert!(informer.lister().is_empty() && feeder.version() == *"4");
 //! # Ok::<(), informer_runtime::Error>(())
 //! ```
@@ -85,7 +85,7 @@ pub struct Feeder<T> {
 }
 
 impl<T: Send + Sync + 'static> Feeder<T> {
-    /// Joins a new driver to what an adapter drives, and to what feeds it.
+    /// Shares a new driver between a feeder and the handle that the adapter runs.
     pub(crate) fn new(driver: InformerDriver<T>, inner: Arc<Inner<T>>, shared: &Arc<Shared>) -> (Self, FedDrive<T>) {
         let (seat, drive) = Seat::new(driver, &inner, shared);
         (Feeder { seat, inner }, drive)
@@ -110,7 +110,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
             Ok(turn) => turn,
             Err(why) => return refused(objects, why),
         };
-        match turn.refusal(true) {
+        match turn.list_refusal() {
             Some(why) => refused(objects, why),
             None => {
                 turn.feed(Fed::list(objects, version), &self.inner);
@@ -129,7 +129,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
             Ok(turn) => turn,
             Err(why) => return Err(self.refused(change, why)),
         };
-        match turn.refusal(false) {
+        match turn.change_refusal() {
             Some(why) => Err(self.refused(change, why)),
             None => {
                 turn.feed_changes([change], &self.inner);
@@ -156,9 +156,8 @@ impl<T: Send + Sync + 'static> Feeder<T> {
     ///
     /// Returns the remaining changes and the [`Refusal`]. The earlier ones were applied.
     pub fn apply_all(&self, changes: impl IntoIterator<Item = Change<T>>) -> Result<(), Refused<Vec<Change<T>>>> {
-        // Whatever the iterator does, it does before this thread has the driver. The memory is not kept for the next
-        // call: where nothing large is allocated for long, glibc merges all that was freed since at once, and the
-        // driver stands for that.
+        // Run the user's iterator before taking the driver. The buffer is deliberately not reused: after a long time
+        // without a large allocation, glibc consolidates all freed memory at once, which would stall the driver.
         let mut changes = changes.into_iter().collect::<Vec<_>>().into_iter();
         let refused = |fed, why| Err(self.refused(fed, why));
         let mut turn = match self.seat.wait() {
@@ -166,7 +165,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
             Err(why) => return refused(changes.collect(), why),
         };
         while changes.len() > 0 {
-            if let Some(why) = turn.refusal(false) {
+            if let Some(why) = turn.change_refusal() {
                 return refused(changes.collect(), why);
             }
             turn.feed_changes(changes.by_ref().take(COMMIT_EVENTS), &self.inner);

@@ -15,17 +15,17 @@ use informer_core::decode::DecodeJob;
 use informer_core::listener::{Batch, Batches, Notification};
 use std::collections::VecDeque;
 
-/// The most objects that are kept beside those of batches: some that a merging handler has copied, or a user holds.
-const KEPT: usize = 16 * 1024;
+/// The limit of objects kept outside batches, such as those that a coalescing handler or a user still holds.
+const MAX_KEPT: usize = 16 * 1024;
 
-/// For each object that is to be made, how many are looked at for one that can be dropped: as long as less than half of
-/// what is kept is held by handlers, what comes in also goes out.
-const LOOKS: usize = 2;
+/// How many kept objects are examined for each object to be decoded. The queue then drains as fast as it fills, as long
+/// as handlers hold less than half of it.
+const SCANS_PER_OBJECT: usize = 2;
 
-/// What handlers are told of, until they have passed it; then what it has replaced.
+/// Holds batches until all handlers have passed them, and then the objects that they replaced.
 pub(crate) struct Replaced<T> {
     batches: Batches<T>,
-    /// The oldest first, as far as they were not held when they were looked at.
+    /// Oldest first. An object that was still shared when it was examined moves to the back.
     objects: VecDeque<Obj<T>>,
 }
 
@@ -34,7 +34,7 @@ impl<T> Replaced<T> {
         Replaced { batches: Batches::new(), objects: VecDeque::new() }
     }
 
-    /// Makes a batch of the notifications that events have caused, if there are any; what is left is empty, and memory.
+    /// Moves the notifications, if any, into a batch. Leaves an empty vector whose memory can be reused.
     pub(crate) fn publish(&mut self, notifications: &mut Vec<Notification<T>>) -> Option<Batch<T>> {
         let batch = self.batches.publish(notifications);
         while let Some(surplus) = self.batches.surplus() {
@@ -43,18 +43,22 @@ impl<T> Replaced<T> {
         batch
     }
 
-    /// Where nothing is decoded, this thread drops what all handlers have passed: it has touched these objects last.
+    /// Drops the batches that all handlers have passed. For informers that do not decode: this thread touched the
+    /// objects last.
     pub(crate) fn drop_passed(&mut self, batches: usize) {
-        self.batches.reclaim(LOOKS * batches, |told| drop_each(told.flat_map(Notification::into_objects)));
+        self.batches.reclaim(SCANS_PER_OBJECT * batches, |notifications| {
+            drop_each(notifications.flat_map(Notification::into_objects))
+        });
     }
 
-    /// Objects that nobody else holds, at most one for each that `job` will make.
+    /// Takes unshared objects, at most one for each item of `job`.
     pub(crate) fn take(&mut self, job: &DecodeJob) -> Vec<Obj<T>> {
         let objects = &mut self.objects;
-        self.batches.reclaim(LOOKS * job.len(), |told| objects.extend(told.flat_map(replaced_by)));
-        self.shorten(KEPT);
+        self.batches
+            .reclaim(SCANS_PER_OBJECT * job.len(), |notifications| objects.extend(notifications.flat_map(replaced_by)));
+        self.truncate(MAX_KEPT);
         let mut taken = Vec::new();
-        for _ in 0..self.objects.len().min(LOOKS * job.len()) {
+        for _ in 0..self.objects.len().min(SCANS_PER_OBJECT * job.len()) {
             let Some(object) = self.objects.pop_front() else { break };
             if !Obj::is_last(&object) {
                 self.objects.push_back(object);
@@ -68,21 +72,22 @@ impl<T> Replaced<T> {
         taken
     }
 
-    /// Drops all of it.
+    /// Releases all batches and objects.
     pub(crate) fn clear(&mut self) {
-        self.batches.rest(|told| drop_each(told.flat_map(Notification::into_objects)));
-        self.shorten(0);
+        self.batches.rest(|notifications| drop_each(notifications.flat_map(Notification::into_objects)));
+        self.truncate(0);
     }
 
-    fn shorten(&mut self, most: usize) {
+    fn truncate(&mut self, most: usize) {
         let surplus = self.objects.len().saturating_sub(most);
         self.objects.drain(..surplus).for_each(drop_quietly);
     }
 }
 
-/// What nobody needs any more once everybody knows of the change. Each object once: two handles would hold each other.
+/// Returns the object that a notification replaced. Each object must be kept only once, because with two handles
+/// neither would be the last.
 fn replaced_by<T>(notification: Notification<T>) -> Option<Obj<T>> {
-    // The other one is in the store, or the old one of another notification, or the last state of what is gone.
+    // The other object is in the store, or is the `old` of a later notification, or is the final state of a deletion.
     let (object, replaced) = notification.into_parts();
     drop_quietly(object);
     replaced
@@ -95,9 +100,9 @@ mod tests {
     use informer_core::{Key, Uid, Version};
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    struct Throws<'a>(&'a AtomicUsize);
+    struct PanicsOnDrop<'a>(&'a AtomicUsize);
 
-    impl Drop for Throws<'_> {
+    impl Drop for PanicsOnDrop<'_> {
         fn drop(&mut self) {
             self.0.fetch_add(1, Ordering::Relaxed);
             panic!("a panic that belongs to the test");
@@ -105,10 +110,10 @@ mod tests {
     }
 
     #[test]
-    fn each_object_is_dropped_where_the_drop_of_each_panics() {
+    fn every_object_is_dropped_even_if_every_drop_panics() {
         let dropped = AtomicUsize::new(0);
         let object =
-            |version: &str| Obj::new(Key::new("ns", "a"), Uid::new("u"), Version::new(version), Throws(&dropped));
+            |version: &str| Obj::new(Key::new("ns", "a"), Uid::new("u"), Version::new(version), PanicsOnDrop(&dropped));
         let deleted = || Notification::Deleted {
             object: object("2"),
             old: object("1"),
@@ -122,8 +127,8 @@ mod tests {
             drop(replaced.publish(&mut vec![deleted(), deleted(), deleted()]));
         }
         replaced.drop_passed(1);
-        assert_eq!(dropped.load(Ordering::Relaxed), 14, "both batches were looked at");
-        assert!(replaced.batches.publish(&mut vec![deleted()]).is_some(), "what counted them is whole");
+        assert_eq!(dropped.load(Ordering::Relaxed), 14, "both batches were reclaimed");
+        assert!(replaced.batches.publish(&mut vec![deleted()]).is_some(), "the batch list is still usable");
         replaced.clear();
         assert_eq!(dropped.load(Ordering::Relaxed), 16);
     }

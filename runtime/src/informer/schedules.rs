@@ -1,4 +1,4 @@
-//! The mailbox: whatever comes beside a stop, nobody is left waiting.
+//! The informer's mailbox: no command that races with a stop leaves a handler waiting.
 
 use super::{Command, ForAdapters, InformerHandle, InformerSpec};
 use crate::factory::FactoryCore;
@@ -22,19 +22,19 @@ fn factory() -> (Arc<FactoryCore>, InformerHandle<DynamicObject>) {
     (Arc::new(factory), pods)
 }
 
-/// Hands the driver an event, and carries out nothing of what it asks for.
+/// Passes an event to the driver and discards the IO that it requests.
 fn drive(driver: &mut dyn Drive, event: IoEvent<'_>) {
     driver.handle(Time::ZERO, event);
     while !matches!(driver.poll(Time::ZERO), IoAction::Wait(_)) {}
 }
 
-/// A handler's loop: it ends when it is told that nothing comes any more.
+/// A handler's loop, which ends when the handler is closed.
 fn run(mut deliveries: Deliveries<DynamicObject>) {
     while deliveries.next_blocking().is_some() {}
 }
 
 #[test]
-fn a_handler_that_is_added_beside_a_stop_ends() {
+fn handler_added_during_stop_is_closed() {
     seldom(|| {
         let (factory, pods) = factory();
         let driver = factory.take_unstarted().remove(0);
@@ -49,19 +49,19 @@ fn a_handler_that_is_added_beside_a_stop_ends() {
         assert!(registration.is_finished() && !registration.was_removed());
         stop.join().unwrap();
         pods.refresh();
-        assert!(pods.0.mailbox.lock().is_empty(), "nobody would take it out");
+        assert!(pods.0.mailbox.lock().is_empty(), "a stopped informer queues no commands");
     });
 }
 
-/// B127: whether it comes before the start, beside the list or after it, it is told of each object once, that the initial
-/// ones are all, and in its period of each object again.
+/// Whether it is added before the start, during the list or after it, the handler receives each object once, the synced
+/// marker, and each object again at its resync.
 #[test]
-fn a_handler_that_is_added_beside_the_start_and_the_first_list_gets_all_of_it() {
+fn handler_added_during_start_and_first_list_gets_every_object() {
     seldom(|| {
         let (factory, pods) = factory();
         let mut driver = factory.take_unstarted().remove(0);
-        let told_all = Arc::new((AtomicBool::new(false), Arc::clone(&factory)));
-        let teller = Arc::clone(&told_all);
+        let received_all = Arc::new((AtomicBool::new(false), Arc::clone(&factory)));
+        let notifier = Arc::clone(&received_all);
         let handler = spawn(move || {
             let options = HandlerOptions { resync: Some(Duration::from_secs(1)), ..HandlerOptions::default() };
             let (registration, mut deliveries) = pods.channel(options);
@@ -71,8 +71,8 @@ fn a_handler_that_is_added_beside_the_start_and_the_first_list_gets_all_of_it() 
                 None => panic!("it was not removed"),
             };
             let first: Vec<_> = (0..4).map(&mut take).collect();
-            teller.0.store(true, Ordering::Release);
-            teller.1.wake().notify();
+            notifier.0.store(true, Ordering::Release);
+            notifier.1.wake().notify();
             let again: Vec<_> = (0..3).map(take).collect();
             registration.remove();
             run(deliveries);
@@ -89,12 +89,12 @@ fn a_handler_that_is_added_beside_the_start_and_the_first_list_gets_all_of_it() 
         drive(&mut *driver, IoEvent::End(RequestId(1), &End::Closed));
         drive(&mut *driver, IoEvent::Head(RequestId(2), &head));
         drive(&mut *driver, IoEvent::Body(RequestId(2), event.as_bytes()));
-        // An adapter's loop, with a clock that stands still until the handler has been told of everything once.
+        // An adapter's loop, with the clock frozen until the handler has received everything once.
         let mut now = Time::ZERO;
         while now == Time::ZERO {
             let seen = factory.wake().generation();
             drive(&mut *driver, IoEvent::Tick);
-            if told_all.0.load(Ordering::Acquire) {
+            if received_all.0.load(Ordering::Acquire) {
                 now = Time::from_millis(2_000);
                 driver.handle(now, IoEvent::Tick);
                 while !matches!(driver.poll(now), IoAction::Wait(_)) {}
@@ -113,7 +113,7 @@ fn a_handler_that_is_added_beside_the_start_and_the_first_list_gets_all_of_it() 
 }
 
 #[test]
-fn a_removal_beside_a_stop_ends_the_handler_once() {
+fn removal_during_stop_closes_the_handler_once() {
     seldom(|| {
         let (factory, pods) = factory();
         let driver = factory.take_unstarted().remove(0);
@@ -132,7 +132,7 @@ fn a_removal_beside_a_stop_ends_the_handler_once() {
     });
 }
 
-/// Also one that is never started: a stop of the factory drops its driver.
+/// Stopping the factory drops the driver of an informer that was never started.
 #[test]
 fn a_handler_of_an_informer_that_never_started_ends_with_the_factory() {
     seldom(|| {
@@ -146,7 +146,7 @@ fn a_handler_of_an_informer_that_never_started_ends_with_the_factory() {
 }
 
 #[test]
-fn an_informer_that_is_asked_for_beside_a_stop_is_refused_or_ends() {
+fn informer_requested_during_stop_is_refused_or_stops() {
     seldom(|| {
         let (factory, _) = factory();
         let stop = Arc::clone(&factory);
@@ -161,9 +161,9 @@ fn an_informer_that_is_asked_for_beside_a_stop_is_refused_or_ends() {
     });
 }
 
-/// Stopped alone, before it is started or while it is.
+/// Only this informer is stopped, before or during its start.
 #[test]
-fn an_informer_that_is_stopped_beside_its_start_ends_its_handlers() {
+fn informer_stopped_during_its_start_closes_its_handlers() {
     seldom(|| {
         let (factory, pods) = factory();
         let (_, deliveries) = pods.channel(HandlerOptions::default());
@@ -194,25 +194,26 @@ fn a_command_wakes_a_driver_that_is_about_to_sleep() {
     seldom(|| {
         let (factory, pods) = factory();
         let mut driver = factory.take_unstarted().remove(0);
-        let (id, head) = (RequestId(1), Head::new(200));
+        let id = RequestId(1);
+        let head = Head::new(200);
         drive(&mut *driver, IoEvent::Start);
         drive(&mut *driver, IoEvent::Head(id, &head));
         drive(&mut *driver, IoEvent::Body(id, br#"{"kind":"PodList","metadata":{"resourceVersion":"5"},"items":[]}"#));
         drive(&mut *driver, IoEvent::End(id, &End::Closed));
         assert!(pods.has_synced());
-        let told = Arc::new((AtomicBool::new(false), Arc::clone(&factory)));
-        let teller = Arc::clone(&told);
+        let received = Arc::new((AtomicBool::new(false), Arc::clone(&factory)));
+        let notifier = Arc::clone(&received);
         let handler = spawn(move || {
             let (_, mut deliveries) = pods.channel(HandlerOptions::default());
             assert!(matches!(deliveries.next_blocking(), Some(Lent::Synced)));
-            teller.0.store(true, Ordering::Release);
-            teller.1.wake().notify();
+            notifier.0.store(true, Ordering::Release);
+            notifier.1.wake().notify();
         });
-        // An adapter's loop: what it sleeps past is the generation from before it looked.
+        // An adapter's loop, which reads the generation before it polls.
         loop {
             let seen = factory.wake().generation();
             drive(&mut *driver, IoEvent::Tick);
-            if told.0.load(Ordering::Acquire) {
+            if received.0.load(Ordering::Acquire) {
                 break;
             }
             factory.wake().wait_past(seen, None);
@@ -222,7 +223,7 @@ fn a_command_wakes_a_driver_that_is_about_to_sleep() {
 }
 
 #[test]
-fn a_stop_that_empties_the_mailbox_before_it_raises_its_flag_leaves_a_handler_waiting() {
+fn detects_mailbox_drained_before_the_stopped_flag_is_set() {
     finds(|| {
         let (factory, pods) = factory();
         let inner = Arc::clone(&pods.0);

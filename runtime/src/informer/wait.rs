@@ -24,18 +24,18 @@ use informer_core::{Key, Version};
 use std::fmt;
 use std::time::{Duration, Instant};
 
-type Look<T, R> = Box<dyn FnMut(&Store<T>) -> Result<Option<R>, Unreachable> + Send>;
+type Check<T, R> = Box<dyn FnMut(&Store<T>) -> Result<Option<R>, Unreachable> + Send>;
 
 /// A wait in progress. Until it is dropped, each change of the cache costs a wake-up.
-#[must_use = "it does not wait by itself"]
+#[must_use = "a CatchUp does nothing until it is waited on"]
 pub struct CatchUp<T, R = ()> {
     inner: Arc<Inner<T>>,
     wanted: Wanted,
-    look: Look<T, R>,
+    is_reached: Check<T, R>,
 }
 
 impl<T: Send + Sync + 'static> CatchUp<T> {
-    /// With a version.
+    /// Waits until the whole cache is synced to `version`.
     pub(crate) fn to(inner: &Arc<Inner<T>>, version: &Version) -> Self {
         let mut goal = Goal::new(version.clone());
         let wanted = Wanted { key: None, version: version.clone() };
@@ -47,7 +47,7 @@ impl<T: Send + Sync + 'static> CatchUp<T> {
 }
 
 impl<T: Send + Sync + 'static> CatchUp<T, Seen<T>> {
-    /// With a version of one object.
+    /// Waits until the cache has `version` of one object.
     pub(crate) fn with(inner: &Arc<Inner<T>>, key: &Key, version: &Version) -> Self {
         let mut goal = Goal::new(version.clone());
         let wanted = Wanted { key: Some(key.clone()), version: version.clone() };
@@ -57,11 +57,11 @@ impl<T: Send + Sync + 'static> CatchUp<T, Seen<T>> {
 }
 
 impl<T, R> CatchUp<T, R> {
-    fn new(inner: &Arc<Inner<T>>, wanted: Wanted, look: Look<T, R>) -> Self {
-        // Before the first look at the store, under its lock: the driver counts after it changed the store under the same
-        // lock, so it either was before the look, or finds us.
+    fn new(inner: &Arc<Inner<T>>, wanted: Wanted, is_reached: Check<T, R>) -> Self {
+        // Count this waiter before the first read of the store. The driver reads the count after changing the store
+        // under the same lock, so either that read sees the change or the driver sees the waiter.
         inner.status.waiters.fetch_add(1, Ordering::Relaxed);
-        CatchUp { inner: Arc::clone(inner), wanted, look }
+        CatchUp { inner: Arc::clone(inner), wanted, is_reached }
     }
 
     /// Returns the result, or the generation of the informer's signal to wait past.
@@ -72,14 +72,14 @@ impl<T, R> CatchUp<T, R> {
     pub fn check(&mut self) -> Result<Result<R, u64>, Error> {
         let status = &self.inner.status;
         let seen = status.moved.generation();
-        // Before the look: a stop comes after the last change.
+        // Read before the store, because a stop comes after the last change.
         let stopped = status.stopped.load(Ordering::Acquire);
         let started = status.started.load(Ordering::Acquire);
-        let why = match self.inner.store.read(&mut self.look) {
+        let why = match self.inner.store.read(&mut self.is_reached) {
             Ok(Some(found)) => return Ok(Ok(found)),
             Err(unreachable) => Why::Unreachable(unreachable),
             Ok(None) if stopped => Why::Stopped,
-            // What is fed comes without a start.
+            // A manually populated informer changes without being started.
             Ok(None) if !started && !status.fed => Why::NotStarted,
             Ok(None) => {
                 guard::refuse_held(Level::Driven, "a wait for a version")?;

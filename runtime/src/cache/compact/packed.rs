@@ -34,7 +34,7 @@ pub(super) struct Packed {
     length: usize,
 }
 
-/// It also holds what is needed to decode its objects, which saves a copy in each.
+/// The dictionary also holds the schema and resource of its objects, which saves a copy in each.
 struct Dictionary {
     bytes: Box<[u8]>,
     schema: Option<Schema>,
@@ -126,8 +126,10 @@ struct Group {
     backoff: u8,
     /// The lowest mean compressed size of a sample with this dictionary.
     best: Option<usize>,
-    /// The count and compressed size of the objects in the current sample.
-    sample: (u8, usize),
+    /// The number of objects in the current sample.
+    sample_count: u8,
+    /// Their total compressed size.
+    sample_bytes: usize,
     /// Bytes beyond `best`, in the current run of objects that are half as large again.
     regression: usize,
 }
@@ -145,9 +147,11 @@ impl Group {
             *self = Group { dictionary: self.dictionary.clone(), backoff, ..Group::default() };
             return true;
         }
-        self.sample = (self.sample.0 + 1, self.sample.1 + size);
-        if self.sample.0 == SAMPLE {
-            let mean = std::mem::take(&mut self.sample).1 / usize::from(SAMPLE);
+        self.sample_count += 1;
+        self.sample_bytes += size;
+        if self.sample_count == SAMPLE {
+            self.sample_count = 0;
+            let mean = std::mem::take(&mut self.sample_bytes) / usize::from(SAMPLE);
             self.best = Some(self.best.map_or(mean, |best| best.min(mean)));
         }
         false
@@ -161,7 +165,8 @@ mod tests {
     #[test]
     fn dictionaries_and_groups_do_not_outlive_their_objects() {
         let packed = Packed::new(b"{}", None, &Resource::cluster("example.com", "v1", "freed", "Freed"), None);
-        let (mut groups, dictionary) = (Groups::default(), Arc::downgrade(&packed.dictionary));
+        let mut groups = Groups::default();
+        let dictionary = Arc::downgrade(&packed.dictionary);
         groups.entry(0).dictionary = dictionary.clone();
         (1..10 * MIN_SWEEP as u64).for_each(|key| groups.entry(key).wasted = 1);
         assert!(groups.by_key.len() <= MIN_SWEEP + 2 && groups.by_key.contains_key(&0));

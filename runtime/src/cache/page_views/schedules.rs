@@ -1,6 +1,6 @@
-//! [`Pages`] beside a writer: what is held stays as it is, and nobody is given what was before their own change.
+//! [`Pages`] with a concurrent writer: live pages never change, and new pages include the caller's own changes.
 
-use super::{Held, Part, View};
+use super::{Entry, ListScope, View};
 use crate::cache::lister::Lister;
 use crate::cache::pages::{Page, Pages};
 use crate::schedules::{applied, fed, finds, object, seldom};
@@ -13,16 +13,16 @@ use shuttle::thread::spawn;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// Every object is at the version of the list.
+/// The objects of a list, all at version `n`.
 fn all(n: u32) -> [Obj<u32>; 3] {
     NAMES.map(|name| object(name, n))
 }
 
-fn told(page: &Page<u32>) -> Vec<(&str, u32)> {
+fn contents(page: &Page<u32>) -> Vec<(&str, u32)> {
     page.objects.iter().map(|object| (object.key().name(), **object)).collect()
 }
 
-/// As a client that comes back with the token of each page, until there is none: also the pages that have moved.
+/// Follows the page tokens to the end, as a client would. Includes pages that have moved.
 fn follow(nodes: &Lister<u32>, first: Page<u32>) -> Vec<Page<u32>> {
     let mut pages = vec![first];
     while let Some(next) = &pages[pages.len() - 1].next {
@@ -32,7 +32,7 @@ fn follow(nodes: &Lister<u32>, first: Page<u32>) -> Vec<Page<u32>> {
 }
 
 #[test]
-fn pages_that_somebody_holds_are_of_one_instant_whatever_is_written_or_listed() {
+fn live_pages_are_one_snapshot_despite_concurrent_writes() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list(all(1), Version::new("1")).unwrap();
@@ -44,17 +44,17 @@ fn pages_that_somebody_holds_are_of_one_instant_whatever_is_written_or_listed() 
         let held = nodes.pages(1);
         let pages = follow(&nodes, held.first());
         assert!(pages.iter().all(|page| !page.moved));
-        let told: Vec<_> = pages.iter().flat_map(told).collect();
-        let n = told[0].1;
+        let contents: Vec<_> = pages.iter().flat_map(contents).collect();
+        let n = contents[0].1;
         let whole = NAMES.map(|name| (name, n));
-        assert!(told == whole || n == 2 && told == [whole[0], whole[2]], "{told:?}");
+        assert!(contents == whole || n == 2 && contents == [whole[0], whole[2]], "{contents:?}");
         writer.join().unwrap();
     });
 }
 
-/// Its token goes on behind its key, in another instant, and the page says so.
+/// The token then continues after its key in a newer snapshot, and the page is marked as moved.
 #[test]
-fn a_token_whose_pages_are_dropped_beside_it_goes_on_in_a_state_that_is_whole() {
+fn token_continues_in_a_consistent_state_when_its_pages_are_dropped() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list(all(1), Version::new("1")).unwrap();
@@ -65,50 +65,52 @@ fn a_token_whose_pages_are_dropped_beside_it_goes_on_in_a_state_that_is_whole() 
         let writer = spawn(move || feeder.list(all(2), Version::new("2")).unwrap());
         let page = nodes.page_after(&first.next.unwrap().to_string(), 0).unwrap();
         let n = if page.version == *"1" { 1 } else { 2 };
-        assert_eq!(told(&page), [("b", n), ("c", n)]);
+        assert_eq!(contents(&page), [("b", n), ("c", n)]);
         assert!(page.moved || n == 1);
         writer.join().unwrap();
         drops.join().unwrap();
     });
 }
 
-/// The pages that another one holds, which are shared, are no older than the last change.
+/// Pages are shared between callers, but only while the cache is unchanged.
 #[test]
-fn whoever_asks_for_pages_after_a_change_finds_it_in_them_beside_others_who_ask() {
+fn pages_include_earlier_changes_despite_concurrent_readers() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list(all(1), Version::new("1")).unwrap();
-        let asks = [informer.lister(), informer.lister()].map(|nodes| spawn(move || nodes.pages(0)));
+        let readers = [informer.lister(), informer.lister()].map(|nodes| spawn(move || nodes.pages(0)));
         let nodes = informer.lister();
         for n in [2, 3] {
             feeder.apply(applied("a", n)).unwrap();
             assert_eq!(*nodes.pages(0).objects()[0], n);
         }
-        let _held = asks.map(|asks| asks.join().unwrap());
+        let _held = readers.map(|reader| reader.join().unwrap());
         assert_eq!(*nodes.pages(0).objects()[0], 3);
     });
 }
 
 #[test]
-fn pages_whose_revision_is_read_after_their_objects_hide_a_change() {
+fn detects_revision_read_after_the_objects() {
     finds(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list(all(1), Version::new("1")).unwrap();
         let nodes = informer.lister();
-        let asks = Arc::clone(&informer.0.store);
-        // What `present` does, in two looks.
-        let asks = spawn(move || {
-            let (everything, views) = (LabelSelector::everything(), &asks.views);
-            let part = Part { namespace: "", selector: &everything };
-            let objects = asks.read(|store| CoreLister::new(store).select_namespace("").detach()).into_objects();
-            let revision = asks.read(Store::revision);
-            let view = Arc::new(View::new(views.list(&part), 7, Version::new("1"), objects.into_vec()));
-            let (namespace, selector) = (String::new(), everything);
-            views.held.lock().push(Held { namespace, selector, revision, id: 7, view: Arc::downgrade(&view) });
+        let reader = Arc::clone(&informer.0.store);
+        // Like `current_view`, but with two separate reads.
+        let reader = spawn(move || {
+            let everything = LabelSelector::everything();
+            let views = &reader.views;
+            let scope = ListScope { namespace: "", selector: &everything };
+            let objects = reader.read(|store| CoreLister::new(store).select_namespace("").detach()).into_objects();
+            let revision = reader.read(Store::revision);
+            let view = Arc::new(View::new(views.list(&scope), 7, Version::new("1"), objects.into_vec()));
+            let namespace = String::new();
+            let selector = everything;
+            views.entries.lock().push(Entry { namespace, selector, revision, id: 7, view: Arc::downgrade(&view) });
             Pages::new(view, 0)
         });
         feeder.apply(applied("a", 2)).unwrap();
-        let _held = asks.join().unwrap();
+        let _held = reader.join().unwrap();
         assert_eq!(*nodes.pages(0).objects()[0], 2);
     });
 }

@@ -1,6 +1,6 @@
-//! [`SharedStore`]: a reader sees a commit whole or not at all, and an index is complete whenever it is there.
+//! [`SharedStore`]: commits are atomic for readers, and an index is complete whenever it exists.
 
-use super::{ASIDE, SharedStore};
+use super::{MAX_IN_PLACE, SharedStore};
 use crate::error::Error;
 use crate::schedules::{finds, seldom};
 use crate::sync::Arc;
@@ -18,7 +18,7 @@ fn key(n: usize) -> Key {
     Key::new("", &format!("o{n}"))
 }
 
-/// A list of `objects` objects, each of which is the `number` of the list.
+/// A list of `objects` objects, each with the value and version `number`.
 fn list(store: &Store<usize>, objects: usize, number: usize) -> Commit<usize> {
     let version = Version::new(&format!("{number}"));
     let object = |n| Obj::new(key(n), Uid::new("u"), version.clone(), number);
@@ -34,7 +34,7 @@ fn event(n: usize, number: usize) -> Commit<usize> {
     queue.pop().unwrap()
 }
 
-/// With the first list of so many objects.
+/// A store after a first list of this many objects.
 fn listed(objects: usize) -> Shared {
     let store = Shared::new(SharedStore::new(&"numbers".into(), 7, []));
     relist(&store, objects, 1);
@@ -49,7 +49,7 @@ fn by_number() -> IndexDef<usize> {
     IndexDef::new("number", |object: &Obj<usize>| **object)
 }
 
-/// The index, if it is there, says of every object what its function says.
+/// Asserts that the index, if it exists, has every object under the right value.
 fn assert_index_complete(store: &Store<usize>) {
     if store.has_index("number") {
         let counts: Vec<_> = store.index_values("number").unwrap().collect();
@@ -60,11 +60,11 @@ fn assert_index_complete(store: &Store<usize>) {
     }
 }
 
-/// More than are built in place.
-const MANY: usize = ASIDE + 1;
+/// Enough objects for a list to be applied to a copy.
+const MANY: usize = MAX_IN_PLACE + 1;
 
 #[test]
-fn a_reader_sees_a_list_whole_or_not_at_all() {
+fn list_is_atomic_for_readers() {
     fn check(objects: usize) {
         let store = listed(objects);
         let writer = Arc::clone(&store);
@@ -85,10 +85,11 @@ fn a_reader_sees_a_list_whole_or_not_at_all() {
 }
 
 #[test]
-fn an_index_that_comes_beside_commits_has_every_object() {
+fn index_added_during_commits_has_every_object() {
     fn check(objects: usize) {
         let store = listed(objects);
-        let (writer, indexer) = (Arc::clone(&store), Arc::clone(&store));
+        let writer = Arc::clone(&store);
+        let indexer = Arc::clone(&store);
         let writer = spawn(move || {
             drop(writer.commit(event(0, 2)));
             relist(&writer, objects, 3);
@@ -108,7 +109,7 @@ fn an_index_that_comes_beside_commits_has_every_object() {
 }
 
 #[test]
-fn of_two_who_add_the_same_index_one_is_told_that_it_is_there() {
+fn one_of_two_concurrent_adds_of_an_index_fails() {
     seldom(|| {
         let store = listed(3);
         let others = [Arc::clone(&store), Arc::clone(&store)];
@@ -121,7 +122,7 @@ fn of_two_who_add_the_same_index_one_is_told_that_it_is_there() {
 }
 
 #[test]
-fn two_looks_are_not_one() {
+fn detects_commit_between_two_reads() {
     finds(|| {
         let store = listed(2);
         let writer = Arc::clone(&store);
@@ -133,16 +134,17 @@ fn two_looks_are_not_one() {
 }
 
 #[test]
-fn an_index_that_does_not_wait_for_the_writer_is_lost_in_a_list_that_is_built_aside() {
+fn detects_index_added_without_the_writer_lock() {
     finds(|| {
         let store = listed(2);
-        let (writer, indexer) = (Arc::clone(&store), Arc::clone(&store));
-        // What `commit` does with a large list.
+        let writer = Arc::clone(&store);
+        let indexer = Arc::clone(&store);
+        // Like `commit` with a large list.
         let writer = spawn(move || {
             let _writer = writer.writer.lock();
-            let mut aside = writer.read(Store::clone);
-            drop(aside.commit(list(&aside, 2, 2)));
-            std::mem::swap(&mut *writer.store.write(), &mut aside);
+            let mut copy = writer.read(Store::clone);
+            drop(copy.commit(list(&copy, 2, 2)));
+            std::mem::swap(&mut *writer.store.write(), &mut copy);
         });
         let indexer = spawn(move || {
             let begun = indexer.read(|store| store.begin_index(by_number())).unwrap();
@@ -155,11 +157,12 @@ fn an_index_that_does_not_wait_for_the_writer_is_lost_in_a_list_that_is_built_as
     });
 }
 
-/// Two stores, and an index function of each that reaches for the other while it is filled.
+/// Adds an index to each of two stores concurrently. Each index function calls `reach` on the other store.
 fn indexed_by_each_other(reach: fn(&SharedStore<usize>)) {
     let stores = [listed(1), listed(1)];
     let threads = [0, 1].map(|this| {
-        let (store, other) = (Arc::clone(&stores[this]), Arc::clone(&stores[1 - this]));
+        let store = Arc::clone(&stores[this]);
+        let other = Arc::clone(&stores[1 - this]);
         let function = move |object: &Obj<usize>| {
             reach(&other);
             **object
@@ -171,7 +174,7 @@ fn indexed_by_each_other(reach: fn(&SharedStore<usize>)) {
 }
 
 #[test]
-fn index_functions_that_index_each_others_caches_are_refused_and_do_not_wait_for_each_other() {
+fn index_functions_that_change_each_others_caches_are_rejected() {
     seldom(|| {
         indexed_by_each_other(|other| {
             assert!(matches!(other.add_index(by_number()), Err(Error::WouldDeadlock { .. })));
@@ -182,6 +185,6 @@ fn index_functions_that_index_each_others_caches_are_refused_and_do_not_wait_for
 }
 
 #[test]
-fn an_index_function_that_waits_for_another_writer_without_asking_is_stuck() {
+fn detects_index_function_locking_another_writer() {
     finds(|| indexed_by_each_other(|other| drop(other.writer.lock())));
 }

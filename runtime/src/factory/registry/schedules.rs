@@ -1,4 +1,4 @@
-//! [`InformerRegistry`](super::InformerRegistry): whoever asks for an informer gets one that goes on, or hears that there is none.
+//! [`InformerRegistry`](super::InformerRegistry): a request for an informer returns a live one or an error.
 
 use crate::error::Error;
 use crate::factory::FactoryCore;
@@ -22,11 +22,11 @@ fn is_leaving(pods: &Pods) -> bool {
     pods.0.status.leaving.load(Ordering::Acquire)
 }
 
-/// It is in the registry, and alone there; what waits for a start is it.
-fn assert_there(factory: &FactoryCore, pods: &Pods) {
+/// Asserts that `pods` is the only registered informer, and that no other waits for a start.
+fn assert_registered(factory: &FactoryCore, pods: &Pods) {
     assert!(!is_leaving(pods) && !pods.is_stopped());
-    let there = factory.registry().statuses();
-    assert!(there.len() == 1 && Arc::ptr_eq(&there[0], &pods.0.status));
+    let registered = factory.registry().statuses();
+    assert!(registered.len() == 1 && Arc::ptr_eq(&registered[0], &pods.0.status));
     let members = factory.registry().members.lock();
     assert!(members.unstarted.iter().all(|one| Arc::ptr_eq(&one.status, &pods.0.status)));
 }
@@ -36,7 +36,7 @@ fn assert_gone(factory: &FactoryCore, pods: &Pods) {
     assert!(factory.registry().members.lock().unstarted.is_empty());
 }
 
-/// An adapter as every one is: it drives what one start gives it, until all of it has stopped.
+/// A minimal adapter loop: starts the unstarted informers and drives them until all have stopped.
 fn start(factory: &FactoryCore) {
     let mut drivers = factory.take_unstarted();
     let event = |driver: &mut dyn Drive, event: IoEvent<'_>| {
@@ -57,16 +57,16 @@ fn start(factory: &FactoryCore) {
     }
 }
 
-/// B060: the lease counts before anybody can see that there is none.
+/// The new lease is counted before another thread can see a count of zero.
 #[test]
-fn whoever_asks_beside_the_end_of_the_last_lease_gets_an_informer_that_stays() {
+fn lease_taken_while_the_last_is_dropped_gets_a_live_informer() {
     seldom(|| {
         let factory = Arc::new(factory());
         let (first, lease) = factory.lease(spec()).unwrap();
         let last = spawn(move || drop(lease));
         let (pods, lease) = factory.lease(spec()).unwrap();
         last.join().unwrap();
-        assert_there(&factory, &pods);
+        assert_registered(&factory, &pods);
         assert_eq!(Arc::ptr_eq(&first.0, &pods.0), !is_leaving(&first), "the same one, or a fresh one");
         drop(lease);
         assert_gone(&factory, &pods);
@@ -74,21 +74,21 @@ fn whoever_asks_beside_the_end_of_the_last_lease_gets_an_informer_that_stays() {
 }
 
 #[test]
-fn whoever_asks_without_a_lease_beside_the_end_of_the_last_one_keeps_the_informer() {
+fn unleased_request_while_the_last_lease_is_dropped_keeps_the_informer() {
     seldom(|| {
         let factory = Arc::new(factory());
         let (_, lease) = factory.lease(spec()).unwrap();
         let last = spawn(move || drop(lease));
         let pods = factory.informer(spec()).unwrap();
         last.join().unwrap();
-        assert_there(&factory, &pods);
+        assert_registered(&factory, &pods);
         drop(factory.lease(spec()).unwrap());
-        assert_there(&factory, &pods);
+        assert_registered(&factory, &pods);
     });
 }
 
 #[test]
-fn leases_that_are_cloned_and_dropped_beside_each_other_end_the_informer_with_the_last_one() {
+fn concurrently_cloned_leases_stop_the_informer_with_the_last_drop() {
     seldom(|| {
         let factory = Arc::new(factory());
         let (pods, lease) = factory.lease(spec()).unwrap();
@@ -108,9 +108,9 @@ fn leases_that_are_cloned_and_dropped_beside_each_other_end_the_informer_with_th
     });
 }
 
-/// Started or not, driven or not yet: its handlers end, and nobody drives it any more.
+/// However far the start has got, the handlers are closed and the driver stops.
 #[test]
-fn an_informer_whose_last_lease_ends_beside_its_start_ends() {
+fn last_lease_dropped_during_start_stops_the_informer() {
     seldom(|| {
         let factory = Arc::new(factory());
         let (pods, lease) = factory.lease(spec()).unwrap();
@@ -126,9 +126,9 @@ fn an_informer_whose_last_lease_ends_beside_its_start_ends() {
     });
 }
 
-/// What is asked for meanwhile is the one that ends, as nobody has it any more, or a fresh one, which stays.
+/// A concurrent request returns either the stopping informer or a new one that keeps running.
 #[test]
-fn an_informer_that_is_asked_for_beside_its_stop_ends_or_is_a_fresh_one() {
+fn informer_requested_during_its_stop_is_the_old_or_a_new_one() {
     seldom(|| {
         let factory = Arc::new(factory());
         let first = factory.informer(spec()).unwrap();
@@ -139,21 +139,21 @@ fn an_informer_that_is_asked_for_beside_its_stop_ends_or_is_a_fresh_one() {
         if Arc::ptr_eq(&first.0, &pods.0) {
             assert_gone(&factory, &pods)
         } else {
-            assert_there(&factory, &pods)
+            assert_registered(&factory, &pods)
         }
-        assert!(!is_leaving(&factory.informer(spec()).unwrap()), "asked for after the stop it is a fresh one");
+        assert!(!is_leaving(&factory.informer(spec()).unwrap()), "a request after the stop creates a new informer");
     });
 }
 
-/// Each start says of all that was asked for before it that it has begun, also of what another start has taken.
+/// After a start, every informer requested before it counts as started, even one that a concurrent start took.
 #[test]
-fn whoever_starts_what_another_one_starts_is_not_told_that_it_was_never_started() {
+fn concurrent_starts_both_see_the_informer_as_started() {
     seldom(|| {
         let factory = Arc::new(factory());
         let other = Arc::clone(&factory);
         let ask_and_start = |factory: &FactoryCore| {
             factory.informer(spec()).unwrap();
-            // Its driver would end it if it were dropped.
+            // Dropping the driver would stop the informer.
             factory.take_unstarted().into_iter().for_each(std::mem::forget);
             let waits = factory.check_synced();
             assert!(matches!(waits, Ok(Some(_))), "{waits:?}");
@@ -164,9 +164,9 @@ fn whoever_starts_what_another_one_starts_is_not_told_that_it_was_never_started(
     });
 }
 
-/// No driver is left over that nobody drives or drops.
+/// Every driver is either driven or dropped.
 #[test]
-fn a_start_beside_a_stop_of_the_factory_leaves_nothing_that_runs() {
+fn start_racing_with_factory_stop_leaves_nothing_running() {
     seldom(|| {
         let factory = Arc::new(factory());
         let pods = factory.informer(spec()).unwrap();
@@ -184,13 +184,13 @@ fn a_start_beside_a_stop_of_the_factory_leaves_nothing_that_runs() {
 }
 
 #[test]
-fn an_ask_that_looks_before_it_counts_gets_an_informer_that_ends() {
+fn detects_lease_counted_after_the_lookup() {
     finds(|| {
         let factory = Arc::new(factory());
         let (known, lease) = factory.lease(spec()).unwrap();
         let last = spawn(move || drop(lease));
-        let there = factory.registry().statuses().iter().any(|status| Arc::ptr_eq(status, &known.0.status));
-        let (pods, _lease) = if there {
+        let registered = factory.registry().statuses().iter().any(|status| Arc::ptr_eq(status, &known.0.status));
+        let (pods, _lease) = if registered {
             Arc::clone(&known.0).add();
             let lease = Lease::counted(&known);
             (known, lease)
@@ -198,6 +198,6 @@ fn an_ask_that_looks_before_it_counts_gets_an_informer_that_ends() {
             factory.lease(spec()).unwrap()
         };
         last.join().unwrap();
-        assert_there(&factory, &pods);
+        assert_registered(&factory, &pods);
     });
 }

@@ -1,4 +1,4 @@
-//! [`DecodePool`]: a shared batch is whole and in order, whoever decodes which part, and every thread ends.
+//! [`DecodePool`]: a shared batch is complete and in order under any distribution of its parts, and every thread exits.
 
 use super::tests::{list, widgets};
 use super::{DecodePool, Lives};
@@ -8,11 +8,11 @@ use informer_core::DynamicObject;
 use informer_core::decode::Codec;
 use shuttle::thread::spawn;
 
-/// So many that their 1 KiB each is shared.
+/// Enough objects of 1 KiB for the batch to be shared.
 const OBJECTS: usize = 17;
 
-/// Waits until no thread of the helpers lives: there is no deadline under the checker.
-fn wait_for_the_end(lives: &Lives) {
+/// Waits until all pool threads have exited. It has no timeout, because deadlines never pass under shuttle.
+fn wait_for_exit(lives: &Lives) {
     loop {
         let seen = lives.signal().generation();
         if lives.count() == 0 {
@@ -22,56 +22,56 @@ fn wait_for_the_end(lives: &Lives) {
     }
 }
 
-fn read(helpers: &Arc<DecodePool>) {
-    let store = list(OBJECTS, &Codec::<DynamicObject>::new(widgets()), helpers);
+fn read(pool: &Arc<DecodePool>) {
+    let store = list(OBJECTS, &Codec::<DynamicObject>::new(widgets()), pool);
     let keys: Vec<_> = store.iter().map(|object| object.key().as_str().to_string()).collect();
     assert_eq!(keys, (0..OBJECTS).map(|n| format!("w{n:04}")).collect::<Vec<_>>(), "in the order of the list");
 }
 
 #[test]
-fn a_batch_is_whole_and_in_order_whoever_decodes_its_parts() {
+fn shared_batch_is_complete_and_in_order() {
     seldom(|| {
-        let helpers = Arc::new(DecodePool::new(2, Arc::default()));
-        read(&helpers);
-        read(&helpers);
-        helpers.close();
-        wait_for_the_end(&helpers.lives);
-        assert!(helpers.state.lock().batches.is_empty());
+        let pool = Arc::new(DecodePool::new(2, Arc::default()));
+        read(&pool);
+        read(&pool);
+        pool.close();
+        wait_for_exit(&pool.lives);
+        assert!(pool.state.lock().batches.is_empty());
     });
 }
 
 #[test]
-fn two_drivers_share_the_helpers() {
+fn two_drivers_share_the_pool() {
     seldom(|| {
-        let helpers = Arc::new(DecodePool::new(1, Arc::default()));
-        let other = Arc::clone(&helpers);
+        let pool = Arc::new(DecodePool::new(1, Arc::default()));
+        let other = Arc::clone(&pool);
         let other = spawn(move || read(&other));
-        read(&helpers);
+        read(&pool);
         other.join().unwrap();
-        helpers.close();
-        wait_for_the_end(&helpers.lives);
+        pool.close();
+        wait_for_exit(&pool.lives);
     });
 }
 
 #[test]
 fn a_close_during_a_batch_loses_nothing_and_ends_every_thread() {
     seldom(|| {
-        let helpers = Arc::new(DecodePool::new(2, Arc::default()));
-        let closer = Arc::clone(&helpers);
+        let pool = Arc::new(DecodePool::new(2, Arc::default()));
+        let closer = Arc::clone(&pool);
         let closer = spawn(move || closer.close());
-        read(&helpers);
+        read(&pool);
         closer.join().unwrap();
-        wait_for_the_end(&helpers.lives);
-        assert_eq!(helpers.state.lock().threads, 0);
+        wait_for_exit(&pool.lives);
+        assert_eq!(pool.state.lock().threads, 0);
     });
 }
 
 #[test]
-fn a_close_that_tells_nobody_leaves_a_thread_waiting() {
+fn detects_close_without_notify() {
     finds(|| {
-        let helpers = Arc::new(DecodePool::new(1, Arc::default()));
-        read(&helpers);
-        helpers.state.lock().closed = true;
-        wait_for_the_end(&helpers.lives);
+        let pool = Arc::new(DecodePool::new(1, Arc::default()));
+        read(&pool);
+        pool.state.lock().closed = true;
+        wait_for_exit(&pool.lives);
     });
 }

@@ -12,41 +12,41 @@ use informer_core::fifo::COMMIT_EVENTS;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Time;
 
-/// Who drives: the driver is here, or with one thread.
+/// Lends an informer's driver to one thread at a time.
 pub(crate) struct Seat<T> {
-    pub(super) place: Mutex<Place<T>>,
-    /// The driver came back, and a feeder waits for it.
+    pub(super) state: Mutex<SeatState<T>>,
+    /// Notified when the driver is returned while a feeder waits.
     pub(super) free: Condvar,
     pub(super) shared: Arc<Shared>,
 }
 
-pub(super) struct Place<T> {
-    /// Away while a thread drives, so that what it calls runs under no lock.
+pub(super) struct SeatState<T> {
+    /// `None` while a thread has the driver, so that callbacks run outside this lock.
     pub(super) driver: Option<Box<InformerDriver<T>>>,
     /// Feeders that wait for the driver. Notifying is a system call even if there is none.
     pub(super) waiting: usize,
-    /// The adapter, or who waits for room, came while the driver was away: they are woken when that is back.
-    missed: bool,
-    /// The adapter is gone, and the informer ends with it.
+    /// The adapter or a `wait_room` caller found the driver taken, and must be woken when it is returned.
+    wake_on_return: bool,
+    /// The adapter is gone, so the informer must stop.
     ended: bool,
-    /// The driver is gone for good: a panic has left it with half of a step done.
+    /// A panic interrupted a step, and the driver was dropped.
     broken: bool,
-    /// When the adapter will come by itself.
-    promised: Option<Time>,
+    /// When the adapter will next poll without being woken.
+    adapter_deadline: Option<Time>,
 }
 
-/// The right to drive; dropping it gives the driver back.
+/// Exclusive use of the driver. Dropping it returns the driver to the seat.
 pub(super) struct Turn<'a, T: Send + Sync + 'static> {
     seat: &'a Seat<T>,
-    /// Here until it is given back.
+    /// `None` only during the drop.
     driver: Option<Box<InformerDriver<T>>>,
-    /// When the machine wants to be called again, if this thread has asked it.
+    /// The driver's next deadline, if this thread has run it.
     due: Option<Time>,
-    /// As much was fed as a busy source has: more may well come at once.
+    /// A large batch was fed, so more is likely to follow at once.
     busy: bool,
-    /// The thread was unwinding before.
-    unwinds: bool,
-    /// Left when the driver is back.
+    /// The thread was already panicking when it took the driver.
+    was_unwinding: bool,
+    /// Keeps the lock-order record until the driver is returned.
     _section: Section,
 }
 
@@ -57,60 +57,60 @@ impl<T: Send + Sync + 'static> Seat<T> {
         shared: &Arc<Shared>,
     ) -> (Arc<Self>, FedDrive<T>) {
         let life = driver.take_life();
-        let place = Place {
+        let state = SeatState {
             driver: Some(Box::new(driver)),
             waiting: 0,
-            missed: false,
+            wake_on_return: false,
             ended: false,
             broken: false,
-            promised: None,
+            adapter_deadline: None,
         };
-        let seat = Arc::new(Seat { place: Mutex::new(place), free: Condvar::new(), shared: Arc::clone(shared) });
-        let drive = FedDrive { seat: Arc::clone(&seat), inner: Arc::clone(inner), owed: None, _life: life };
+        let seat = Arc::new(Seat { state: Mutex::new(state), free: Condvar::new(), shared: Arc::clone(shared) });
+        let drive = FedDrive { seat: Arc::clone(&seat), inner: Arc::clone(inner), deferred: None, _life: life };
         (seat, drive)
     }
 
-    /// Waits for the driver, unless that may wait for this thread.
+    /// Waits for the driver, unless the lock order forbids that on this thread.
     pub(super) fn wait(&self) -> Result<Turn<'_, T>, Refusal> {
-        if let Some(place) = lock_order::inside(Level::Fed) {
-            return Err(Refusal::Inside { place });
+        if let Some(callback) = lock_order::inside(Level::Fed) {
+            return Err(Refusal::Inside { place: callback });
         }
-        let mut place = self.place.lock();
+        let mut state = self.state.lock();
         loop {
-            if let Some(driver) = place.driver.take() {
+            if let Some(driver) = state.driver.take() {
                 return Ok(self.turn(driver));
             }
-            if place.broken {
+            if state.broken {
                 return Err(Refusal::Stopped);
             }
-            place.waiting += 1;
-            place = self.free.wait(place);
-            place.waiting -= 1;
+            state.waiting += 1;
+            state = self.free.wait(state);
+            state.waiting -= 1;
         }
     }
 
-    /// True if no handler is full, or the next call says at once why nothing is taken. While another thread drives nobody
-    /// knows, and nobody waits here: `wake` is told when the driver is back.
+    /// True if no handler is full, or the next call would be refused at once for another reason. Never waits: while
+    /// another thread has the driver it returns false, and `wake` is notified when the driver is returned.
     pub(super) fn has_room(&self) -> bool {
         if lock_order::inside(Level::Fed).is_some() {
             return true;
         }
-        let mut place = self.place.lock();
-        match &place.driver {
+        let mut state = self.state.lock();
+        match &state.driver {
             Some(driver) => driver.full().is_none(),
-            None if place.broken => true,
+            None if state.broken => true,
             None => {
-                place.missed = true;
+                state.wake_on_return = true;
                 false
             }
         }
     }
 
-    /// The driver, if it is here; else its adapter is woken when it is.
+    /// Takes the driver if it is available. Otherwise the adapter is woken when it is returned.
     fn try_take(&self) -> Option<Turn<'_, T>> {
-        let mut place = self.place.lock();
-        let Some(driver) = place.driver.take() else {
-            place.missed = true;
+        let mut state = self.state.lock();
+        let Some(driver) = state.driver.take() else {
+            state.wake_on_return = true;
             return None;
         };
         Some(self.turn(driver))
@@ -118,33 +118,41 @@ impl<T: Send + Sync + 'static> Seat<T> {
 
     fn turn(&self, driver: Box<InformerDriver<T>>) -> Turn<'_, T> {
         let section = lock_order::enter(Held::Seat(driver.subject()));
-        let unwinds = std::thread::panicking();
-        Turn { seat: self, driver: Some(driver), due: None, busy: false, unwinds, _section: section }
+        let was_unwinding = std::thread::panicking();
+        Turn { seat: self, driver: Some(driver), due: None, busy: false, was_unwinding, _section: section }
     }
 
-    /// The adapter is gone: whoever has the driver ends it, or it ends here.
+    /// Stops the informer because its adapter is gone. If another thread has the driver, that thread stops it.
     fn end(&self) {
-        self.place.lock().ended = true;
+        self.state.lock().ended = true;
         drop(self.try_take());
     }
 }
 
 impl<T: Send + Sync + 'static> Turn<'_, T> {
     fn driver_mut(&mut self) -> &mut InformerDriver<T> {
-        self.driver.as_mut().expect("it is given back last")
+        self.driver.as_mut().expect("the driver is returned only on drop")
     }
 
     fn now(&self) -> Time {
         self.seat.shared.clock.now()
     }
 
-    /// Does what waits, timers and commands; then says whether more is taken.
-    pub(super) fn refusal(&mut self, list: bool) -> Option<Refusal> {
+    pub(super) fn list_refusal(&mut self) -> Option<Refusal> {
+        self.refusal(true)
+    }
+
+    pub(super) fn change_refusal(&mut self) -> Option<Refusal> {
+        self.refusal(false)
+    }
+
+    /// Runs due timers and pending commands, then returns why input would be refused, if it would.
+    fn refusal(&mut self, is_list: bool) -> Option<Refusal> {
         let now = self.now();
         let driver = self.driver_mut();
         driver.handle(now, IoEvent::Tick);
         let due = driver.run(now);
-        let refusal = driver.refusal(now, list);
+        let refusal = driver.refusal(now, is_list);
         self.due = due;
         refusal
     }
@@ -160,7 +168,7 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
 
     pub(super) fn feed(&mut self, mut fed: Fed<T>, inner: &Inner<T>) {
         self.busy |= !fed.is_list() && fed.len() >= COMMIT_EVENTS;
-        // An index may go while its function is asked, and then its function with this.
+        // If an index is removed meanwhile, this holds the last handle to the user's function.
         let indexers = Quiet::new(inner.store.read(|store| {
             fed.probe(store);
             store.indexers()
@@ -173,32 +181,33 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
 
 impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
     fn drop(&mut self) {
-        let (seat, Some(mut driver)) = (self.seat, self.driver.take()) else { return };
-        let broken = std::thread::panicking() && !self.unwinds;
+        let seat = self.seat;
+        let Some(mut driver) = self.driver.take() else { return };
+        let broken = std::thread::panicking() && !self.was_unwinding;
         if broken {
-            drop(driver); // which ends its handlers
-            let mut place = seat.place.lock();
-            place.broken = true;
-            drop(place);
+            drop(driver); // this closes its handlers
+            let mut state = seat.state.lock();
+            state.broken = true;
+            drop(state);
             seat.free.notify_all();
             seat.shared.wake.notify();
             return;
         }
         driver.pause(self.busy);
-        let mut place = seat.place.lock();
-        if place.ended {
-            drop(place);
+        let mut state = seat.state.lock();
+        if state.ended {
+            drop(state);
             driver.end(seat.shared.clock.now());
-            place = seat.place.lock();
+            state = seat.state.lock();
         }
-        let sooner = self.due.is_some_and(|due| place.promised.is_none_or(|promised| due < promised));
+        let sooner = self.due.is_some_and(|due| state.adapter_deadline.is_none_or(|deadline| due < deadline));
         if sooner {
-            place.promised = self.due;
+            state.adapter_deadline = self.due;
         }
-        place.driver = Some(driver);
-        let wake = std::mem::take(&mut place.missed) || sooner;
-        let is_awaited = place.waiting > 0;
-        drop(place);
+        state.driver = Some(driver);
+        let wake = std::mem::take(&mut state.wake_on_return) || sooner;
+        let is_awaited = state.waiting > 0;
+        drop(state);
         if is_awaited {
             seat.free.notify_one();
         }
@@ -208,51 +217,56 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
     }
 }
 
-/// What the adapter drives. It never waits: a turn that it misses is made up for when it is woken.
+/// The adapter's handle to the driver. It never waits: an event that finds the driver taken is applied at the next
+/// wake-up.
 pub(crate) struct FedDrive<T: Send + Sync + 'static> {
     seat: Arc<Seat<T>>,
     inner: Arc<Inner<T>>,
-    /// It could not be told.
-    owed: Option<Owed>,
+    /// The event that could not be delivered because a feeder had the driver.
+    deferred: Option<DeferredEvent>,
     _life: Option<Life>,
 }
 
 #[derive(Clone, Copy)]
-enum Owed {
+enum DeferredEvent {
     Tick,
     Stop,
 }
 
-impl Owed {
+impl DeferredEvent {
     fn event(self) -> IoEvent<'static> {
         match self {
-            Owed::Tick => IoEvent::Tick,
-            Owed::Stop => IoEvent::Stop,
+            DeferredEvent::Tick => IoEvent::Tick,
+            DeferredEvent::Stop => IoEvent::Stop,
         }
     }
 }
 
 impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
     fn handle(&mut self, now: Time, event: IoEvent<'_>) {
-        // Nothing was sent, so nothing of a request can come.
-        let event = if matches!(event, IoEvent::Stop) { Owed::Stop } else { self.owed.unwrap_or(Owed::Tick) };
+        // This informer sends no requests, so every event is a stop or a tick.
+        let event = if matches!(event, IoEvent::Stop) {
+            DeferredEvent::Stop
+        } else {
+            self.deferred.unwrap_or(DeferredEvent::Tick)
+        };
         match self.seat.try_take() {
             Some(mut turn) => {
-                self.owed = None;
+                self.deferred = None;
                 turn.driver_mut().handle(now, event.event());
             }
-            None => self.owed = Some(event),
+            None => self.deferred = Some(event),
         }
     }
 
     fn poll(&mut self, now: Time) -> IoAction {
         let Some(mut turn) = self.seat.try_take() else { return IoAction::Wait(None) };
-        if let Some(owed) = self.owed.take() {
-            turn.driver_mut().handle(now, owed.event());
+        if let Some(deferred) = self.deferred.take() {
+            turn.driver_mut().handle(now, deferred.event());
         }
         let action = turn.driver_mut().poll(now);
         if let IoAction::Wait(deadline) = &action {
-            self.seat.place.lock().promised = deadline.map(|deadline| deadline.at);
+            self.seat.state.lock().adapter_deadline = deadline.map(|deadline| deadline.at);
         }
         action
     }
@@ -269,7 +283,7 @@ impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
 }
 
 impl<T: Send + Sync + 'static> Drop for FedDrive<T> {
-    /// Without an adapter nobody would end the handlers.
+    /// Stops the informer, because nothing else would close its handlers.
     fn drop(&mut self) {
         self.seat.end();
     }

@@ -1,4 +1,4 @@
-//! The seat: whoever has the driver, nothing that the others came for is left undone.
+//! [`Seat`]: no request is lost while another thread has the driver.
 
 use super::*;
 use crate::config::Config;
@@ -25,8 +25,8 @@ fn applied(version: u32) -> Change<u32> {
     schedules::applied("a", version)
 }
 
-/// An adapter as every one is: it does what is to be done, and sleeps until it is woken.
-fn adapt(factory: &FactoryCore) {
+/// A minimal adapter loop: drives the informer, then sleeps until it is woken.
+fn run_adapter(factory: &FactoryCore) {
     // A stop may have come first.
     let Some(mut driver) = factory.take_unstarted().pop() else { return };
     let mut event = IoEvent::Start;
@@ -42,7 +42,7 @@ fn adapt(factory: &FactoryCore) {
     }
 }
 
-/// The versions that a handler is told of, until the informer ends.
+/// The versions that a handler receives until the informer stops.
 fn versions(mut deliveries: Deliveries<u32>) -> Vec<u32> {
     let mut versions = Vec::new();
     while let Some(delivery) = deliveries.next_blocking() {
@@ -54,11 +54,11 @@ fn versions(mut deliveries: Deliveries<u32>) -> Vec<u32> {
 }
 
 #[test]
-fn a_handler_that_comes_while_somebody_feeds_is_attached_and_sees_everything_in_order() {
+fn handler_added_during_feeding_sees_changes_in_order() {
     seldom(|| {
         let (factory, informer, feeder) = fed();
         let adapter = Arc::clone(&factory);
-        let adapter = spawn(move || adapt(&adapter));
+        let adapter = spawn(move || run_adapter(&adapter));
         let one = spawn(move || {
             for version in [2, 3] {
                 feeder.apply(applied(version)).unwrap();
@@ -67,24 +67,24 @@ fn a_handler_that_comes_while_somebody_feeds_is_attached_and_sees_everything_in_
         let (registration, deliveries) = informer.channel(HandlerOptions::default());
         let handler = spawn(move || versions(deliveries));
         one.join().unwrap();
-        // Nobody feeds any more: a turn that the adapter missed is made up for by itself.
+        // Feeding has ended, so the adapter must catch up without further wake-ups.
         while !informer.0.mailbox.lock().is_empty() {
             shuttle::thread::yield_now();
         }
         factory.request_stop();
         adapter.join().unwrap();
-        let told = handler.join().unwrap();
-        assert!(told.is_sorted() && told.windows(2).all(|pair| pair[0] < pair[1]), "{told:?}");
+        let delivered = handler.join().unwrap();
+        assert!(delivered.is_sorted() && delivered.windows(2).all(|pair| pair[0] < pair[1]), "{delivered:?}");
         assert!(registration.is_finished());
     });
 }
 
 #[test]
-fn a_stop_beside_feeders_ends_the_informer_and_what_was_not_applied_comes_back() {
+fn stop_during_feeding_returns_the_unapplied_changes() {
     seldom(|| {
         let (factory, informer, feeder) = fed();
         let adapter = Arc::clone(&factory);
-        let adapter = spawn(move || adapt(&adapter));
+        let adapter = spawn(move || run_adapter(&adapter));
         let feeders: Vec<_> = [2, 3]
             .into_iter()
             .map(|version| {
@@ -104,26 +104,26 @@ fn a_stop_beside_feeders_ends_the_informer_and_what_was_not_applied_comes_back()
     });
 }
 
-/// The adapter is dropped while the driver is with a feeder: that one ends it.
+/// If a feeder has the driver when the adapter is dropped, the feeder stops it.
 #[test]
-fn an_adapter_that_is_dropped_beside_a_feeder_leaves_no_handler_waiting() {
+fn dropping_the_adapter_during_feeding_closes_the_handlers() {
     seldom(|| {
         let (factory, informer, feeder) = fed();
         let driver = factory.take_unstarted().remove(0);
         let (_, deliveries) = informer.channel(HandlerOptions::default());
         let one = spawn(move || _ = feeder.apply(applied(2)));
         let drops = spawn(move || drop(driver));
-        let told = versions(deliveries);
-        assert!(told.len() < 2);
+        let delivered = versions(deliveries);
+        assert!(delivered.len() < 2);
         one.join().unwrap();
         drops.join().unwrap();
         assert!(informer.is_stopped());
     });
 }
 
-/// Who asks while another one feeds is told nothing yet, and is woken when that one is done.
+/// A waiter that finds the driver taken is woken when the feeder returns it.
 #[test]
-fn who_asks_for_room_beside_feeders_is_answered_in_every_order() {
+fn room_resolves_despite_concurrent_feeders() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         let options = HandlerOptions::default().with_overflow(informer_core::listener::Overflow::Pause { limit: 1 });
@@ -137,20 +137,20 @@ fn who_asks_for_room_beside_feeders_is_answered_in_every_order() {
                 }
             }
         });
-        let asks = Arc::clone(&feeder);
-        let asks = spawn(move || shuttle::future::block_on(asks.room()));
-        let mut told = 0;
-        while told < 4 {
-            told += usize::from(matches!(deliveries.next_blocking(), Some(Lent::Notification(_))));
+        let waiter = Arc::clone(&feeder);
+        let waiter = spawn(move || shuttle::future::block_on(waiter.room()));
+        let mut delivered = 0;
+        while delivered < 4 {
+            delivered += usize::from(matches!(deliveries.next_blocking(), Some(Lent::Notification(_))));
         }
         feeds.join().unwrap();
-        asks.join().unwrap();
+        waiter.join().unwrap();
     });
 }
 
 type Two = [(InformerHandle<u32>, Feeder<u32>); 2];
 
-/// Two informers that are fed, whose observer is called while they are: with both, and which of them it is that calls.
+/// Two manual informers whose observer runs during feeding. It receives both, and the index of the one that called it.
 fn two(observer: fn(&Two, usize)) -> (FactoryCore, Arc<OnceLock<Two>>) {
     let two: Arc<OnceLock<Two>> = Arc::default();
     let known = Arc::clone(&two);
@@ -159,15 +159,16 @@ fn two(observer: fn(&Two, usize)) -> (FactoryCore, Arc<OnceLock<Two>>) {
             observer(two, usize::from(*subject == "b"));
         }
     }));
-    (options.seed, options.decode_threads) = (Some(7), Some(0));
+    options.seed = Some(7);
+    options.decode_threads = Some(0);
     let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:1").unwrap(), options);
     let feeds = ["a", "b"].map(|name| factory.fed(FedSpec::of(Resource::cluster("", "v1", name, "Node"))).unwrap());
     assert!(two.set(feeds).is_ok());
     (factory, two)
 }
 
-/// A thread for each of the two.
-fn beside_each_other(two: &Arc<OnceLock<Two>>, work: fn(&Two, usize)) {
+/// Runs `work` for each of the two informers on its own thread.
+fn run_concurrently(two: &Arc<OnceLock<Two>>, work: fn(&Two, usize)) {
     let threads = [0, 1].map(|this| {
         let two = Arc::clone(two);
         spawn(move || work(two.get().unwrap(), this))
@@ -180,13 +181,13 @@ fn first_list(two: &Two, this: usize) {
 }
 
 #[test]
-fn two_informers_whose_observers_feed_each_other_refuse_it_and_do_not_wait_for_each_other() {
+fn observers_that_feed_each_other_are_refused_without_deadlock() {
     seldom(|| {
         let (_factory, two) = two(|two, this| {
             let refused = two[1 - this].1.list([], Version::new("2")).unwrap_err();
             assert!(matches!(refused.why, Refusal::Inside { .. }), "{refused}");
         });
-        beside_each_other(&two, first_list);
+        run_concurrently(&two, first_list);
         for (informer, feeder) in two.get().unwrap() {
             assert!(informer.has_synced() && feeder.version() == *"1");
         }
@@ -194,18 +195,19 @@ fn two_informers_whose_observers_feed_each_other_refuse_it_and_do_not_wait_for_e
 }
 
 #[test]
-fn an_index_function_that_feeds_and_an_observer_that_indexes_do_not_wait_for_each_other() {
+fn feeding_index_function_and_indexing_observer_do_not_deadlock() {
     seldom(|| {
         let (_factory, two) = two(|two, this| {
             two[1 - this].0.try_index("from an observer", |n| **n).unwrap();
         });
         let work = |two: &Two, this: usize| match this {
             0 => {
-                let (feeder, count) = (two[1].1.seat.clone(), Arc::new(crate::sync::atomic::AtomicUsize::new(0)));
-                let asked = Arc::clone(&count);
+                let feeder = two[1].1.seat.clone();
+                let count = Arc::new(crate::sync::atomic::AtomicUsize::new(0));
+                let calls = Arc::clone(&count);
                 two[0].0.index("from a thread", move |n| {
                     assert!(matches!(feeder.wait(), Err(Refusal::Inside { .. })));
-                    asked.fetch_add(1, Ordering::Relaxed);
+                    calls.fetch_add(1, Ordering::Relaxed);
                     **n
                 });
                 first_list(two, 0);
@@ -214,22 +216,22 @@ fn an_index_function_that_feeds_and_an_observer_that_indexes_do_not_wait_for_eac
             }
             _ => first_list(two, 1),
         };
-        beside_each_other(&two, work);
+        run_concurrently(&two, work);
     });
 }
 
 #[test]
-fn an_observer_that_waits_for_another_seat_without_asking_what_its_thread_has_is_stuck() {
+fn detects_observer_waiting_for_a_seat_without_the_lock_order_check() {
     finds(|| {
         let (_factory, two) = two(|two, this| {
             let seat = &two[1 - this].1.seat;
-            let mut place = seat.place.lock();
-            while place.driver.is_none() {
-                place.waiting += 1;
-                place = seat.free.wait(place);
-                place.waiting -= 1;
+            let mut state = seat.state.lock();
+            while state.driver.is_none() {
+                state.waiting += 1;
+                state = seat.free.wait(state);
+                state.waiting -= 1;
             }
         });
-        beside_each_other(&two, first_list);
+        run_concurrently(&two, first_list);
     });
 }

@@ -22,7 +22,7 @@ pub struct FedSpec<T> {
 
 impl<T: Object> FedSpec<T> {
     /// Describes an informer for objects of `T`.
-    #[allow(clippy::new_without_default)] // what it is of depends on the type; nobody wants it by default
+    #[allow(clippy::new_without_default)] // the resource depends on the type, so no default is useful
     pub fn new() -> Self {
         const { assert!(!T::DYNAMIC, "this type has no resource of its own: use FedSpec::of(resource)") };
         FedSpec::of(T::resource())
@@ -61,9 +61,10 @@ impl<T: 'static> FedSpec<T> {
     pub(crate) fn into_spec(self) -> InformerSpec<T> {
         // There is never anything to decode.
         let codec = Codec::<DynamicObject>::new(self.resource)
-            .map(|_| Err(DecodeError::new("an informer that is fed decodes nothing")));
+            .map(|_| Err(DecodeError::new("a manually populated informer does not decode objects")));
         let mut spec = InformerSpec::with_codec(codec).queue(self.queue);
-        (spec.config.fed, spec.mutations) = (true, self.mutations);
+        spec.config.fed = true;
+        spec.mutations = self.mutations;
         match self.resync {
             Some(period) => spec.resync(period),
             None => spec,
@@ -73,6 +74,6 @@ impl<T: 'static> FedSpec<T> {
 
 impl<T> fmt::Debug for FedSpec<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "informer of {}, fed by hand", self.resource)
+        write!(f, "informer of {}, manually populated", self.resource)
     }
 }

@@ -62,7 +62,8 @@ impl Source {
         }
         let source = Arc::new(Quiet::new(source));
         Source::Async(Arc::new(move |request| {
-            let (source, since) = (Arc::clone(&source), watch_version(request));
+            let source = Arc::clone(&source);
+            let since = watch_version(request);
             Box::pin(async move {
                 let Some(since) = since else { return ready(encode::list(source.list().await)) };
                 let mut events = match source.watch(since).await {

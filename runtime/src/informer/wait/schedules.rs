@@ -1,4 +1,4 @@
-//! [`CatchUp`](super::CatchUp): whoever waits for a write finds it, or hears that it does not come.
+//! [`CatchUp`](super::CatchUp): a waiter either sees the version or gets an error.
 
 use super::{Inner, Why};
 use crate::error::Error;
@@ -15,11 +15,11 @@ fn resource() -> Resource {
     Resource::namespaced("", "v1", "pods", "Pod")
 }
 
-/// An informer that runs, as far as waiters can tell.
+/// An informer that looks started to waiters.
 fn pods() -> InformerHandle<DynamicObject> {
     let factory = factory();
     let pods = factory.informer(InformerSpec::of(resource())).unwrap();
-    // Its driver would end it if it were dropped.
+    // Dropping the driver would stop the informer.
     factory.take_unstarted().into_iter().for_each(std::mem::forget);
     pods
 }
@@ -32,13 +32,13 @@ fn event(version: u32) -> Commit<DynamicObject> {
     queue.pop().unwrap()
 }
 
-/// What a driver does.
+/// Commits and notifies waiters, as a driver does.
 fn commit(inner: &Inner<DynamicObject>, version: u32) {
     drop(inner.store.commit(event(version)));
     inner.status.store_moved();
 }
 
-/// As a blocking wait without its deadline.
+/// Like `CatchUp::wait`, without a deadline.
 fn wait(pods: &InformerHandle<DynamicObject>, version: &str) -> Result<(), Error> {
     let mut catch_up = pods.catch_up_to(&Version::new(version));
     loop {
@@ -50,7 +50,7 @@ fn wait(pods: &InformerHandle<DynamicObject>, version: &str) -> Result<(), Error
 }
 
 #[test]
-fn whoever_waits_for_a_version_beside_commits_finds_it() {
+fn waiter_sees_a_version_committed_concurrently() {
     often(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
@@ -63,7 +63,7 @@ fn whoever_waits_for_a_version_beside_commits_finds_it() {
 }
 
 #[test]
-fn two_who_wait_for_different_versions_find_theirs() {
+fn waiters_for_different_versions_both_finish() {
     often(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
@@ -77,7 +77,7 @@ fn two_who_wait_for_different_versions_find_theirs() {
 }
 
 #[test]
-fn whoever_waits_beside_a_stop_finds_what_came_before_it_or_hears_of_it() {
+fn waiter_sees_commits_before_a_stop_and_fails_for_later_versions() {
     often(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
@@ -93,7 +93,7 @@ fn whoever_waits_beside_a_stop_finds_what_came_before_it_or_hears_of_it() {
 }
 
 #[test]
-fn a_driver_that_tells_before_it_commits_leaves_a_waiter_behind() {
+fn detects_notify_before_commit() {
     finds(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
@@ -107,7 +107,7 @@ fn a_driver_that_tells_before_it_commits_leaves_a_waiter_behind() {
 }
 
 #[test]
-fn a_waiter_that_looks_before_it_is_counted_is_not_told() {
+fn detects_waiter_counted_after_its_check() {
     finds(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);

@@ -1,6 +1,6 @@
 //! The address of an API server: scheme, host, port and base path.
 //!
-//! A server on a Unix socket, as sidecars and tests have it, is `unix:/run/api.sock`, or with a base path
+//! A server on a Unix socket, such as a sidecar or a test server, is `unix:/run/api.sock`, or with a base path
 //! `http+unix://%2Frun%2Fapi.sock/base`.
 //!
 //! ```
@@ -24,7 +24,8 @@ use std::path::{Path, PathBuf};
 /// Every character that a URL component must percent-encode.
 pub(crate) const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// What a socket's path may have on every Unix: `sun_path` has 104 bytes on macOS, 108 on Linux, and ends with a zero.
+/// The longest socket path that every Unix accepts: `sun_path` has 104 bytes on macOS and 108 on Linux, including a
+/// NUL.
 const MAX_SOCKET_PATH: usize = 103;
 
 /// Whether the connection is encrypted.
@@ -61,7 +62,7 @@ pub struct Endpoint {
     /// Without brackets, lower case; `localhost` for a socket.
     host: String,
     port: u16,
-    /// Empty, or `/` and more without a `/` at the end.
+    /// Empty, or a path with a leading slash and no trailing one.
     base_path: String,
     /// Where to connect instead of host and port.
     socket: Option<PathBuf>,
@@ -79,7 +80,7 @@ impl Endpoint {
         Self::parse_with(text, None)
     }
 
-    /// As [`parse`](Self::parse), with the scheme for a text that has none (kubectl takes `host:port`).
+    /// Like [`parse`](Self::parse), with a default scheme, because kubectl accepts `host:port`.
     pub(crate) fn parse_with(text: &str, scheme_if_none: Option<Scheme>) -> Result<Self, ConfigError> {
         let text = text.trim();
         let fail = |what: &str| {
@@ -90,8 +91,8 @@ impl Endpoint {
             return Err(fail("is empty; write https://host:port"));
         }
         if let Some(bad) = text.chars().find(|c| !c.is_ascii_graphic()) {
-            let way_out = if bad.is_ascii() { "remove it" } else { "write the host name in its xn-- form" };
-            return Err(fail(&format!("has the character {bad:?}, which no address can have; {way_out}")));
+            let hint = if bad.is_ascii() { "remove it" } else { "write the host name in its xn-- form" };
+            return Err(fail(&format!("has the character {bad:?}, which no address can have; {hint}")));
         }
         if let Some(socket) = unix(text) {
             return socket.map_err(|what| fail(&what));
@@ -209,7 +210,7 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// The address of a socket, if `text` is one.
+/// Parses a Unix socket address. Returns `None` if `text` has another scheme.
 fn unix(text: &str) -> Option<Result<Endpoint, String>> {
     let starts = |prefix: &str| text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
     if starts("https+unix:") {
@@ -236,10 +237,12 @@ fn on_socket(path: &str, base_path: &str) -> Result<Endpoint, String> {
         return Err("this system has no Unix sockets; use http:// or https://".to_owned());
     }
     if !path.starts_with('/') || path.ends_with('/') {
-        return Err("the socket needs its whole path, as in unix:/run/api.sock or http+unix://%2Frun%2Fapi.sock".into());
+        return Err(
+            "the socket needs an absolute path, as in unix:/run/api.sock or http+unix://%2Frun%2Fapi.sock".into()
+        );
     }
     if path.len() > MAX_SOCKET_PATH || path.contains('\0') {
-        return Err(format!("a socket's path has at most {MAX_SOCKET_PATH} bytes and no zero; use a shorter one"));
+        return Err(format!("a socket path must have at most {MAX_SOCKET_PATH} bytes and no NUL; use a shorter one"));
     }
     Ok(Endpoint {
         scheme: Scheme::Http,
@@ -259,7 +262,7 @@ fn percent_decoded(text: &str) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|_| "the socket's path is not UTF-8; use another one".to_owned())
 }
 
-/// A host name or IPv4 address in lower case; the dot of the root is cut, which certificates never have.
+/// Validates a host name or IPv4 address and lowercases it. Removes a trailing dot, which certificates never have.
 fn host_name(host: &str) -> Result<String, &'static str> {
     let host = host.strip_suffix('.').unwrap_or(host);
     if host.is_empty() {
@@ -305,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_base_path_stands_before_every_request() {
+    fn base_path_prefixes_every_request_target() {
         for text in ["https://host:6443/k8s/clusters/x", "https://host:6443/k8s/clusters/x//"] {
             let end = Endpoint::parse(text).unwrap();
             assert_eq!(
@@ -317,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_without_scheme_takes_the_one_of_its_cluster() {
+    fn address_without_a_scheme_takes_the_default() {
         let end = Endpoint::parse_with("localhost:8080", Some(Scheme::Http)).unwrap();
         assert_eq!(end.to_string(), "http://localhost:8080");
     }
@@ -339,21 +342,21 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_socket_that_cannot_be_is_named_with_the_way_out() {
+    fn invalid_socket_address_error_suggests_a_fix() {
         let long = format!("unix:/{}", "x".repeat(MAX_SOCKET_PATH));
         let cases = [
-            ("unix:api.sock", "needs its whole path, as in unix:/run/api.sock"),
-            ("unix:", "needs its whole path"),
-            ("unix:/run/", "needs its whole path"),
-            ("unix://host/run/api.sock", "needs its whole path"),
-            ("http+unix:///run/api.sock", "needs its whole path"),
+            ("unix:api.sock", "needs an absolute path, as in unix:/run/api.sock"),
+            ("unix:", "needs an absolute path"),
+            ("unix:/run/", "needs an absolute path"),
+            ("unix://host/run/api.sock", "needs an absolute path"),
+            ("http+unix:///run/api.sock", "needs an absolute path"),
             ("http+unix://%2Frun%2", "two hexadecimal digits must follow"),
             ("http+unix://%2Frun%zz", "two hexadecimal digits must follow"),
             ("http+unix://%2Frun%ff", "is not UTF-8"),
-            ("http+unix://%2Frun%00", "has at most 103 bytes and no zero"),
+            ("http+unix://%2Frun%00", "have at most 103 bytes and no NUL"),
             ("http+unix://%2Frun/?token=MARKED", "has a query or a fragment"),
             ("https+unix://%2Frun", "there is no TLS on a Unix socket"),
-            (long.as_str(), "has at most 103 bytes"),
+            (long.as_str(), "have at most 103 bytes"),
         ];
         for (text, want) in cases {
             let error = Endpoint::parse(text).unwrap_err();
@@ -363,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named_with_the_way_out() {
+    fn invalid_address_error_names_the_problem_and_a_fix() {
         let cases = [
             ("", "is empty; write https://host:port"),
             ("localhost:8080", "has no scheme; put https://"),
@@ -397,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_in_the_address_is_refused_and_not_repeated() {
+    fn password_in_the_address_is_rejected_and_not_echoed() {
         for text in ["https://me:MARKED@host", "me:MARKED@host", "ftp://me:MARKED@host", "https://host?token=MARKED"] {
             let error = Endpoint::parse(text).unwrap_err();
             assert!(!format!("{error} {error:?}").contains("MARKED"), "{error}");

@@ -1,4 +1,4 @@
-//! Reading small files with a bound.
+//! Reads small files, with a size limit.
 
 use crate::error::{ConfigError, ConfigErrorKind};
 use std::fs::File;
@@ -11,18 +11,18 @@ pub const MAX_KUBECONFIG: u64 = 16 * 1024 * 1024;
 /// The size limit of a certificate, key or token file, in bytes: four times a bundle of all public CAs.
 pub const MAX_CREDENTIAL_FILE: u64 = 1024 * 1024;
 
-/// The whole file, or an error that names it; never more than `limit` bytes.
+/// Reads a whole file of at most `limit` bytes. Errors name the file.
 pub(crate) fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ConfigError> {
     let fail = |error: std::io::Error| {
         let kind = error.kind();
-        let way_out = if kind == std::io::ErrorKind::NotFound {
+        let hint = if kind == std::io::ErrorKind::NotFound {
             "; check the path"
         } else if kind == std::io::ErrorKind::PermissionDenied {
             "; give this user the right to read it"
         } else {
             ""
         };
-        ConfigError::new(ConfigErrorKind::File, format!("cannot read {path:?}: {error}{way_out}"))
+        ConfigError::new(ConfigErrorKind::File, format!("cannot read {path:?}: {error}{hint}"))
     };
     let mut bytes = Vec::new();
     File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes)).map_err(fail)?;

@@ -34,7 +34,7 @@ pub enum HttpVersion {
 }
 
 impl HttpVersion {
-    /// What is offered to a TLS server, by preference.
+    /// The ALPN protocols to offer, most preferred first.
     pub(crate) fn alpn(self) -> Vec<Vec<u8>> {
         let names: &[&[u8]] = match self {
             HttpVersion::Auto => &[ALPN_HTTP2, ALPN_HTTP1],

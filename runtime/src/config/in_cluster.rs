@@ -1,13 +1,13 @@
 //! The service account that the kubelet mounts into every pod.
 
-use super::{Config, DEFAULT_NAMESPACE, Endpoint, Surroundings, TlsFiles, TlsSettings, TokenSource, file};
+use super::{Config, DEFAULT_NAMESPACE, Endpoint, Environment, TlsFiles, TlsSettings, TokenSource, file};
 use crate::error::{ConfigError, ConfigErrorKind};
 
 /// Where the kubelet mounts token, CA and namespace.
 pub(crate) const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-pub(crate) fn config(around: &Surroundings) -> Result<Config, ConfigError> {
-    let (Some(host), Some(port)) = (&around.service_host, &around.service_port) else {
+pub(crate) fn config(env: &Environment) -> Result<Config, ConfigError> {
+    let (Some(host), Some(port)) = (&env.service_host, &env.service_port) else {
         let message = "this is not a Pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not both set; \
                        give a kubeconfig instead";
         return Err(ConfigError::new(ConfigErrorKind::NotFound, message));
@@ -15,13 +15,13 @@ pub(crate) fn config(around: &Surroundings) -> Result<Config, ConfigError> {
     let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
     let server = Endpoint::parse(&format!("https://{host}:{port}"))
         .map_err(|error| error.at("KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT"))?;
-    let mount = &around.service_account;
+    let mount = &env.service_account;
     let read = |name| {
         file::read(&mount.join(name), file::MAX_CREDENTIAL_FILE)
             .map_err(|error| error.at("service account (is automountServiceAccountToken off for this pod?)"))
     };
     let ca = read("ca.crt")?;
-    // Not every mount has a namespace file; the token may also come later: the kubelet writes it.
+    // The namespace file is optional. The token is not read here, because the kubelet may write it later.
     let namespace = read("namespace").ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let namespace = namespace.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     Ok(Config {
@@ -41,8 +41,8 @@ mod tests {
     use super::super::scratch::Scratch;
     use super::*;
 
-    fn pod(dir: &Scratch, host: &str) -> Surroundings {
-        Surroundings {
+    fn pod(dir: &Scratch, host: &str) -> Environment {
+        Environment {
             kubeconfig: None,
             home: None,
             service_host: Some(host.into()),
@@ -74,13 +74,13 @@ mod tests {
     }
 
     #[test]
-    fn what_lacks_is_named() {
+    fn error_names_the_missing_variable_or_file() {
         let dir = Scratch::new();
         let error = config(&pod(&dir, "10.0.0.1")).unwrap_err();
         assert_eq!(error.kind(), ConfigErrorKind::File);
         let error = error.to_string();
         assert!(error.contains("ca.crt") && error.contains("automountServiceAccountToken"), "{error}");
-        let error = config(&Surroundings { service_port: None, ..pod(&dir, "10.0.0.1") }).unwrap_err();
+        let error = config(&Environment { service_port: None, ..pod(&dir, "10.0.0.1") }).unwrap_err();
         assert_eq!(error.kind(), ConfigErrorKind::NotFound);
         dir.write("ca.crt", "pem");
         let config = config(&pod(&dir, "10.0.0.1")).unwrap();

@@ -6,7 +6,7 @@
 //! ```
 //! use informer_runtime::config::Config;
 //!
-//! // `kubectl proxy`, or a server of a test
+//! // `kubectl proxy`, or a test server
 //! let config = Config::from_url("http://127.0.0.1:8001")?.with_namespace("web");
 //! assert_eq!(config.server.authority(), "127.0.0.1:8001");
 //! assert!(config.authorization(false)?.is_none());
@@ -43,7 +43,7 @@ pub(crate) use warnings::Warnings;
 
 use auth::{ExitGuard, Plugin, Source};
 use proxy::ProxySetting;
-use search::{Surroundings, load};
+use search::{Environment, load};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,7 +79,7 @@ pub struct Config {
     /// The kubeconfig's `disable-compression`.
     pub(crate) disable_compression: bool,
     pub(crate) proxy: ProxySetting,
-    /// There is no server.
+    /// True for [`Config::offline`].
     pub(crate) offline: bool,
     pub(crate) user_agent: Option<String>,
     pub(crate) warnings: Warnings,
@@ -128,8 +128,8 @@ impl Config {
     ///
     /// Never: the placeholder address is valid.
     pub fn offline() -> Self {
-        // A name that never resolves (RFC 6761), should anybody look at the address.
-        let config = Config::from_url("http://offline.invalid").expect("an address that can be read");
+        // A name that never resolves (RFC 6761), in case the address is ever used.
+        let config = Config::from_url("http://offline.invalid").expect("the placeholder URL is valid");
         Config { origin: "no server".to_owned(), offline: true, ..config }
     }
 
@@ -209,7 +209,7 @@ impl Config {
     /// `KUBERNETES_SERVICE_HOST` or `KUBERNETES_SERVICE_PORT` is not set, or a file of the service account is missing.
     #[doc(alias("InClusterConfig", "incluster"))]
     pub fn in_cluster() -> Result<Self, ConfigError> {
-        in_cluster::config(&Surroundings::of_this_process())
+        in_cluster::config(&Environment::of_this_process())
     }
 
     /// Loads what kubectl would: the files of `KUBECONFIG`, else `~/.kube/config`, else the Pod's service account.
@@ -223,7 +223,7 @@ impl Config {
     /// every place that was looked at.
     #[doc(alias("infer", "GetConfig"))]
     pub fn load_default() -> Result<Self, ConfigError> {
-        load(&Surroundings::of_this_process(), None)
+        load(&Environment::of_this_process(), None)
     }
 
     /// Loads the named context from the files of `KUBECONFIG` or from `~/.kube/config`, like `kubectl --context`.
@@ -232,7 +232,7 @@ impl Config {
     ///
     /// As [`load_default`](Self::load_default), except that it never falls back to the Pod's service account.
     pub fn load_context(context: &str) -> Result<Self, ConfigError> {
-        load(&Surroundings::of_this_process(), Some(context))
+        load(&Environment::of_this_process(), Some(context))
     }
 
     /// Rejects a configuration with an exec plugin, which runs a program, or an auth provider, which contacts its issuer and
@@ -471,7 +471,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_goes_before_a_password() {
+    fn token_takes_precedence_over_a_password() {
         let config = Config::from_url("https://a").unwrap().with_basic("Aladdin", "open sesame");
         assert_eq!(config.authorization(false).unwrap().unwrap().expose(), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
         let config = config.with_token("t");
@@ -479,12 +479,16 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_would_write_headers_of_its_own_is_refused_and_not_shown() {
+    fn token_that_would_inject_headers_is_rejected_and_not_shown() {
         let config = Config::from_url("https://a").unwrap();
         for token in ["MARKED\r\nhost: b", "MARKED token", "MARKED\u{e9}", "MARKED\n"] {
             let config = config.clone().with_token(token);
             let error = config.authorization(false).unwrap_err();
-            assert_eq!(config.check().unwrap_err().to_string(), error.to_string(), "it is known before any request");
+            assert_eq!(
+                config.check().unwrap_err().to_string(),
+                error.to_string(),
+                "check() reports it before any request"
+            );
             assert_eq!(
                 error.to_string(),
                 "server https://a: the token cannot be sent: byte 6 is not visible ASCII; use the token alone"

@@ -79,28 +79,29 @@ impl ProxySetting {
         let name = if server.is_tls() { "HTTPS_PROXY" } else { "HTTP_PROXY" };
         // In a CGI program, the `Proxy` header of the incoming request sets HTTP_PROXY.
         let untrusted = !server.is_tls() && set("REQUEST_METHOD").is_some();
-        if untrusted || is_here(server) || either_case("NO_PROXY").is_some_and(excluded) {
+        if untrusted || is_local(server) || either_case("NO_PROXY").is_some_and(excluded) {
             return Ok(None);
         }
         either_case(name).map(|url| Proxy::parse(&url).map_err(|error| error.at(name))).transpose()
     }
 }
 
-fn is_here(server: &Endpoint) -> bool {
+fn is_local(server: &Endpoint) -> bool {
     let loopback = server.host().parse().is_ok_and(|address: IpAddr| address.to_canonical().is_loopback());
     loopback || server.host() == "localhost" || server.unix_socket().is_some()
 }
 
-/// True if an entry of `NO_PROXY` means this server: `*`, a name and all below it, `.name` for those below it, an
-/// address, a network; each but the first and the last with a port, if it means one.
+/// True if a `NO_PROXY` entry matches this server. An entry is `*`, a network, an address, a name (which includes its
+/// subdomains) or `.name` (subdomains only). An address or name may have a port.
 fn covers(entry: &str, server: &Endpoint) -> bool {
-    let (host, address) = (server.host(), server.host().parse::<IpAddr>().ok().map(|ip| ip.to_canonical()));
+    let host = server.host();
+    let address = server.host().parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
     if entry == "*" {
         return true;
     }
     if let Some((network, bits)) = entry.split_once('/') {
         let (Ok(network), Ok(bits), Some(address)) = (network.parse(), bits.parse(), address) else { return false };
-        return is_in(address, network, bits);
+        return is_in_network(address, network, bits);
     }
     if let Ok(whole) = entry.trim_matches(['[', ']']).parse::<IpAddr>() {
         return address == Some(whole);
@@ -123,7 +124,7 @@ fn covers(entry: &str, server: &Endpoint) -> bool {
     }
 }
 
-fn is_in(address: IpAddr, network: IpAddr, bits: u32) -> bool {
+fn is_in_network(address: IpAddr, network: IpAddr, bits: u32) -> bool {
     let same = |a: u128, b: u128, width: u32| bits <= width && (bits == 0 || (a ^ b) >> (width - bits) == 0);
     match (address, network) {
         (IpAddr::V4(a), IpAddr::V4(b)) => same(a.to_bits().into(), b.to_bits().into(), 32),
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_proxy_names_is_reached_directly() {
+    fn no_proxy_entries_are_reached_directly() {
         let is_proxied = |server: &str, list: &str| selected(server, &[PROXY, ("no_proxy", list)]).is_some();
         for (server, list) in [
             ("https://api.example.com", "*"),

@@ -13,7 +13,7 @@ impl Scratch {
         self.0.path()
     }
 
-    /// Writes a file, with the folders above it, and says where it is.
+    /// Writes a file, creating its parent folders, and returns its path.
     pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
         let path = self.path().join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();

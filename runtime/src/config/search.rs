@@ -4,8 +4,8 @@ use super::{Config, ConfigError, ConfigErrorKind, in_cluster, kubeconfig};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-/// What of the process and its machine decides about the default configuration; a test brings its own.
-pub(super) struct Surroundings {
+/// The environment variables and paths that determine the default configuration. Tests supply their own.
+pub(super) struct Environment {
     pub(super) kubeconfig: Option<OsString>,
     pub(super) home: Option<PathBuf>,
     pub(super) service_host: Option<String>,
@@ -14,14 +14,14 @@ pub(super) struct Surroundings {
     pub(super) service_account: PathBuf,
 }
 
-impl Surroundings {
+impl Environment {
     pub(super) fn of_this_process() -> Self {
-        let filled = |name| std::env::var_os(name).filter(|value| !value.is_empty());
-        Surroundings {
-            kubeconfig: filled("KUBECONFIG"),
-            home: filled("HOME").or_else(|| filled("USERPROFILE")).map(PathBuf::from),
-            service_host: filled("KUBERNETES_SERVICE_HOST").and_then(|host| host.into_string().ok()),
-            service_port: filled("KUBERNETES_SERVICE_PORT").and_then(|port| port.into_string().ok()),
+        let non_empty = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+        Environment {
+            kubeconfig: non_empty("KUBECONFIG"),
+            home: non_empty("HOME").or_else(|| non_empty("USERPROFILE")).map(PathBuf::from),
+            service_host: non_empty("KUBERNETES_SERVICE_HOST").and_then(|host| host.into_string().ok()),
+            service_port: non_empty("KUBERNETES_SERVICE_PORT").and_then(|port| port.into_string().ok()),
             service_account: in_cluster::SERVICE_ACCOUNT.into(),
         }
     }
@@ -31,26 +31,26 @@ impl Surroundings {
     }
 }
 
-pub(super) fn load(around: &Surroundings, context: Option<&str>) -> Result<Config, ConfigError> {
-    let candidates: Vec<PathBuf> = match &around.kubeconfig {
+pub(super) fn load(env: &Environment, context: Option<&str>) -> Result<Config, ConfigError> {
+    let candidates: Vec<PathBuf> = match &env.kubeconfig {
         Some(list) => std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty()).collect(),
-        None => around.home.iter().map(|home| home.join(".kube").join("config")).collect(),
+        None => env.home.iter().map(|home| home.join(".kube").join("config")).collect(),
     };
-    // What exists and cannot be read is an error, not a file to skip.
+    // Skip only missing files. An unreadable file is an error.
     let exists = |path: &&Path| !matches!(path.try_exists(), Ok(false));
     let files: Vec<&Path> = candidates.iter().map(PathBuf::as_path).filter(exists).collect();
     let merged = kubeconfig::Merged::read(files.iter().copied())?;
     if !merged.is_blank() {
         return merged.config(context);
     }
-    if around.is_pod() && context.is_none() {
-        return in_cluster::config(around);
+    if env.is_pod() && context.is_none() {
+        return in_cluster::config(env);
     }
     if !files.is_empty() {
         return merged.config(context);
     }
     let names = candidates.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ");
-    let places = match (&around.kubeconfig, candidates.as_slice()) {
+    let places = match (&env.kubeconfig, candidates.as_slice()) {
         (Some(_), _) => format!("no file of KUBECONFIG exists ({names})"),
         (None, []) => "KUBECONFIG and HOME are not set".to_owned(),
         (None, _) => format!("KUBECONFIG is not set, there is no {names}"),
@@ -73,8 +73,8 @@ mod tests {
     use super::*;
     use crate::config::scratch::Scratch;
 
-    fn nowhere() -> Surroundings {
-        Surroundings {
+    fn empty_environment() -> Environment {
+        Environment {
             kubeconfig: None,
             home: None,
             service_host: None,
@@ -92,26 +92,26 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_wins_over_the_home_folder_and_that_over_the_pod() {
+    fn search_order_is_kubeconfig_variable_then_home_then_pod() {
         let dir = Scratch::new();
         dir.write(".kube/config", kubeconfig("home"));
         dir.write("sa/ca.crt", "pem");
         let listed = dir.write("listed", kubeconfig("listed"));
         let missing = dir.path().join("missing");
-        let mut around = Surroundings {
+        let mut env = Environment {
             kubeconfig: Some(std::env::join_paths([&missing, &listed]).unwrap()),
             home: Some(dir.path().into()),
             service_host: Some("10.0.0.1".into()),
             service_port: Some("443".into()),
             service_account: dir.path().join("sa"),
         };
-        assert_eq!(load(&around, None).unwrap().server.host(), "listed");
-        around.kubeconfig = None;
-        assert_eq!(load(&around, None).unwrap().server.host(), "home");
-        around.home = Some(missing.clone());
-        assert_eq!(load(&around, None).unwrap().server.host(), "10.0.0.1");
-        around.kubeconfig = Some(missing.into());
-        assert_eq!(load(&around, None).unwrap().server.host(), "10.0.0.1");
+        assert_eq!(load(&env, None).unwrap().server.host(), "listed");
+        env.kubeconfig = None;
+        assert_eq!(load(&env, None).unwrap().server.host(), "home");
+        env.home = Some(missing.clone());
+        assert_eq!(load(&env, None).unwrap().server.host(), "10.0.0.1");
+        env.kubeconfig = Some(missing.into());
+        assert_eq!(load(&env, None).unwrap().server.host(), "10.0.0.1");
     }
 
     #[test]
@@ -119,28 +119,30 @@ mod tests {
         let dir = Scratch::new();
         dir.write(".kube/config", "apiVersion: v1\nkind: Config\nclusters: []\ncurrent-context: ''\n");
         dir.write("sa/ca.crt", "pem");
-        let mut around = Surroundings { home: Some(dir.path().into()), ..nowhere() };
-        assert!(load(&around, None).unwrap_err().to_string().contains("has no current-context"));
-        around.service_host = Some("10.0.0.1".into());
-        around.service_port = Some("443".into());
-        around.service_account = dir.path().join("sa");
-        assert_eq!(load(&around, None).unwrap().server.host(), "10.0.0.1");
+        let mut env = Environment { home: Some(dir.path().into()), ..empty_environment() };
+        assert!(load(&env, None).unwrap_err().to_string().contains("has no current-context"));
+        env.service_host = Some("10.0.0.1".into());
+        env.service_port = Some("443".into());
+        env.service_account = dir.path().join("sa");
+        assert_eq!(load(&env, None).unwrap().server.host(), "10.0.0.1");
     }
 
     #[test]
-    fn a_process_without_any_configuration_is_told_where_we_looked() {
-        let error = load(&nowhere(), None).unwrap_err();
+    fn missing_configuration_error_lists_the_searched_places() {
+        let error = load(&empty_environment(), None).unwrap_err();
         assert_eq!(error.kind(), ConfigErrorKind::NotFound);
         assert_eq!(
             error.to_string(),
             "no cluster is configured: KUBECONFIG and HOME are not set, and this is not a Pod (KUBERNETES_SERVICE_HOST is \
              not set); set KUBECONFIG to a kubeconfig, or give the address of a server"
         );
-        let error =
-            load(&Surroundings { home: Some("/nonexistent".into()), ..nowhere() }, None).unwrap_err().to_string();
+        let error = load(&Environment { home: Some("/nonexistent".into()), ..empty_environment() }, None)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("KUBECONFIG is not set, there is no /nonexistent/.kube/config, and"), "{error}");
-        let error =
-            load(&Surroundings { kubeconfig: Some("/no/a".into()), ..nowhere() }, None).unwrap_err().to_string();
+        let error = load(&Environment { kubeconfig: Some("/no/a".into()), ..empty_environment() }, None)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("no file of KUBECONFIG exists (/no/a)"), "{error}");
     }
 
@@ -149,10 +151,11 @@ mod tests {
         let dir = Scratch::new();
         dir.write("ca.crt", "pem");
         let files = std::env::join_paths(["a", "b"].map(|name| dir.write(name, kubeconfig(name))));
-        let mut around = Surroundings { kubeconfig: files.ok(), service_account: dir.path().into(), ..nowhere() };
-        (around.service_host, around.service_port) = (Some("10.0.0.1".into()), Some("443".into()));
-        assert_eq!(load(&around, Some("b")).unwrap().server.host(), "b");
-        around.kubeconfig = None;
-        assert_eq!(load(&around, Some("b")).unwrap_err().kind(), ConfigErrorKind::NotFound);
+        let mut env = Environment { kubeconfig: files.ok(), service_account: dir.path().into(), ..empty_environment() };
+        env.service_host = Some("10.0.0.1".into());
+        env.service_port = Some("443".into());
+        assert_eq!(load(&env, Some("b")).unwrap().server.host(), "b");
+        env.kubeconfig = None;
+        assert_eq!(load(&env, Some("b")).unwrap_err().kind(), ConfigErrorKind::NotFound);
     }
 }

@@ -76,7 +76,8 @@ impl fmt::Debug for Warnings {
 fn parse(mut header: &str) -> Vec<String> {
     let mut texts = Vec::new();
     while let Some((before, quoted)) = header.split_once('"') {
-        let (mut text, mut characters) = (String::new(), quoted.chars());
+        let mut text = String::new();
+        let mut characters = quoted.chars();
         while let Some(character) = characters.next().filter(|character| *character != '"') {
             let character = if character == '\\' { characters.next().unwrap_or('\\') } else { character };
             if Escaped::applies_to(character) { text.extend(character.escape_default()) } else { text.push(character) }

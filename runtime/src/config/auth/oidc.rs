@@ -22,7 +22,7 @@ pub(crate) struct Oidc {
 
 pub(crate) struct OidcState {
     pub(crate) current: OidcTokens,
-    /// What the file held when we last looked. Older than `current` if the file is read-only.
+    /// What the file held when it was last read. Older than `current` if the file is read-only.
     pub(crate) saved: OidcTokens,
 }
 
@@ -32,7 +32,8 @@ impl OidcState {
         type Entry = ((PathBuf, String, OidcTokens), Weak<Mutex<OidcState>>);
         static STATES: LazyLock<Mutex<Vec<Entry>>> = LazyLock::new(Mutex::default);
 
-        let (login, mut states) = ((file, user.to_owned(), tokens.clone()), STATES.lock());
+        let login = (file, user.to_owned(), tokens.clone());
+        let mut states = STATES.lock();
         states.retain(|(_, state)| state.strong_count() > 0);
         states.iter().find(|(other, _)| *other == login).and_then(|(_, state)| state.upgrade()).unwrap_or_else(|| {
             let state = Arc::new(Mutex::new(OidcState { current: tokens.clone(), saved: tokens }));

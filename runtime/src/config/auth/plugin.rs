@@ -36,8 +36,9 @@ pub(crate) enum Source {
 struct State {
     refresh: Refresh,
     credential: Option<Arc<Credential>>,
-    /// The result of the latest fetch, and the number of finished fetches.
+    /// The result of the latest fetch.
     latest: Option<Fetched>,
+    /// The number of finished fetches.
     fetches: u64,
     is_fetching: bool,
 }
@@ -88,7 +89,8 @@ impl Plugin {
         state.is_fetching |= starts_fetch;
         drop(state);
         if starts_fetch {
-            let (plugin, fetch) = (Arc::clone(self), prepare());
+            let plugin = Arc::clone(self);
+            let fetch = prepare();
             let work = move || {
                 let panicked = |panic| Err(credential_error(format!("panicked: {panic}")));
                 plugin.finish(guard::call(|| fetch(&plugin)).unwrap_or_else(panicked));

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// The standard library cannot wait for a process with a timeout.
 const POLL: Duration = Duration::from_millis(10);
 
-/// How long to read on after the process has exited. A browser or daemon that it started may keep the pipes open for ever.
+/// How long to read on after the process has exited. A browser or daemon that it started may keep the pipes open forever.
 const DRAIN: Duration = Duration::from_secs(2);
 
 /// What a process has written so far.
@@ -36,7 +36,8 @@ pub(super) fn wait(
             capture(child.stdout.take(), captured, |captured| &captured.stdout, |_| ())?,
             capture(child.stderr.take(), captured, |captured| &captured.stderr, echo)?,
         ];
-        let (started, mut exited) = (Instant::now(), None);
+        let started = Instant::now();
+        let mut exited = None;
         loop {
             let drained = readers.iter().all(JoinHandle::is_finished);
             if is_full(&captured.stdout.lock()) {
@@ -83,7 +84,8 @@ fn capture(
     buffer: fn(&Captured) -> &Mutex<Vec<u8>>,
     echo: impl Fn(&[u8]) + Send + 'static,
 ) -> io::Result<JoinHandle<()>> {
-    let (mut pipe, captured) = (pipe.ok_or(io::ErrorKind::BrokenPipe)?, Arc::downgrade(captured));
+    let mut pipe = pipe.ok_or(io::ErrorKind::BrokenPipe)?;
+    let captured = Arc::downgrade(captured);
     std::thread::Builder::new().name("informer-auth-io".into()).spawn(move || {
         let mut chunk = [0; 4096];
         loop {

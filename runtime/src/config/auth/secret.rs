@@ -18,12 +18,12 @@ use std::fmt;
 pub struct Secret(Arc<str>);
 
 impl Secret {
-    /// Takes `text` as a secret, byte for byte.
+    /// Wraps `text` unchanged.
     pub fn new(text: impl Into<String>) -> Self {
         Secret(Arc::from(text.into()))
     }
 
-    /// The text itself. Do not log it.
+    /// Returns the secret string. Do not log it.
     pub fn expose(&self) -> &str {
         &self.0
     }

@@ -95,12 +95,12 @@ impl From<TokenCell> for TokenSource {
 #[derive(Clone)]
 pub struct TokenFile {
     path: PathBuf,
-    last: Arc<Mutex<Option<Read>>>,
+    last: Arc<Mutex<Option<CachedToken>>>,
 }
 
-struct Read {
+struct CachedToken {
     token: Secret,
-    /// When the read of it began. None: it was given beside the file and is only used while the file cannot be read.
+    /// When the read started. `None` for a fallback token, which is used only while the file cannot be read.
     at: Option<Instant>,
 }
 
@@ -112,7 +112,7 @@ impl TokenFile {
 
     /// As [`new`](Self::new), with a token to use until the file can be read (kubeconfigs may give both).
     pub fn with_fallback(path: impl Into<PathBuf>, token: impl Into<Secret>) -> Self {
-        let last = Some(Read { token: token.into(), at: None });
+        let last = Some(CachedToken { token: token.into(), at: None });
         TokenFile { path: path.into(), last: Arc::new(Mutex::new(last)) }
     }
 
@@ -121,8 +121,8 @@ impl TokenFile {
         &self.path
     }
 
-    /// The token at `now`. A failed read is answered with the last token if there is one (the writer may be at work),
-    /// unless `force` says that this token is known to be bad.
+    /// Returns the token at `now`. A failed read falls back to the cached token, because the file may be in the middle
+    /// of an update, unless `force` says that the server rejected that token.
     fn current_at(&self, now: Instant, force: bool) -> Result<Secret, ConfigError> {
         self.current_by(now, force, TokenFile::read)
     }
@@ -134,19 +134,19 @@ impl TokenFile {
         read: impl FnOnce(&Self) -> Result<Secret, ConfigError>,
     ) -> Result<Secret, ConfigError> {
         if !force
-            && let Some(Read { token, at: Some(at) }) = &*self.last.lock()
+            && let Some(CachedToken { token, at: Some(at) }) = &*self.last.lock()
             && now.saturating_duration_since(*at) < TOKEN_FILE_PERIOD
         {
             return Ok(token.clone());
         }
-        // The file is read outside the lock: a hanging network mount must not stop those who have a token.
+        // Read outside the lock, so that a hanging network mount does not block callers that have a cached token.
         let read = read(self);
         let mut last = self.last.lock();
         match (read, &*last) {
-            // What others began to read after us is as new as ours, and what the server has refused must not come back.
-            (_, Some(Read { token, at: Some(at) })) if *at > now => Ok(token.clone()),
+            // A read that started after ours wins. Otherwise our result could bring a rejected token back.
+            (_, Some(CachedToken { token, at: Some(at) })) if *at > now => Ok(token.clone()),
             (Ok(token), _) => {
-                let old = last.replace(Read { token: token.clone(), at: Some(now) });
+                let old = last.replace(CachedToken { token: token.clone(), at: Some(now) });
                 drop(last);
                 drop(old);
                 Ok(token)
@@ -180,7 +180,7 @@ mod tests {
     use crate::config::scratch::Scratch;
 
     #[test]
-    fn a_token_file_is_read_again_after_a_minute_and_not_before() {
+    fn token_file_is_cached_for_one_minute() {
         let dir = Scratch::new();
         let file = TokenFile::new(dir.write("token", "one\n"));
         let start = Instant::now();
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_token_is_read_again_at_once() {
+    fn forced_refresh_rereads_the_token_file() {
         let dir = Scratch::new();
         let source = TokenSource::file(dir.write("token", "one"));
         assert_eq!(source.current(false).unwrap().unwrap().expose(), "one");
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_token_serves_while_the_file_cannot_be_read_unless_it_was_refused() {
+    fn cached_token_covers_an_unreadable_file_unless_it_was_rejected() {
         let dir = Scratch::new();
         let path = dir.write("token", "one");
         let file = TokenFile::new(&path);
@@ -216,10 +216,10 @@ mod tests {
         assert!(error.starts_with("token file: cannot read ") && error.contains("check the path"), "{error}");
     }
 
-    /// kube-rs K1: a client hung when the token in use was a minute old, for the lock was held while it was renewed.
+    /// Regression test for a kube-rs bug: its client hung because it held a lock while it reloaded the token.
     #[cfg(unix)]
     #[test]
-    fn whoever_reads_the_file_anew_holds_up_nobody_who_has_a_token() {
+    fn slow_token_reload_does_not_block_cached_reads() {
         let dir = Scratch::new();
         let path = dir.write("token", "one");
         let file = TokenFile::new(&path);
@@ -230,14 +230,14 @@ mod tests {
         assert!(std::process::Command::new("mkfifo").arg(&path).status().unwrap().success());
         let hanging = file.clone();
         let reader = std::thread::spawn(move || hanging.current_at(start + TOKEN_FILE_PERIOD, false));
-        // Were the lock held over the read, this would wait for it.
+        // This would block if the read held the lock.
         assert_eq!(file.current_at(start, false).unwrap().expose(), "one");
         std::fs::write(&path, "two").unwrap();
         assert_eq!(reader.join().unwrap().unwrap().expose(), "two");
     }
 
     #[test]
-    fn an_empty_file_is_an_error_that_names_it() {
+    fn empty_token_file_error_names_the_file() {
         let dir = Scratch::new();
         let path = dir.write("token", " \n");
         let error = TokenSource::file(&path).current(false).unwrap_err();
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_given_beside_the_file_is_used_only_while_the_file_cannot_be_read() {
+    fn fallback_token_is_used_only_while_the_file_is_unreadable() {
         let dir = Scratch::new();
         let path = dir.path().join("late");
         let source = TokenSource::File(TokenFile::with_fallback(&path, "spare"));

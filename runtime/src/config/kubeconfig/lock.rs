@@ -34,7 +34,8 @@ pub(super) struct WriteLock(PathBuf);
 impl WriteLock {
     /// `None` if the folder is not writable, so that kubectl cannot write either.
     pub(super) fn acquire(path: &Path) -> io::Result<Option<Self>> {
-        let (path, mut result) = (lock_path(path), Ok(()));
+        let path = lock_path(path);
+        let mut result = Ok(());
         let is_free = wait_until(WRITE_TIMEOUT, || {
             result = File::create_new(&path).map(drop).map_err(|error| error.kind());
             result != Err(ErrorKind::AlreadyExists)

@@ -29,9 +29,9 @@ const MAX_LISTED: usize = 10;
 /// What errors call a kubeconfig that is not in a file.
 const STRING: &str = "kubeconfig string";
 
-/// Several files as one; the first one that has a thing decides about it alone, as kubectl has it.
+/// Several kubeconfig files merged. As in kubectl, the first file that defines an entry supplies all of it.
 pub(crate) struct Merged {
-    /// A string has one empty path.
+    /// A kubeconfig string has one empty path here.
     files: Vec<PathBuf>,
     trust: Trust,
     /// A likely editing mistake in a file that parsed. It may explain a missing field.
@@ -42,7 +42,7 @@ pub(crate) struct Merged {
     contexts: Table<Context>,
 }
 
-/// By name: the file that an entry comes from (its place in `files`), and the entry.
+/// Entries by name, each with the index in `files` of the file that defined it.
 type Table<T> = BTreeMap<String, (usize, T)>;
 
 impl Merged {
@@ -82,8 +82,8 @@ impl Merged {
     fn add(&mut self, path: &Path, bytes: Vec<u8>) -> Result<(), ConfigError> {
         let number = self.files.len();
         self.files.push(path.to_owned());
-        let place = self.place(number);
-        let add = |error: ConfigError| error.at(&place);
+        let location = self.location(number);
+        let add = |error: ConfigError| error.at(&location);
         let text = parse::decode(bytes).map_err(add)?;
         let document = parse::parse(&text).map_err(add)?;
         let within = if self.trust == Trust::File { format!("in {path:?}, ") } else { String::new() };
@@ -97,7 +97,7 @@ impl Merged {
         add_all(&mut self.contexts, number, "context", contexts).map_err(add)
     }
 
-    /// True if the files say nothing at all.
+    /// True if the files define nothing.
     pub(crate) fn is_blank(&self) -> bool {
         self.mistake.is_none()
             && self.current.is_none()
@@ -117,7 +117,7 @@ impl Merged {
     fn resolve(&mut self, wanted: Option<&str>) -> Result<Config, ConfigError> {
         let fail = |message: String| ConfigError::new(ConfigErrorKind::Field, message);
         let everywhere = match self.files.as_slice() {
-            [_] => self.place(0),
+            [_] => self.location(0),
             files => format!("kubeconfigs {files:?}"),
         };
         let Some(name) = wanted.map(str::to_owned).or_else(|| self.current.clone()) else {
@@ -128,21 +128,21 @@ impl Merged {
             return Err(fail(message).at(everywhere));
         };
         let Some((number, context)) = self.contexts.remove(&name) else {
-            let (field, way_out) = match wanted {
+            let (field, hint) = match wanted {
                 Some(_) => ("", "name another one"),
                 None => ("current-context: ", "choose one with `kubectl config use-context`"),
             };
-            let message = format!("{field}there is no context {name:?}; {way_out}, there {}", listed(&self.contexts));
+            let message = format!("{field}there is no context {name:?}; {hint}, there {}", listed(&self.contexts));
             return Err(fail(message).at(everywhere));
         };
-        let place = format!("{}: context {name:?}", self.place(number));
+        let location = format!("{}: context {name:?}", self.location(number));
         let Some(cluster_name) = given(context.cluster) else {
-            return Err(fail("field cluster: is not set; name one of the clusters".to_owned()).at(place));
+            return Err(fail("field cluster: is not set; name one of the clusters".to_owned()).at(location));
         };
         let Some((cluster_file, cluster)) = self.clusters.remove(&cluster_name) else {
             let message =
                 format!("field cluster: there is no cluster {cluster_name:?}; there {}", listed(&self.clusters));
-            return Err(fail(message).at(place));
+            return Err(fail(message).at(location));
         };
         let user = match given(context.user) {
             None => None,
@@ -150,40 +150,40 @@ impl Merged {
                 Some((file, entry)) => Some((user, file, entry)),
                 None => {
                     let message = format!("field user: there is no user {user:?}; there {}", listed(&self.users));
-                    return Err(fail(message).at(place));
+                    return Err(fail(message).at(location));
                 }
             },
         };
         let origin = match &user {
-            Some((user, ..)) => format!("{place} (cluster {cluster_name:?}, user {user:?})"),
-            None => format!("{place} (cluster {cluster_name:?}, no user)"),
+            Some((user, ..)) => format!("{location} (cluster {cluster_name:?}, user {user:?})"),
+            None => format!("{location} (cluster {cluster_name:?}, no user)"),
         };
         let mut config = self
             .trust
             .check_cluster(&cluster)
             .and_then(|()| cluster.resolve(&self.files[cluster_file], origin))
-            .map_err(|error| error.at(format!("{}: cluster {cluster_name:?}", self.place(cluster_file))))?;
+            .map_err(|error| error.at(format!("{}: cluster {cluster_name:?}", self.location(cluster_file))))?;
         config.namespace = given(context.namespace).unwrap_or(config.namespace);
         if let Some((user, number, entry)) = user {
             // The mistake may have detached the user's fields. Do not continue anonymously.
             if self.mistake.is_some() && entry == User::default() {
-                return Err(fail(format!("user {user:?} is empty")).at(self.place(number)));
+                return Err(fail(format!("user {user:?} is empty")).at(self.location(number)));
             }
             self.trust
                 .check_user(&entry)
                 .and_then(|()| entry.resolve(&user, &self.files[number], &cluster, &mut config))
-                .map_err(|error| error.at(format!("{}: user {user:?}", self.place(number))))?;
+                .map_err(|error| error.at(format!("{}: user {user:?}", self.location(number))))?;
         }
         let uses_own_proxy = cluster.proxy_url.is_some_and(|url| !url.is_empty());
         Ok(if self.trust == Trust::File || uses_own_proxy { config } else { config.without_proxy() })
     }
 
-    fn place(&self, number: usize) -> String {
+    fn location(&self, number: usize) -> String {
         if self.trust == Trust::File { format!("kubeconfig {:?}", self.files[number]) } else { STRING.into() }
     }
 }
 
-/// Puts the named entries of one file into a table, unless an earlier file had them.
+/// Adds the named entries of one file to a table, unless an earlier file defined them.
 fn add_all<T: Default>(
     table: &mut Table<T>,
     file: usize,
@@ -207,7 +207,7 @@ fn add_all<T: Default>(
     Ok(())
 }
 
-/// `are "a", "b" and 3 more`.
+/// Lists a table's names for an error message, such as `are "a", "b" and 3 more`.
 fn listed<T>(table: &Table<T>) -> String {
     if table.is_empty() {
         return "are none".to_owned();

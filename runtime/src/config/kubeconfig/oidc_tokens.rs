@@ -37,7 +37,8 @@ pub(crate) fn save(oidc: &Oidc, new: &OidcTokens) -> io::Result<OidcTokens> {
     if let (None, Some(id)) = (&expected.id, &new.id) {
         let complete = insertions(&text, id.expose()).find(|edited| tokens(edited, oidc).as_ref() == Some(new));
         if let Some(complete) = complete {
-            (text, expected) = (complete, new.clone());
+            text = complete;
+            expected = new.clone();
         }
     }
     overwrite(&oidc.file, text.into_bytes())?;
@@ -48,7 +49,8 @@ pub(crate) fn save(oidc: &Oidc, new: &OidcTokens) -> io::Result<OidcTokens> {
 /// breaks and not truncated first, so it is valid after each step, even if the disk is full.
 fn overwrite(path: &Path, mut content: Vec<u8>) -> io::Result<()> {
     let mut file = File::options().write(true).open(path)?;
-    let (old, new) = (file.seek(SeekFrom::End(0))? as usize, content.len());
+    let old = file.seek(SeekFrom::End(0))? as usize;
+    let new = content.len();
     file.write_all(&vec![b'\n'; new.saturating_sub(old)])?;
     content.resize(old.max(new), b'\n');
     file.rewind()?;
@@ -60,7 +62,8 @@ fn overwrite(path: &Path, mut content: Vec<u8>) -> io::Result<()> {
 /// Each way to add an `id-token`: in place of an empty one, or before a `refresh-token` in block or flow style. The
 /// parser reports no positions, so the caller takes the first that reads back right.
 fn insertions<'a>(text: &'a str, id: &str) -> impl Iterator<Item = String> + use<'a> {
-    let (value, mut edits) = (serde_json::Value::from(id), Vec::new());
+    let value = serde_json::Value::from(id);
+    let mut edits = Vec::new();
     for (at, key) in text.match_indices("id-token") {
         let Some(rest) = text[at + key.len()..].trim_start_matches(['"', '\'', ' ']).strip_prefix(':') else {
             continue;
@@ -71,7 +74,8 @@ fn insertions<'a>(text: &'a str, id: &str) -> impl Iterator<Item = String> + use
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     for (at, _) in text.match_indices("refresh-token") {
         let before = text[..at].trim_end_matches(['"', '\'']);
-        let (at, indent) = (before.len(), &before[before.trim_end_matches(' ').len()..]);
+        let at = before.len();
+        let indent = &before[before.trim_end_matches(' ').len()..];
         edits.push((at, at, format!("\"id-token\": {value}, ")));
         edits.push((at, at, format!("id-token: {value}{newline}{indent}")));
     }

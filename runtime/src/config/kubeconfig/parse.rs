@@ -79,7 +79,8 @@ pub(super) fn parse(text: &str) -> Result<Document, ConfigError> {
 
 /// In YAML, `---` or `...` at the start of a line always ends a document, even inside a string.
 fn first_document(text: &str) -> &str {
-    let (mut end, mut has_content) = (0, false);
+    let mut end = 0;
+    let mut has_content = false;
     for line in text.split_inclusive('\n') {
         let marker = line.strip_prefix("---").or_else(|| line.strip_prefix("..."));
         let marker = marker.filter(|rest| rest.chars().next().is_none_or(char::is_whitespace));
@@ -127,7 +128,7 @@ fn syntax(message: String) -> ConfigError {
     ConfigError::new(ConfigErrorKind::Syntax, message)
 }
 
-/// What to say about a place that the parser did not like, without a word of the file but a known field.
+/// Describes the location of a parse error. Quotes nothing from the file except a known field name.
 fn describe(text: &str, location: Option<serde_saphyr::Location>) -> String {
     let Some(location) = location.filter(|location| location.line() > 0) else {
         return "is not a valid kubeconfig; check it with `kubectl config view`".to_owned();

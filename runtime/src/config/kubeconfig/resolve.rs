@@ -35,7 +35,7 @@ impl Cluster {
         }
         let server_name = given(self.tls_server_name.clone());
         let files = TlsFiles {
-            // Inline data wins over a path, and nobody changes it.
+            // Inline data overrides a path, and is never reloaded.
             ca: ca_path.filter(|_| ca.is_some() && ca_data.is_none()).map(|path| folder.join(path)),
             ..TlsFiles::default()
         };
@@ -159,7 +159,7 @@ impl User {
         config.tls.client_key = match key.map(String::from_utf8) {
             None => None,
             Some(Ok(text)) => Some(Secret::new(text)),
-            // Not as a source: a UTF-8 error carries the bytes.
+            // Do not keep the UTF-8 error as a source: it contains the key.
             Some(Err(_)) => {
                 return fail("field client-key: is not PEM (DER?); convert it with `openssl pkey -inform der`");
             }
@@ -243,7 +243,7 @@ fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// The content of `field`-data, else of the file that `field` names, else nothing.
+/// Decodes the inline `<field>-data`, or else reads the file that `field` names, if either is set.
 fn bytes_of(
     field: &str,
     data: Option<&str>,
@@ -252,7 +252,7 @@ fn bytes_of(
 ) -> Result<Option<Vec<u8>>, ConfigError> {
     if let Some(data) = data {
         let dense: String = data.chars().filter(|c| !c.is_ascii_whitespace()).collect();
-        // The decoder's error is no source: it shows a byte of what may be a key.
+        // Do not keep the decoder's error as a source: it shows a byte of what may be a key.
         let decoded = base64::engine::general_purpose::STANDARD.decode(dense);
         return decoded.map(Some).map_err(|error| {
             let what = match error {

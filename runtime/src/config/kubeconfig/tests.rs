@@ -44,7 +44,7 @@ fn cluster_error(cluster: &str) -> String {
 }
 
 #[test]
-fn a_context_leads_to_its_cluster_user_and_namespace() {
+fn context_resolves_its_cluster_user_and_namespace() {
     let cluster = "server: 'https://10.0.0.1/k8s', tls-server-name: api, certificate-authority-data: Q0E=";
     let config = load(&single(cluster, "token: t0")).unwrap();
     assert_eq!(config.server.to_string(), "https://10.0.0.1/k8s");
@@ -56,7 +56,7 @@ fn a_context_leads_to_its_cluster_user_and_namespace() {
 }
 
 #[test]
-fn yaml_1_1_booleans_and_numbers_for_tokens_are_read_as_people_mean_them() {
+fn yaml_1_1_booleans_and_numeric_tokens_are_accepted() {
     let config = load(&single("server: 'https://a', insecure-skip-tls-verify: yes", "token: 0123")).unwrap();
     assert!(config.tls.insecure);
     assert_eq!(config.authorization(false).unwrap().unwrap().expose(), "Bearer 0123");
@@ -71,7 +71,7 @@ fn json_works_with_tabs_and_a_byte_order_mark() {
 }
 
 #[test]
-fn fields_we_do_not_know_are_passed_over() {
+fn unknown_fields_are_ignored() {
     let text =
         single(HTTPS, "token: t, extensions: [{name: x, extension: {a: [1]}}]") + "preferences: {}\nnew: [1, {a: b}]\n";
     assert!(load(&text).is_ok());
@@ -91,7 +91,7 @@ fn another_context_can_be_chosen_by_name() {
 }
 
 #[test]
-fn names_that_point_nowhere_are_named() {
+fn dangling_reference_error_lists_the_known_names() {
     let text = "current-context: x\ncontexts: [{name: ctx, context: {cluster: cl}}]\n";
     assert_eq!(
         message(text),
@@ -117,7 +117,7 @@ fn half_empty_entries_are_ignored_and_a_repeated_name_is_an_error() {
 }
 
 #[test]
-fn clusters_that_cannot_be_used_say_why() {
+fn invalid_cluster_error_gives_the_cause() {
     assert_eq!(cluster_error(""), "field server: is not set; write https://host:port");
     assert!(
         cluster_error("server: 'ftp://a'").starts_with("field server: server address \"ftp://a\": the scheme must")
@@ -134,14 +134,14 @@ fn clusters_that_cannot_be_used_say_why() {
 }
 
 #[test]
-fn a_bare_host_and_port_follows_the_cluster() {
+fn bare_host_and_port_uses_https_if_the_cluster_has_tls_settings() {
     assert_eq!(load(&single("server: 'a:8080'", "")).unwrap().server.to_string(), "http://a:8080");
     let tls = "server: 'a:8080', insecure-skip-tls-verify: true";
     assert_eq!(load(&single(tls, "")).unwrap().server.to_string(), "https://a:8080");
 }
 
 #[test]
-fn users_that_cannot_be_used_say_why() {
+fn invalid_user_error_gives_the_cause() {
     let cases = [
         ("exec: {apiVersion: v1, command: aws, args: [MARKED]}", "field exec: apiVersion must be"),
         ("auth-provider: {name: gcp, config: {x: MARKED}}", "field auth-provider: \"gcp\" is not supported"),
@@ -174,7 +174,7 @@ fn users_that_cannot_be_used_say_why() {
 }
 
 #[test]
-fn empty_fields_are_no_fields() {
+fn empty_fields_count_as_absent() {
     let user = "token: '', tokenFile: '', username: '', password: '', client-key-data: '', as: '', as-groups: []";
     let config = load(&single(&format!("{HTTPS}, proxy-url: ''"), user)).unwrap();
     assert!(config.authorization(false).unwrap().is_none());
@@ -210,7 +210,7 @@ fn paths_are_relative_to_the_folder_of_the_file_and_base64_may_have_white_space(
 }
 
 #[test]
-fn of_several_files_the_first_that_has_an_entry_decides() {
+fn first_file_that_defines_an_entry_wins() {
     let dir = Scratch::new();
     dir.write("b/ca.crt", "of b");
     let first = dir.write("a/config", "current-context: ctx\nusers: [{name: me, user: {token: first}}]\n");
@@ -226,7 +226,7 @@ fn of_several_files_the_first_that_has_an_entry_decides() {
 }
 
 #[test]
-fn what_is_no_kubeconfig_is_refused_by_line_and_field() {
+fn invalid_kubeconfig_error_names_line_and_field() {
     assert!(message("").starts_with("has no current-context") && message(" \n").ends_with("there are none"));
     assert!(message("kind: Pod\napiVersion: v1\n").starts_with("field kind: is not Config"));
     let error = message(&single(HTTPS, "").replace("cluster: {", "cluster: [").replace("6443'}", "6443']"));
@@ -242,7 +242,7 @@ fn what_is_no_kubeconfig_is_refused_by_line_and_field() {
     let error = Config::from_kubeconfig("/nonexistent/config", None).unwrap_err();
     assert_eq!(error.kind(), ConfigErrorKind::File);
     assert!(error.to_string().starts_with("kubeconfig: cannot read \"/nonexistent/config\": "), "{error}");
-    assert!(error.source().is_none(), "its text is all there is");
+    assert!(error.source().is_none(), "the message is self-contained");
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn no_error_shows_a_secret_wherever_the_file_breaks() {
             }
         }
     }
-    assert!(refused > 1_000, "the breaks do break: {refused}");
+    assert!(refused > 1_000, "too few edits made the file invalid: {refused}");
     // Wrong types: the parser would quote the value.
     for text in [
         "users: MARKED",

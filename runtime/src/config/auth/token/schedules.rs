@@ -1,21 +1,21 @@
-//! [`TokenFile`]: a token that the server has refused does not come back.
+//! [`TokenFile`]: a token that the server has rejected does not come back.
 
-use super::{ConfigError, Read, Secret, TokenFile};
+use super::{CachedToken, ConfigError, Secret, TokenFile};
 use crate::config::scratch::Scratch;
 use crate::schedules::{finds, seldom};
 use crate::sync::Arc;
 use shuttle::thread::{spawn, yield_now};
 use std::time::Instant;
 
-/// Others go on while the system answers.
+/// Reads the file and yields, so that other threads run during the read.
 fn read(file: &TokenFile) -> Result<Secret, ConfigError> {
     let read = file.read();
     yield_now();
     read
 }
 
-/// Somebody asks for the token while another one hears that it was refused, and asks for the one that took its place.
-fn a_new_token(current: fn(&TokenFile, force: bool) -> Secret) {
+/// One thread requests the token while another forces a reload after a rejection.
+fn race_rotation(current: fn(&TokenFile, force: bool) -> Secret) {
     let dir = Arc::new(Scratch::new());
     let file = TokenFile::new(dir.write("token", "old"));
     let other = file.clone();
@@ -28,19 +28,19 @@ fn a_new_token(current: fn(&TokenFile, force: bool) -> Secret) {
 }
 
 #[test]
-fn a_token_that_was_read_before_a_refusal_does_not_take_the_place_of_the_new_one() {
-    seldom(|| a_new_token(|file, force| file.current_by(Instant::now(), force, read).unwrap()));
+fn read_started_before_a_rejection_does_not_overwrite_the_new_token() {
+    seldom(|| race_rotation(|file, force| file.current_by(Instant::now(), force, read).unwrap()));
 }
 
 #[test]
-fn a_read_that_counts_by_its_end_brings_an_old_token_back() {
+fn detects_reads_ordered_by_their_end() {
     finds(|| {
-        a_new_token(|file, force| {
+        race_rotation(|file, force| {
             if !force && let Some(last) = &*file.last.lock() {
                 return last.token.clone();
             }
             let token = read(file).unwrap();
-            *file.last.lock() = Some(Read { token: token.clone(), at: Some(Instant::now()) });
+            *file.last.lock() = Some(CachedToken { token: token.clone(), at: Some(Instant::now()) });
             token
         });
     });

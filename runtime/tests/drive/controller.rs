@@ -1,5 +1,5 @@
-//! When a controller begins, what it says while it waits and when a source is lost, and when it is idle: without threads or
-//! tasks, on a clock that the test moves.
+//! When a controller starts, what it reports while it waits or loses a source, and when it is idle. The tests use no
+//! threads or tasks, and a manual clock.
 
 use informer_core::controller::{Verdict, mapped};
 use informer_core::informer::manual::Change;
@@ -23,8 +23,8 @@ thread_local!(static NOW: Cell<Instant> = Cell::new(Instant::now()));
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn pass(span: Duration) {
-    NOW.set(NOW.get() + span);
+fn advance(duration: Duration) {
+    NOW.set(NOW.get() + duration);
 }
 
 fn widgets() -> Resource {
@@ -40,11 +40,11 @@ fn widget() -> Obj<DynamicObject> {
     Obj::of(DynamicObject::decode(json, &widgets()).unwrap()).unwrap()
 }
 
-/// What the observers were told of controllers, and whether it is a failure.
+/// The controller events that observers received, each with whether it is a failure.
 #[derive(Clone, Default)]
-struct Told(Arc<Mutex<Vec<(bool, String)>>>);
+struct Reports(Arc<Mutex<Vec<(bool, String)>>>);
 
-impl Told {
+impl Reports {
     fn factory(&self) -> FactoryCore {
         let lines = Arc::clone(&self.0);
         let mut options = FactoryOptions::observed(Arc::new(move |observed| {
@@ -57,7 +57,7 @@ impl Told {
         FactoryCore::new(Config::from_url("http://127.0.0.1:1").unwrap(), options)
     }
 
-    /// The lines since the last time, all of which are failures.
+    /// Takes the recorded lines, and asserts that all are failures.
     fn take(&self) -> Vec<String> {
         let lines = std::mem::take(&mut *self.0.lock());
         assert!(lines.iter().all(|(is_failure, _)| *is_failure), "{lines:?}");
@@ -74,12 +74,12 @@ fn fed(factory: &FactoryCore, resource: Resource) -> (InformerHandle<DynamicObje
 }
 
 /// A controller and the loops of its sources.
-struct Hand {
+struct ManualController {
     core: Arc<ControllerCore>,
     loops: Vec<Box<dyn HandlerLoop>>,
 }
 
-impl Hand {
+impl ManualController {
     fn new(
         factory: &FactoryCore,
         primary: &InformerHandle<DynamicObject>,
@@ -87,10 +87,10 @@ impl Hand {
     ) -> Self {
         let all = mapped(|_: &_| [Key::new("web", "shop")]);
         let (core, loops) = ControllerBuilder::new(primary.clone()).watches(other, all).build(factory);
-        Hand { core, loops }
+        ManualController { core, loops }
     }
 
-    /// What an adapter does with the loops: a closed one is dropped.
+    /// Runs the source loops until they are empty, and drops closed ones as an adapter does.
     fn deliver(&mut self) {
         self.loops.retain_mut(|source| {
             loop {
@@ -103,7 +103,7 @@ impl Hand {
         });
     }
 
-    /// What a worker that finds nothing waits for.
+    /// The deadline of a worker that finds no work.
     fn waits_until(&self) -> Option<Instant> {
         match self.core.next() {
             Work::Wait(_, until) => until,
@@ -121,215 +121,224 @@ const NOT_STARTED: &str =
     "controller of widgets.example.com waits for configmaps: not started; call start() after asking for an informer";
 
 #[test]
-fn a_source_of_a_factory_that_was_not_started_is_told_once_when_patience_is_over() {
-    let told = Told::default();
-    let (own, other) = (told.factory(), told.factory());
+fn source_of_an_unstarted_factory_is_reported_once_after_the_timeout() {
+    let reports = Reports::default();
+    let own = reports.factory();
+    let other = reports.factory();
     let (primary, feeder) = fed(&own, widgets());
-    let mut hand = Hand::new(&own, &primary, &read(&other, maps()));
+    let mut controller = ManualController::new(&own, &primary, &read(&other, maps()));
     feeder.list([widget()], Version::new("1")).unwrap();
-    hand.deliver();
+    controller.deliver();
 
     let due = NOW.get() + GATE_PATIENCE;
-    assert_eq!(hand.waits_until(), Some(due), "a worker looks again by itself");
-    pass(GATE_PATIENCE - Duration::from_nanos(1));
-    assert_eq!((hand.waits_until(), told.take()), (Some(due), vec![]));
-    pass(Duration::from_nanos(1));
-    assert_eq!((hand.waits_until(), told.take()), (None, vec![NOT_STARTED.to_string()]));
-    pass(HOUR);
-    assert_eq!((hand.waits_until(), told.take()), (None, vec![]), "once");
+    assert_eq!(controller.waits_until(), Some(due), "a worker wakes at the timeout");
+    advance(GATE_PATIENCE - Duration::from_nanos(1));
+    assert_eq!((controller.waits_until(), reports.take()), (Some(due), vec![]));
+    advance(Duration::from_nanos(1));
+    assert_eq!((controller.waits_until(), reports.take()), (None, vec![NOT_STARTED.to_string()]));
+    advance(HOUR);
+    assert_eq!((controller.waits_until(), reports.take()), (None, vec![]), "once");
 }
 
 #[test]
-fn a_source_that_was_asked_for_after_the_start_is_told_too() {
-    let told = Told::default();
-    let factory = told.factory();
+fn source_requested_after_the_start_is_reported_as_not_started() {
+    let reports = Reports::default();
+    let factory = reports.factory();
     let (primary, feeder) = fed(&factory, widgets());
     let _started = factory.take_unstarted();
-    let mut hand = Hand::new(&factory, &primary, &read(&factory, maps()));
+    let mut controller = ManualController::new(&factory, &primary, &read(&factory, maps()));
     feeder.list([widget()], Version::new("1")).unwrap();
-    hand.deliver();
-    hand.waits_until();
-    pass(GATE_PATIENCE);
-    hand.waits_until();
-    assert_eq!(told.take(), [NOT_STARTED]);
+    controller.deliver();
+    controller.waits_until();
+    advance(GATE_PATIENCE);
+    controller.waits_until();
+    assert_eq!(reports.take(), [NOT_STARTED]);
 }
 
 #[test]
-fn a_controller_that_said_what_it_waits_for_begins_when_that_comes() {
-    let told = Told::default();
-    let factory = told.factory();
-    let ((primary, feeder), (late, late_feeder)) = (fed(&factory, widgets()), fed(&factory, maps()));
-    let mut hand = Hand::new(&factory, &primary, &late);
+fn controller_starts_when_the_reported_source_syncs() {
+    let reports = Reports::default();
+    let factory = reports.factory();
+    let (primary, feeder) = fed(&factory, widgets());
+    let (late, late_feeder) = fed(&factory, maps());
+    let mut controller = ManualController::new(&factory, &primary, &late);
     feeder.list([widget()], Version::new("1")).unwrap();
-    hand.deliver();
-    hand.waits_until();
-    pass(GATE_PATIENCE);
-    hand.waits_until();
+    controller.deliver();
+    controller.waits_until();
+    advance(GATE_PATIENCE);
+    controller.waits_until();
     let line = "controller of widgets.example.com waits for configmaps: nothing was fed yet: call Feeder::list";
-    assert_eq!(told.take(), [line]);
+    assert_eq!(reports.take(), [line]);
 
     late_feeder.list([], Version::new("1")).unwrap();
-    hand.deliver();
-    assert!(matches!(hand.core.next(), Work::Run(_)));
-    assert!(told.take().is_empty());
+    controller.deliver();
+    assert!(matches!(controller.core.next(), Work::Run(_)));
+    assert!(reports.take().is_empty());
 }
 
 #[test]
-fn a_controller_whose_own_informer_was_not_started_says_so_as_well() {
-    let told = Told::default();
-    let factory = told.factory();
-    let (primary, other) = (read(&factory, widgets()), read(&factory, maps()));
-    let hand = Hand::new(&factory, &primary, &other);
-    hand.waits_until();
-    pass(GATE_PATIENCE);
-    hand.waits_until();
+fn unstarted_primary_informer_is_reported() {
+    let reports = Reports::default();
+    let factory = reports.factory();
+    let primary = read(&factory, widgets());
+    let other = read(&factory, maps());
+    let controller = ManualController::new(&factory, &primary, &other);
+    controller.waits_until();
+    advance(GATE_PATIENCE);
+    controller.waits_until();
     let reason = "not started; call start() after asking for an informer";
     let line =
         format!("controller of widgets.example.com waits for widgets.example.com: {reason} | configmaps: {reason}");
-    assert_eq!(told.take(), [line]);
+    assert_eq!(reports.take(), [line]);
 }
 
 #[test]
-fn a_stop_of_the_factory_stops_its_controllers_and_those_that_come_later() {
-    let told = Told::default();
-    let (factory, others) = (told.factory(), told.factory());
-    let (primary, other) = (read(&factory, widgets()), read(&others, maps()));
-    let hand = Hand::new(&factory, &primary, &other);
-    assert!(!hand.stops());
+fn factory_stop_stops_current_and_later_controllers() {
+    let reports = Reports::default();
+    let factory = reports.factory();
+    let others = reports.factory();
+    let primary = read(&factory, widgets());
+    let other = read(&others, maps());
+    let controller = ManualController::new(&factory, &primary, &other);
+    assert!(!controller.stops());
     factory.request_stop();
-    assert!(hand.stops() && Hand::new(&factory, &primary, &other).stops());
-    assert!(told.take().is_empty(), "a stop is no loss");
+    assert!(controller.stops() && ManualController::new(&factory, &primary, &other).stops());
+    assert!(reports.take().is_empty(), "a stop is not reported as a lost source");
 }
 
 #[test]
-fn who_looks_before_the_start_tells_the_same_once_and_no_more_after_it() {
-    let told = Told::default();
+fn before_start_reports_once_unless_the_factory_started() {
+    let reports = Reports::default();
     let reason = "not started; call start() after asking for an informer";
-    for (is_fed, starts, says) in [
+    for (is_fed, starts, expected) in [
         (false, false, format!("widgets.example.com: {reason}")),
         (true, false, "the start of its factory: call start()".to_string()),
         (true, true, String::new()),
     ] {
-        let (own, others) = (told.factory(), told.factory());
+        let own = reports.factory();
+        let others = reports.factory();
         let primary = if is_fed { fed(&own, widgets()).0 } else { read(&own, widgets()) };
         let (other, feeder) = fed(&others, maps());
-        // What is ready is no reason, although nobody takes what it delivers.
+        // A synced source is not reported, even though its notifications are not consumed.
         feeder.list([], Version::new("1")).unwrap();
-        let hand = Hand::new(&own, &primary, &other);
+        let controller = ManualController::new(&own, &primary, &other);
         let due = NOW.get() + GATE_PATIENCE;
-        assert_eq!(hand.core.before_start().map(|(_, until)| until), Some(due));
+        assert_eq!(controller.core.before_start().map(|(_, until)| until), Some(due));
         let drives = if starts { own.take_unstarted() } else { Vec::new() };
-        pass(GATE_PATIENCE);
-        assert!(hand.core.before_start().is_none(), "it is told, or others look");
+        advance(GATE_PATIENCE);
+        assert!(controller.core.before_start().is_none(), "it has been reported, or the workers take over");
         let waits = "controller of widgets.example.com waits for ";
         let lag = if is_fed { "widgets.example.com: nothing was fed yet: call Feeder::list | " } else { "" };
-        assert_eq!(told.take(), if starts { vec![] } else { vec![format!("{waits}{lag}{says}")] });
+        assert_eq!(reports.take(), if starts { vec![] } else { vec![format!("{waits}{lag}{expected}")] });
         drop(drives);
     }
 }
 
 #[test]
-fn informers_that_all_read_their_first_list_may_take_as_long_as_they_need() {
-    let told = Told::default();
-    let factory = told.factory();
+fn wait_is_not_reported_while_all_informers_are_listing() {
+    let reports = Reports::default();
+    let factory = reports.factory();
     let (primary, feeder) = fed(&factory, widgets());
     let other = read(&factory, maps());
-    let second = told.factory();
+    let second = reports.factory();
     let third = read(&second, widgets());
-    let slow = Hand::new(&second, &third, &other);
+    let slow = ManualController::new(&second, &third, &other);
     slow.waits_until();
-    pass(GATE_PATIENCE / 2);
-    // What was not started when it was looked at first is reading now.
+    advance(GATE_PATIENCE / 2);
+    // The informers were not started at the first check, and are listing now.
     let _drives = (factory.take_unstarted(), second.take_unstarted());
     for _ in 0..3 {
-        pass(GATE_PATIENCE);
+        advance(GATE_PATIENCE);
         assert_eq!(slow.waits_until(), Some(NOW.get() + GATE_PATIENCE));
     }
-    assert!(told.take().is_empty());
+    assert!(reports.take().is_empty());
 
-    // Beside one that is ready it takes too long.
-    let mut unequal = Hand::new(&factory, &primary, &other);
+    // If another source is already synced, the wait is reported.
+    let mut unequal = ManualController::new(&factory, &primary, &other);
     feeder.list([], Version::new("1")).unwrap();
     unequal.deliver();
     unequal.waits_until();
-    pass(GATE_PATIENCE);
+    advance(GATE_PATIENCE);
     unequal.waits_until();
-    assert_eq!(told.take(), ["controller of widgets.example.com waits for configmaps: no response yet"]);
+    assert_eq!(reports.take(), ["controller of widgets.example.com waits for configmaps: no response yet"]);
 }
 
 #[test]
-fn a_predicate_or_mapper_that_does_not_come_to_the_end_of_the_initial_state_is_told() {
-    let told = Told::default();
-    let factory = told.factory();
-    let ((primary, feeder), (other, other_feeder)) = (fed(&factory, widgets()), fed(&factory, maps()));
-    let mut hand = Hand::new(&factory, &primary, &other);
+fn predicate_or_mapper_stuck_in_the_initial_state_is_reported() {
+    let reports = Reports::default();
+    let factory = reports.factory();
+    let (primary, feeder) = fed(&factory, widgets());
+    let (other, other_feeder) = fed(&factory, maps());
+    let mut controller = ManualController::new(&factory, &primary, &other);
     feeder.list([widget()], Version::new("1")).unwrap();
     other_feeder.list([], Version::new("1")).unwrap();
-    let primary = hand.loops.remove(0);
-    hand.deliver();
-    hand.waits_until();
-    pass(GATE_PATIENCE);
-    hand.waits_until();
+    let primary = controller.loops.remove(0);
+    controller.deliver();
+    controller.waits_until();
+    advance(GATE_PATIENCE);
+    controller.waits_until();
     let line = "controller of widgets.example.com waits for widgets.example.com: a predicate or mapper has not come to the \
                 end of its initial state";
-    assert_eq!(told.take(), [line]);
+    assert_eq!(reports.take(), [line]);
     drop(primary);
 }
 
 #[test]
-fn a_controller_that_loses_a_source_says_so_once() {
-    let told = Told::default();
-    let (own, other) = (told.factory(), told.factory());
+fn lost_source_is_reported_once() {
+    let reports = Reports::default();
+    let own = reports.factory();
+    let other = reports.factory();
     let (primary, feeder) = fed(&own, widgets());
     let lost = read(&other, maps());
-    let mut hand = Hand::new(&own, &primary, &lost);
+    let mut controller = ManualController::new(&own, &primary, &lost);
     feeder.list([widget()], Version::new("1")).unwrap();
-    hand.deliver();
-    hand.waits_until();
+    controller.deliver();
+    controller.waits_until();
     lost.request_stop();
-    hand.deliver();
-    assert!(hand.stops());
+    controller.deliver();
+    assert!(controller.stops());
     let line = "controller of widgets.example.com stopped: its source configmaps was stopped";
-    assert_eq!(told.take(), [line]);
-    hand.core.stop();
-    assert!(hand.stops() && hand.stops());
-    assert!(told.take().is_empty());
+    assert_eq!(reports.take(), [line]);
+    controller.core.stop();
+    assert!(controller.stops() && controller.stops());
+    assert!(reports.take().is_empty());
 }
 
 #[test]
-fn a_source_that_was_lost_with_its_factory_was_stopped_and_one_whose_driver_died_was_not() {
+fn lost_source_report_distinguishes_a_stop_from_a_dead_driver() {
     for stop in [true, false] {
-        let told = Told::default();
-        let (own, other) = (told.factory(), told.factory());
+        let reports = Reports::default();
+        let own = reports.factory();
+        let other = reports.factory();
         let (primary, _feeder) = fed(&own, widgets());
-        let mut hand = Hand::new(&own, &primary, &read(&other, maps()));
-        hand.waits_until();
+        let mut controller = ManualController::new(&own, &primary, &read(&other, maps()));
+        controller.waits_until();
         let drives = other.take_unstarted();
         if stop {
             other.request_stop();
         }
         drop(drives);
-        hand.deliver();
-        assert!(hand.stops());
+        controller.deliver();
+        assert!(controller.stops());
         let line = if stop {
             "controller of widgets.example.com stopped: its source configmaps was stopped"
         } else {
             "controller of widgets.example.com stopped: the driver of its source configmaps ended by a panic, or with its \
              runtime; ask the factory for the informer again, start another controller with it, and call start()"
         };
-        assert_eq!(told.take(), [line]);
+        assert_eq!(reports.take(), [line]);
     }
 }
 
 #[test]
-fn a_source_whose_loop_ended_with_its_runtime_was_not_stopped_by_anybody() {
-    let told = Told::default();
-    let factory = told.factory();
+fn dropped_source_loop_is_reported_as_a_dead_driver() {
+    let reports = Reports::default();
+    let factory = reports.factory();
     let (primary, _feeder) = fed(&factory, widgets());
-    let mut hand = Hand::new(&factory, &primary, &read(&factory, maps()));
-    drop(hand.loops.pop());
-    assert!(hand.stops());
-    let lines = told.take();
+    let mut controller = ManualController::new(&factory, &primary, &read(&factory, maps()));
+    drop(controller.loops.pop());
+    assert!(controller.stops());
+    let lines = reports.take();
     assert_eq!(lines.len(), 1);
     let beginning =
         "controller of widgets.example.com stopped: the driver of its source configmaps ended by a panic, or with";
@@ -337,78 +346,81 @@ fn a_source_whose_loop_ended_with_its_runtime_was_not_stopped_by_anybody() {
 }
 
 #[test]
-fn a_controller_that_is_asked_to_stop_itself_or_with_its_factory_has_lost_nothing() {
+fn stopping_the_controller_or_its_factory_reports_no_lost_source() {
     for with_factory in [true, false] {
-        let told = Told::default();
-        let factory = told.factory();
-        let (primary, other) = (read(&factory, widgets()), read(&factory, maps()));
-        let mut hand = Hand::new(&factory, &primary, &other);
-        hand.waits_until();
+        let reports = Reports::default();
+        let factory = reports.factory();
+        let primary = read(&factory, widgets());
+        let other = read(&factory, maps());
+        let mut controller = ManualController::new(&factory, &primary, &other);
+        controller.waits_until();
         if with_factory {
-            // The sources end before the adapter comes to its controllers.
+            // The sources end before the adapter polls its controllers.
             factory.request_stop();
         } else {
-            hand.core.stop();
+            controller.core.stop();
         }
-        hand.deliver();
-        assert!(hand.loops.is_empty(), "the sources have ended");
-        pass(HOUR);
-        assert!(hand.stops());
-        assert!(told.take().is_empty());
+        controller.deliver();
+        assert!(controller.loops.is_empty(), "the sources have ended");
+        advance(HOUR);
+        assert!(controller.stops());
+        assert!(reports.take().is_empty());
     }
 }
 
 #[test]
-fn a_controller_is_not_idle_before_it_has_begun_and_all_that_there_was_is_done() {
-    let told = Told::default();
-    let factory = told.factory();
-    let ((primary, feeder), (other, other_feeder)) = (fed(&factory, widgets()), fed(&factory, maps()));
-    let mut hand = Hand::new(&factory, &primary, &other);
-    assert!(!hand.core.is_idle(), "nothing is known");
-    hand.waits_until();
+fn controller_is_not_idle_until_it_has_started_and_finished_its_work() {
+    let reports = Reports::default();
+    let factory = reports.factory();
+    let (primary, feeder) = fed(&factory, widgets());
+    let (other, other_feeder) = fed(&factory, maps());
+    let mut controller = ManualController::new(&factory, &primary, &other);
+    assert!(!controller.core.is_idle(), "nothing is known");
+    controller.waits_until();
     feeder.list([widget()], Version::new("1")).unwrap();
-    hand.deliver();
-    hand.waits_until();
-    assert!(!hand.core.is_idle(), "a source is missing");
+    controller.deliver();
+    controller.waits_until();
+    assert!(!controller.core.is_idle(), "a source is missing");
     other_feeder.list([], Version::new("1")).unwrap();
-    assert!(!hand.core.is_idle(), "what it had is not delivered");
-    hand.deliver();
-    assert!(!hand.core.is_idle(), "no worker has seen that it may begin");
-    let Work::Run(run) = hand.core.next() else { panic!("there is a widget") };
-    assert!(!hand.core.is_idle(), "it runs");
-    hand.core.finished(run, Verdict::Done);
-    assert!(hand.core.is_idle());
-    assert_eq!(hand.core.counts().done, 1);
+    assert!(!controller.core.is_idle(), "its initial state is not delivered");
+    controller.deliver();
+    assert!(!controller.core.is_idle(), "no worker has seen that it may begin");
+    let Work::Run(run) = controller.core.next() else { panic!("there is a widget") };
+    assert!(!controller.core.is_idle(), "it runs");
+    controller.core.finished(run, Verdict::Done);
+    assert!(controller.core.is_idle());
+    assert_eq!(controller.core.counts().done, 1);
 }
 
 #[test]
-fn a_controller_without_anything_to_do_is_idle_once_it_has_begun() {
-    let told = Told::default();
-    let factory = told.factory();
-    let ((primary, feeder), (other, other_feeder)) = (fed(&factory, widgets()), fed(&factory, maps()));
-    let mut hand = Hand::new(&factory, &primary, &other);
+fn controller_without_work_is_idle_once_started() {
+    let reports = Reports::default();
+    let factory = reports.factory();
+    let (primary, feeder) = fed(&factory, widgets());
+    let (other, other_feeder) = fed(&factory, maps());
+    let mut controller = ManualController::new(&factory, &primary, &other);
     feeder.list([], Version::new("1")).unwrap();
     other_feeder.list([], Version::new("1")).unwrap();
-    hand.deliver();
-    assert!(!hand.core.is_idle());
-    assert_eq!(hand.waits_until(), None);
-    assert!(hand.core.is_idle());
+    controller.deliver();
+    assert!(!controller.core.is_idle());
+    assert_eq!(controller.waits_until(), None);
+    assert!(controller.core.is_idle());
 }
 
 #[test]
-fn a_controller_that_was_stopped_before_it_began_is_idle() {
-    let told = Told::default();
-    let factory = told.factory();
+fn controller_stopped_before_it_started_is_idle() {
+    let reports = Reports::default();
+    let factory = reports.factory();
     let (primary, feeder) = fed(&factory, widgets());
-    let mut hand = Hand::new(&factory, &primary, &read(&factory, maps()));
+    let mut controller = ManualController::new(&factory, &primary, &read(&factory, maps()));
     feeder.list([widget()], Version::new("1")).unwrap();
-    hand.deliver();
-    assert!(!hand.core.is_idle());
-    hand.core.stop();
-    assert!(hand.core.is_idle(), "what waits will not run");
+    controller.deliver();
+    assert!(!controller.core.is_idle());
+    controller.core.stop();
+    assert!(controller.core.is_idle(), "queued keys will not run");
 }
 
-impl Hand {
+impl ManualController {
     /// Completes the next reconcile, and returns the name in its key.
     fn reconcile_next(&self) -> Option<String> {
         let Work::Run(run) = self.core.next() else { return None };
@@ -417,21 +429,23 @@ impl Hand {
 }
 
 fn versioned(template: &DynamicObject, name: usize, version: usize) -> Obj<DynamicObject> {
-    let (key, uid) = (Key::new("web", &name.to_string()), informer_core::Uid::new("u"));
+    let key = Key::new("web", &name.to_string());
+    let uid = informer_core::Uid::new("u");
     Obj::new(key, uid, Version::new(&version.to_string()), template.clone())
 }
 
 #[test]
 fn live_edit_is_reconciled_ahead_of_an_initial_backlog() {
-    let (factory, template) = (Told::default().factory(), widget());
+    let factory = Reports::default().factory();
+    let template = widget();
     let (primary, feeder) = fed(&factory, widgets());
     let (core, loops) = ControllerBuilder::new(primary).build(&factory);
-    let mut hand = Hand { core, loops };
+    let mut controller = ManualController { core, loops };
     feeder.list((0..50_000).map(|name| versioned(&template, name, 1)), Version::new("1")).unwrap();
     feeder.apply(Change::Applied(versioned(&template, 40_000, 2))).unwrap();
-    hand.deliver();
-    assert_eq!(hand.reconcile_next().unwrap(), "40000");
-    assert_eq!(std::iter::from_fn(|| hand.reconcile_next()).count(), 49_999);
+    controller.deliver();
+    assert_eq!(controller.reconcile_next().unwrap(), "40000");
+    assert_eq!(std::iter::from_fn(|| controller.reconcile_next()).count(), 49_999);
 }
 
 proptest! {
@@ -442,29 +456,33 @@ proptest! {
     fn sources_match_an_uncoalesced_model(
         bursts in prop::collection::vec(prop::collection::vec((0..20usize, any::<bool>()), 0..4_000), 1..3),
     ) {
-        let (factory, template) = (Told::default().factory(), widget());
-        let ((primary, parents), (children, feeder)) = (fed(&factory, widgets()), fed(&factory, maps()));
+        let factory = Reports::default().factory();
+        let template = widget();
+        let (primary, parents) = fed(&factory, widgets());
+        let (children, feeder) = fed(&factory, maps());
         let number = |object: &Obj<DynamicObject>| object.version().as_str().parse::<usize>().unwrap();
         let passes = |old: Option<usize>, new: usize| (old.unwrap_or(0) + new).is_multiple_of(3);
         let predicate = move |event: &Notification<_>| passes(event.old().map(number), number(event.object()));
         let mapper = mapped(|child: &Obj<DynamicObject>| [Key::new("web", child.version().as_str())]);
         let (core, loops) = ControllerBuilder::new(primary).watches_when(&children, predicate, mapper).build(&factory);
-        let mut hand = Hand { core, loops };
+        let mut controller = ManualController { core, loops };
         parents.list([], Version::new("1")).unwrap();
         feeder.list([], Version::new("1")).unwrap();
-        let (mut model, mut versions) = (BTreeMap::new(), 2..);
+        let mut model = BTreeMap::new();
+        let mut versions = 2..;
         for burst in bursts {
             let mut expected = BTreeSet::new();
             for ((name, delete), new) in burst.into_iter().zip(&mut versions) {
-                let (child, delete) = (versioned(&template, name, new), delete && model.contains_key(&name));
+                let child = versioned(&template, name, new);
+                let delete = delete && model.contains_key(&name);
                 let old = if delete { model.remove(&name) } else { model.insert(name, new) };
                 feeder.apply(if delete { Change::Deleted(child) } else { Change::Applied(child) }).unwrap();
                 if passes(old, new) {
                     expected.extend(old.into_iter().chain([new]).map(|version| version.to_string()));
                 }
             }
-            hand.deliver();
-            let mut reconciled: Vec<_> = std::iter::from_fn(|| hand.reconcile_next()).collect();
+            controller.deliver();
+            let mut reconciled: Vec<_> = std::iter::from_fn(|| controller.reconcile_next()).collect();
             reconciled.sort();
             prop_assert_eq!(reconciled, Vec::from_iter(expected));
         }

@@ -1,4 +1,4 @@
-//! Types whose `drop` is code of the user's: it may ask what it likes, and its panic costs nobody else anything.
+//! User destructors: they may call back into the library, and their panics affect nothing else.
 
 use super::*;
 use informer_core::{Uid, Version};
@@ -12,12 +12,12 @@ use std::panic::resume_unwind;
 type Hook = Arc<Mutex<Option<Box<dyn Fn() + Send + Sync>>>>;
 
 /// A value that calls a function when it is dropped.
-struct Noisy {
+struct DropHook {
     hook: Hook,
     of: String,
 }
 
-impl Drop for Noisy {
+impl Drop for DropHook {
     fn drop(&mut self) {
         let hook = self.hook.lock().take();
         if let Some(hook) = hook {
@@ -27,16 +27,17 @@ impl Drop for Noisy {
     }
 }
 
-fn noisy(hook: &Hook) -> InformerSpec<Noisy> {
+fn hooked(hook: &Hook) -> InformerSpec<DropHook> {
     let hook = Arc::clone(hook);
-    spec().transform(move |object: DynamicObject| Ok(Noisy { hook: Arc::clone(&hook), of: object.json().to_string() }))
+    spec()
+        .transform(move |object: DynamicObject| Ok(DropHook { hook: Arc::clone(&hook), of: object.json().to_string() }))
 }
 
 fn set(hook: &Hook, call: impl Fn() + Send + Sync + 'static) {
     *hook.lock() = Some(Box::new(call));
 }
 
-/// A list that replaces everything: nobody keeps its notifications but the handlers.
+/// Relists with new versions of all objects. Only the handlers keep the notifications of a list.
 fn relist<T: Send + Sync + 'static>(hand: &mut Hand, informer: &InformerHandle<T>, version: &str, names: &[&str]) {
     informer.refresh();
     hand.tell(IoEvent::Tick);
@@ -44,48 +45,50 @@ fn relist<T: Send + Sync + 'static>(hand: &mut Hand, informer: &InformerHandle<T
     hand.answer_list(version, &items);
 }
 
-fn empty(handler: &mut dyn HandlerLoop) {
+fn drain(handler: &mut dyn HandlerLoop) {
     while let Step::Delivered = handler.step() {}
 }
 
-fn dropped(times: &Arc<AtomicU32>, ask: impl Fn() + Send + Sync + 'static) -> impl Fn() + Send + Sync + 'static {
+fn dropped(times: &Arc<AtomicU32>, call: impl Fn() + Send + Sync + 'static) -> impl Fn() + Send + Sync + 'static {
     let times = Arc::clone(times);
     move || {
-        ask();
+        call();
         times.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 #[test]
-fn a_handler_drops_what_it_has_passed_under_no_lock_of_its_own() {
+fn handler_drops_delivered_objects_outside_its_lock() {
     for overflow in [Overflow::default(), Overflow::Pause { limit: 1 }] {
-        let (hook, times) = (Hook::default(), Arc::<AtomicU32>::default());
+        let hook = Hook::default();
+        let times = Arc::<AtomicU32>::default();
         let factory = factory();
-        let informer = factory.informer(noisy(&hook)).unwrap();
+        let informer = factory.informer(hooked(&hook)).unwrap();
         let mut hand = Hand::take(&factory);
         let mut options = HandlerOptions::default();
         options.overflow = overflow;
         let (registration, mut handler) = informer.handler(options, |_: &Notification<_>| {});
         hand.list(&["a", "b", "c", "d"]);
-        empty(&mut *handler);
+        drain(&mut *handler);
         relist(&mut hand, &informer, "6", &["a", "b", "c", "d"]);
         assert_eq!(registration.pending(), 4);
-        // Asking the registration takes the lock of the handler's ring.
+        // `pending` takes the lock of the handler's ring.
         set(&hook, dropped(&times, move || _ = registration.pending()));
-        empty(&mut *handler);
-        assert_eq!(times.load(Ordering::Relaxed), 4, "it was the last to have them: {overflow:?}");
+        drain(&mut *handler);
+        assert_eq!(times.load(Ordering::Relaxed), 4, "the handler held the last handles: {overflow:?}");
         hook.lock().take();
     }
 }
 
 #[test]
-fn a_stream_drops_what_it_has_passed_under_no_lock_of_its_items() {
-    let (hook, times) = (Hook::default(), Arc::<AtomicU32>::default());
+fn item_stream_drops_delivered_objects_outside_its_locks() {
+    let hook = Hook::default();
+    let times = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(noisy(&hook)).unwrap();
+    let informer = factory.informer(hooked(&hook)).unwrap();
     let mut hand = Hand::take(&factory);
     let items = ItemSource::new(&informer, ItemOptions::default());
-    let take = |items: &ItemSource<Noisy>| {
+    let take = |items: &ItemSource<DropHook>| {
         while let NextItem::Item(item) = items.next_item() {
             assert!(item.object().is_some_and(|object| object.of.contains("Pod")));
             item.done();
@@ -96,58 +99,61 @@ fn a_stream_drops_what_it_has_passed_under_no_lock_of_its_items() {
     relist(&mut hand, &informer, "6", &["a", "b"]);
     take(&items);
     relist(&mut hand, &informer, "7", &["a", "b"]);
-    let asked = items.clone();
-    set(&hook, dropped(&times, move || _ = asked.waiting()));
+    let captured_handle = items.clone();
+    set(&hook, dropped(&times, move || _ = captured_handle.waiting()));
     take(&items);
     assert_ne!(times.load(Ordering::Relaxed), 0);
     hook.lock().take(); // it holds a consumer
 }
 
 #[test]
-fn one_consumer_takes_its_item_while_another_drops_what_it_has_passed() {
-    let (hook, times) = (Hook::default(), Arc::<AtomicU32>::default());
+fn consumer_can_take_an_item_while_another_drops_objects() {
+    let hook = Hook::default();
+    let times = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(noisy(&hook)).unwrap();
+    let informer = factory.informer(hooked(&hook)).unwrap();
     let mut hand = Hand::take(&factory);
     let items = ItemSource::new(&informer, ItemOptions::default());
     hand.list(&["a", "b"]);
     let take = || if let NextItem::Item(item) = items.next_item() { Some(item) } else { None };
-    // In hand, so that the next step passes over all that was told of them since.
-    let in_hand = [take(), take()].map(|item| item.expect("two objects"));
+    // Keep both keys in flight, so that the next call skips all their later notifications.
+    let in_flight = [take(), take()].map(|item| item.expect("two objects"));
     relist(&mut hand, &informer, "6", &["a", "b"]);
     relist(&mut hand, &informer, "7", &["a", "b"]);
     let other = items.clone();
     set(
         &hook,
         dropped(&times, move || {
-            let (other, (told, heard)) = (other.clone(), std::sync::mpsc::channel());
-            std::thread::spawn(move || told.send(matches!(other.next_item(), NextItem::Wait(..))));
-            assert!(heard.recv_timeout(Duration::from_secs(10)).expect("it need not wait for the one that drops"));
+            let other = other.clone();
+            let (sender, receiver) = std::sync::mpsc::channel();
+            std::thread::spawn(move || sender.send(matches!(other.next_item(), NextItem::Wait(..))));
+            assert!(receiver.recv_timeout(Duration::from_secs(10)).expect("it need not wait for the one that drops"));
         }),
     );
     assert!(take().is_none());
     assert_eq!(times.load(Ordering::Relaxed), 2, "both objects of version 6");
     hook.lock().take(); // it holds a consumer
-    drop(in_hand);
+    drop(in_flight);
 }
 
 #[test]
-fn an_object_that_panics_when_it_is_dropped_ends_no_driver_and_no_handler() {
+fn panicking_destructor_stops_neither_driver_nor_handler() {
     let hook = Hook::default();
     let factory = factory();
-    let informer = factory.informer(noisy(&hook)).unwrap();
+    let informer = factory.informer(hooked(&hook)).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a", "b"]);
     set(&hook, || resume_unwind(Box::new("on purpose"))); // without a line on stderr
     relist(&mut hand, &informer, "6", &["a", "b"]);
     assert_eq!(informer.lister().len(), 2, "the driver goes on");
     let handler = || informer.handler(HandlerOptions::default(), |_: &Notification<_>| {});
-    let ((late, mut first), (_, mut second)) = (handler(), handler());
+    let (late, mut first) = handler();
+    let (_, mut second) = handler();
     hand.tell(IoEvent::Tick);
-    empty(&mut *first);
-    empty(&mut *second);
+    drain(&mut *first);
+    drain(&mut *second);
     relist(&mut hand, &informer, "7", &["a", "b"]);
-    empty(&mut *second);
+    drain(&mut *second);
     // The first one has the last handles now, and is closed before the second.
     hand.tell(IoEvent::Stop);
     assert!(late.pending() == 0 && informer.is_stopped());
@@ -157,10 +163,11 @@ fn an_object_that_panics_when_it_is_dropped_ends_no_driver_and_no_handler() {
 }
 
 #[test]
-fn the_last_state_of_an_object_that_was_never_stored_is_dropped_under_no_lock_of_the_store() {
-    let (hook, times) = (Hook::default(), Arc::<AtomicU32>::default());
+fn deletion_of_an_unknown_object_is_dropped_outside_the_store_lock() {
+    let hook = Hook::default();
+    let times = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(noisy(&hook)).unwrap();
+    let informer = factory.informer(hooked(&hook)).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
     let lister = informer.lister();
@@ -176,7 +183,7 @@ fn the_last_state_of_an_object_that_was_never_stored_is_dropped_under_no_lock_of
 }
 
 #[test]
-fn deliveries_that_are_dropped_are_a_handler_that_is_removed_and_hold_up_nothing() {
+fn dropping_deliveries_removes_the_handler_and_resumes_the_informer() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -185,7 +192,7 @@ fn deliveries_that_are_dropped_are_a_handler_that_is_removed_and_hold_up_nothing
     let (registration, deliveries) = informer.channel(options);
     hand.list(&["a"]);
     hand.update(6..=9);
-    assert!(hand.paused.is_some(), "more waits than it allows");
+    assert!(hand.paused.is_some(), "the buffer exceeds its limit");
     drop(deliveries);
     hand.tell(IoEvent::Tick);
     assert!(hand.paused.is_none() && registration.is_finished() && registration.pending() == 0);
@@ -194,25 +201,25 @@ fn deliveries_that_are_dropped_are_a_handler_that_is_removed_and_hold_up_nothing
 }
 
 #[test]
-fn a_request_for_an_informer_that_is_there_drops_what_it_brings_under_no_lock() {
+fn request_for_an_existing_informer_drops_its_spec_outside_the_lock() {
     let factory = factory();
     let (namespaces, lease) = factory.lease(spec().namespace("other")).unwrap();
     let namespaces = Leased::new(namespaces, lease);
-    // A transform that looks something up keeps what it reads going.
-    let asked = || {
+    // The transform holds a lease on the informer that it reads.
+    let make_spec = || {
         let namespaces = namespaces.clone();
         spec().transform(move |object| Ok((namespaces.lister().len(), object)))
     };
-    let first = factory.informer(asked()).unwrap();
-    let second = factory.informer(asked()).unwrap();
-    let refused = factory.informer(asked().strict());
+    let first = factory.informer(make_spec()).unwrap();
+    let second = factory.informer(make_spec()).unwrap();
+    let refused = factory.informer(make_spec().strict());
     assert!(refused.is_err() && first.lister().len() == second.lister().len());
     drop(namespaces);
     assert_eq!(factory.take_unstarted().len(), 2, "the transform holds a lease");
 }
 
-/// A value whose drop panics while it is armed, and is counted.
-struct Bomb(Arc<Armed>);
+/// A value that counts its drops, and panics in them while it is armed.
+struct PanicsIfArmed(Arc<Armed>);
 
 #[derive(Default)]
 struct Armed {
@@ -220,7 +227,7 @@ struct Armed {
     dropped: AtomicU32,
 }
 
-impl Drop for Bomb {
+impl Drop for PanicsIfArmed {
     fn drop(&mut self) {
         self.0.dropped.fetch_add(1, Ordering::Relaxed);
         if self.0.now.load(Ordering::Relaxed) {
@@ -229,26 +236,27 @@ impl Drop for Bomb {
     }
 }
 
-/// A driver of bombs, whose list is asked for.
-fn bombs(spec: InformerSpec<DynamicObject>) -> (FactoryCore, InformerHandle<Bomb>, Hand, Arc<Armed>) {
-    let (factory, armed) = (factory(), Arc::<Armed>::default());
-    let lit = Arc::clone(&armed);
-    let informer = factory.informer(spec.transform(move |_| Ok(Bomb(Arc::clone(&lit))))).unwrap();
+/// Starts an informer of armed values, up to its list request.
+fn armed_informer(spec: InformerSpec<DynamicObject>) -> (FactoryCore, InformerHandle<PanicsIfArmed>, Hand, Arc<Armed>) {
+    let factory = factory();
+    let armed = Arc::<Armed>::default();
+    let shared = Arc::clone(&armed);
+    let informer = factory.informer(spec.transform(move |_| Ok(PanicsIfArmed(Arc::clone(&shared))))).unwrap();
     let mut hand = Hand::take(&factory);
     hand.tell(IoEvent::Start);
     armed.now.store(true, Ordering::Relaxed);
     (factory, informer, hand, armed)
 }
 
-/// What a test leaves behind harms nobody: the store of two bombs would end the process.
 impl Armed {
+    /// Returns the drop count and disarms, so that the test's leftovers do not abort the process with two panics.
     fn dropped(&self) -> u32 {
         self.now.store(false, Ordering::Relaxed);
         self.dropped.load(Ordering::Relaxed)
     }
 }
 
-/// The begin of a list with these objects.
+/// Sends the start of a list response with these objects.
 fn begin_list(hand: &mut Hand, names: &[&str]) -> RequestId {
     let id = hand.last.unwrap();
     let items: String = names.iter().map(|name| object(name, "5", "") + ",").collect();
@@ -258,38 +266,38 @@ fn begin_list(hand: &mut Hand, names: &[&str]) -> RequestId {
     id
 }
 
-/// Lets the next request go out.
-fn again(hand: &mut Hand) {
+/// Advances the clock until the next request is sent.
+fn skip_backoff(hand: &mut Hand) {
     hand.now = hand.now + Duration::from_secs(60);
     hand.tell(IoEvent::Tick);
 }
 
 #[test]
-fn a_list_that_breaks_off_drops_what_was_read_of_it_and_the_driver_goes_on() {
-    let (_factory, informer, mut hand, armed) = bombs(spec());
+fn interrupted_list_survives_panicking_destructors() {
+    let (_factory, informer, mut hand, armed) = armed_informer(spec());
     let id = begin_list(&mut hand, &["a", "b", "c"]);
     hand.tell(IoEvent::End(id, &End::Broken("reset".into())));
-    again(&mut hand);
+    skip_backoff(&mut hand);
     hand.answer_list("6", &[object("a", "6", "")]);
     assert_eq!((armed.dropped(), informer.lister().len()), (3, 1));
 }
 
 #[test]
-fn a_list_that_a_strict_informer_refuses_is_dropped_and_the_driver_goes_on() {
-    let (_factory, informer, mut hand, armed) = bombs(spec().strict());
+fn list_rejected_by_a_strict_informer_survives_panicking_destructors() {
+    let (_factory, informer, mut hand, armed) = armed_informer(spec().strict());
     let bad = object("bad", "5", "").replace("\"labels\"", "\"finalizers\":7,\"labels\"");
     let id = begin_list(&mut hand, &["a", "b"]);
     hand.tell(IoEvent::Body(id, format!("{bad}]}}").as_bytes()));
     hand.tell(IoEvent::End(id, &End::Closed));
     assert!(!informer.has_synced() && informer.last_failure().is_some());
-    again(&mut hand);
+    skip_backoff(&mut hand);
     hand.answer_list("6", &[object("a", "6", "")]);
     assert_eq!((armed.dropped(), informer.lister().len()), (2, 1));
 }
 
 #[test]
-fn a_streaming_list_with_a_later_word_about_a_key_drops_the_earlier_one_and_the_driver_goes_on() {
-    let (_factory, informer, mut hand, armed) = bombs(spec().strategy(ListStrategy::Streaming));
+fn streaming_list_drops_superseded_objects_and_survives_their_panics() {
+    let (_factory, informer, mut hand, armed) = armed_informer(spec().strategy(ListStrategy::Streaming));
     let id = hand.last.unwrap();
     hand.tell(IoEvent::Head(id, &Head::new(200)));
     let end = r#"{"type":"BOOKMARK","object":{"kind":"Pod","apiVersion":"v1","metadata":{"resourceVersion":"9","annotations":{"k8s.io/initial-events-end":"true"}}}}"#;
@@ -300,9 +308,9 @@ fn a_streaming_list_with_a_later_word_about_a_key_drops_the_earlier_one_and_the_
 }
 
 #[test]
-fn a_queue_per_key_drops_what_it_need_not_tell_and_the_driver_goes_on() {
+fn delta_fifo_drops_redundant_objects_and_survives_their_panics() {
     use informer_core::fifo::QueueKind;
-    let (_factory, informer, mut hand, armed) = bombs(spec().queue(QueueKind::DeltaFifo));
+    let (_factory, informer, mut hand, armed) = armed_informer(spec().queue(QueueKind::DeltaFifo));
     hand.answer_list("5", &[object("a", "5", ""), object("b", "5", "")]);
     hand.watch_all(&[("DELETED", "a", 6, ""), ("DELETED", "a", 7, ""), ("MODIFIED", "b", 8, "")]);
     hand.tell(IoEvent::Tick);
@@ -311,8 +319,8 @@ fn a_queue_per_key_drops_what_it_need_not_tell_and_the_driver_goes_on() {
 }
 
 #[test]
-fn a_stop_in_the_middle_of_a_list_drops_what_was_read_and_ends_well() {
-    let (_factory, informer, mut hand, armed) = bombs(spec());
+fn stop_during_a_list_survives_panicking_destructors() {
+    let (_factory, informer, mut hand, armed) = armed_informer(spec());
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), |_: &Notification<_>| {});
     begin_list(&mut hand, &["a", "b", "c"]);
     hand.tell(IoEvent::Stop);
@@ -325,11 +333,12 @@ fn a_stop_in_the_middle_of_a_list_drops_what_was_read_and_ends_well() {
 }
 
 #[test]
-fn an_object_that_an_index_refuses_is_dropped_and_the_driver_goes_on() {
-    let (_factory, informer, mut hand, armed) = bombs(spec());
-    let refuses = |object: &Obj<Bomb>| assert_ne!(object.key().name(), "b", "a panic that belongs to the test");
+fn object_rejected_by_an_index_is_dropped_without_stopping_the_driver() {
+    let (_factory, informer, mut hand, armed) = armed_informer(spec());
+    let refuses =
+        |object: &Obj<PanicsIfArmed>| assert_ne!(object.key().name(), "b", "a panic that belongs to the test");
     informer
-        .try_index("i", move |object: &Obj<Bomb>| {
+        .try_index("i", move |object: &Obj<PanicsIfArmed>| {
             refuses(object);
             1_u32
         })
@@ -340,23 +349,24 @@ fn an_object_that_an_index_refuses_is_dropped_and_the_driver_goes_on() {
 }
 
 #[test]
-fn what_a_saved_state_has_twice_is_dropped_under_no_lock_of_the_factory() {
+fn duplicates_in_saved_state_are_dropped_outside_the_factory_lock() {
     use informer_core::{Uid, Version};
-    let (hook, times) = (Hook::default(), Arc::<AtomicU32>::default());
+    let hook = Hook::default();
+    let times = Arc::<AtomicU32>::default();
     let factory = Arc::new(factory());
-    let asked = Arc::downgrade(&factory);
-    set(&hook, dropped(&times, move || assert_eq!(asked.upgrade().unwrap().lagging().len(), 1)));
+    let captured_handle = Arc::downgrade(&factory);
+    set(&hook, dropped(&times, move || assert_eq!(captured_handle.upgrade().unwrap().lagging().len(), 1)));
     let twice = ["5", "6"].map(|version| {
-        let value = Noisy { hook: Arc::clone(&hook), of: String::new() };
+        let value = DropHook { hook: Arc::clone(&hook), of: String::new() };
         Obj::new(key("a"), Uid::new("u"), Version::new(version), value)
     });
     let saved = informer_core::store::checkpoint::Saved::new("pods", twice, Version::new("9"));
-    let informer = factory.informer(noisy(&hook).preloaded(saved)).unwrap();
+    let informer = factory.informer(hooked(&hook).preloaded(saved)).unwrap();
     assert_eq!((times.load(Ordering::Relaxed), informer.lister().get(&key("a")).unwrap().version().as_str()), (1, "6"));
     hook.lock().take();
 }
 
-/// What a function has captured, whose `drop` panics.
+/// A value for closures to capture. Its `drop` panics.
 struct Captured;
 
 impl Drop for Captured {
@@ -366,12 +376,13 @@ impl Drop for Captured {
 }
 
 #[test]
-fn what_is_told_of_the_sync_panics_when_it_is_dropped_and_the_handler_is_synced_all_the_same() {
+fn handler_syncs_even_if_dropping_on_synced_panics() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
     let options = || {
-        let (captured, mut options) = (Captured, HandlerOptions::default());
+        let captured = Captured;
+        let mut options = HandlerOptions::default();
         options.on_synced = Some(Arc::new(move || {
             let _ = &captured;
         }));
@@ -383,22 +394,23 @@ fn what_is_told_of_the_sync_panics_when_it_is_dropped_and_the_handler_is_synced_
     let items = ItemSource::new(&informer, item_options);
     let mut events = Events::new(&informer, options());
     hand.list(&["a"]);
-    empty(&mut *handler);
+    drain(&mut *handler);
     assert!(registration.has_synced());
     while let NextItem::Item(item) = items.next_item() {
         item.done();
     }
     assert!(items.registration().has_synced());
     hand.watch("MODIFIED", "a", 6, "");
-    assert_eq!(handler.step(), Step::Delivered, "it is a handler still");
+    assert_eq!(handler.step(), Step::Delivered, "the handler is still registered");
     assert_eq!(events.by_ref().take(2).count(), 2);
     assert!(events.registration().has_synced());
 }
 
 #[test]
-fn the_function_of_an_index_that_goes_while_a_driver_decodes_panics_when_it_is_dropped_and_ends_nothing() {
+fn index_removed_during_decoding_survives_a_panicking_closure_drop() {
     let factory = factory();
-    let (removes, removed) = (Hook::default(), Arc::<AtomicU32>::default());
+    let removes = Hook::default();
+    let removed = Arc::<AtomicU32>::default();
     let decoding = Arc::clone(&removes);
     let spec = spec().transform(move |object: DynamicObject| {
         if let Some(remove) = decoding.lock().take() {
@@ -414,10 +426,12 @@ fn the_function_of_an_index_that_goes_while_a_driver_decodes_panics_when_it_is_d
         let _ = &captured;
         object.key().name().to_string()
     });
-    // Another thread, for which nobody waits here but the transform.
-    let (from, times) = (informer.clone(), Arc::clone(&removed));
+    // Remove the index on another thread, for which only the transform waits.
+    let from = informer.clone();
+    let times = Arc::clone(&removed);
     set(&removes, move || {
-        let (from, times) = (from.clone(), Arc::clone(&times));
+        let from = from.clone();
+        let times = Arc::clone(&times);
         let remove = move || {
             from.remove_index("name").unwrap();
             times.fetch_add(1, Ordering::Relaxed);
@@ -432,9 +446,10 @@ fn the_function_of_an_index_that_goes_while_a_driver_decodes_panics_when_it_is_d
 }
 
 #[test]
-fn what_decoders_and_checks_have_captured_panics_when_it_is_dropped_and_takes_no_thread_of_drivers_with_it() {
+fn panicking_drop_of_a_transform_or_check_does_not_kill_the_driver_thread() {
     let factory = factory();
-    let (decodes, checks) = (Captured, Captured);
+    let decodes = Captured;
+    let checks = Captured;
     let spec = spec().transform(move |object: DynamicObject| {
         let _ = &decodes;
         Ok(object)
@@ -451,15 +466,15 @@ fn what_decoders_and_checks_have_captured_panics_when_it_is_dropped_and_takes_no
     assert!(informer.is_stopped());
 }
 
-/// Panics whenever it is dropped.
-fn throws(dropped: &Arc<AtomicU32>) -> InformerSpec<Throws> {
+/// A spec whose objects panic in every drop.
+fn panics_on_drop(dropped: &Arc<AtomicU32>) -> InformerSpec<PanicsOnDrop> {
     let dropped = Arc::clone(dropped);
-    spec().transform(move |_: DynamicObject| Ok(Throws(Arc::clone(&dropped))))
+    spec().transform(move |_: DynamicObject| Ok(PanicsOnDrop(Arc::clone(&dropped))))
 }
 
-struct Throws(Arc<AtomicU32>);
+struct PanicsOnDrop(Arc<AtomicU32>);
 
-impl Drop for Throws {
+impl Drop for PanicsOnDrop {
     fn drop(&mut self) {
         self.0.fetch_add(1, Ordering::Relaxed);
         resume_unwind(Box::new("on purpose")); // without a line on stderr
@@ -467,10 +482,10 @@ impl Drop for Throws {
 }
 
 #[test]
-fn a_cache_that_ends_with_its_driver_drops_each_object_though_each_panics() {
+fn cache_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(throws(&dropped)).unwrap();
+    let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a", "b", "c"]);
     hand.tell(IoEvent::Stop);
@@ -481,49 +496,49 @@ fn a_cache_that_ends_with_its_driver_drops_each_object_though_each_panics() {
 }
 
 #[test]
-fn a_handler_that_has_the_last_handle_of_a_whole_state_drops_each_object_though_each_panics() {
-    /// How far the handler comes before it goes.
+fn handler_holding_the_last_snapshot_drops_every_object_despite_panics() {
+    /// How far the handler gets before it is dropped.
     #[derive(Clone, Copy, Debug)]
-    enum Comes {
+    enum Progress {
         Nowhere,
         Halfway,
         ToTheEnd,
     }
-    for comes in [Comes::Nowhere, Comes::Halfway, Comes::ToTheEnd] {
+    for progress in [Progress::Nowhere, Progress::Halfway, Progress::ToTheEnd] {
         for resync in [None, Some(Duration::from_secs(3_600))] {
             let dropped = Arc::<AtomicU32>::default();
             let factory = factory();
-            let informer = factory.informer(throws(&dropped)).unwrap();
+            let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
             let mut hand = Hand::take(&factory);
             hand.list(&["a", "b", "c"]);
             let mut options = HandlerOptions::default();
             options.resync = resync;
             let (registration, mut late) = informer.handler(options, |_: &Notification<_>| {});
             hand.tell(IoEvent::Tick);
-            if let Some(span) = resync {
-                empty(&mut *late);
-                hand.now = hand.now + span * 2;
+            if let Some(period) = resync {
+                drain(&mut *late);
+                hand.now = hand.now + period * 2;
                 hand.tell(IoEvent::Tick);
             }
-            match comes {
-                Comes::Nowhere => {}
-                Comes::Halfway => assert_eq!([late.step(), late.step()], [Step::Delivered; 2]),
-                Comes::ToTheEnd => empty(&mut *late),
+            match progress {
+                Progress::Nowhere => {}
+                Progress::Halfway => assert_eq!([late.step(), late.step()], [Step::Delivered; 2]),
+                Progress::ToTheEnd => drain(&mut *late),
             }
-            // Nobody but the handler has any of them afterwards.
+            // Afterwards only the handler holds the objects.
             relist(&mut hand, &informer, "6", &[]);
             assert!(informer.lister().is_empty());
             drop(late);
-            assert!(registration.is_finished(), "{comes:?}, resync {resync:?}");
-            assert_eq!(dropped.load(Ordering::Relaxed), 3, "{comes:?}, resync {resync:?}");
+            assert!(registration.is_finished(), "{progress:?}, resync {resync:?}");
+            assert_eq!(dropped.load(Ordering::Relaxed), 3, "{progress:?}, resync {resync:?}");
         }
     }
 }
 
 #[test]
-fn a_lister_of_given_objects_drops_each_though_each_panics() {
+fn fixed_lister_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
-    let of = |name: &str| Obj::new(key(name), Uid::new(name), Version::new("1"), Throws(Arc::clone(&dropped)));
+    let of = |name: &str| Obj::new(key(name), Uid::new(name), Version::new("1"), PanicsOnDrop(Arc::clone(&dropped)));
     let lister = Lister::of(["a", "a", "a", "b"].map(of));
     assert_eq!((dropped.load(Ordering::Relaxed), lister.len()), (2, 2));
     drop(lister);
@@ -531,15 +546,15 @@ fn a_lister_of_given_objects_drops_each_though_each_panics() {
 }
 
 #[test]
-fn own_writes_that_end_drop_each_object_though_each_panics() {
+fn own_writes_drop_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(throws(&dropped)).unwrap();
+    let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&[]);
     let own = informer.own_writes();
     for name in ["a", "b", "c"] {
-        let written = Obj::new(key(name), Uid::new(name), Version::new("7"), Throws(Arc::clone(&dropped)));
+        let written = Obj::new(key(name), Uid::new(name), Version::new("7"), PanicsOnDrop(Arc::clone(&dropped)));
         assert!(own.put(written).unwrap());
     }
     drop(own.clone());
@@ -550,33 +565,33 @@ fn own_writes_that_end_drop_each_object_though_each_panics() {
 }
 
 #[test]
-fn a_stream_that_ends_drops_each_item_though_each_panics() {
+fn item_stream_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(throws(&dropped)).unwrap();
+    let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
     let mut hand = Hand::take(&factory);
     let items = ItemSource::new(&informer, ItemOptions::default());
     hand.list(&["a", "b", "c"]);
-    // It knows of all three what it was told of last.
+    // The stream now holds the last delivered object of all three keys.
     for _ in 0..3 {
         let NextItem::Item(item) = items.next_item() else { panic!("three objects") };
         item.done();
     }
     relist(&mut hand, &informer, "6", &[]);
     relist(&mut hand, &informer, "7", &["z"]);
-    // None of the four is answered, so all are to be given again.
-    let in_hand = [(); 4].map(|()| items.next_item());
-    assert!(in_hand.iter().all(|item| matches!(item, NextItem::Item(_))));
+    // None of the four is acknowledged, so all are queued for a retry.
+    let in_flight = [(); 4].map(|()| items.next_item());
+    assert!(in_flight.iter().all(|item| matches!(item, NextItem::Item(_))));
     drop((informer, hand, factory, items));
-    in_hand.into_iter().for_each(drop);
+    in_flight.into_iter().for_each(drop);
     assert_eq!(dropped.load(Ordering::Relaxed), 4);
 }
 
 #[test]
-fn a_mutation_check_that_ends_with_its_driver_drops_each_object_though_each_panics() {
+fn mutation_check_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
-    let spec = throws(&dropped).check_mutations(MutationCheck::new(|_: &Throws| 1));
+    let spec = panics_on_drop(&dropped).check_mutations(MutationCheck::new(|_: &PanicsOnDrop| 1));
     let informer = factory.informer(spec).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a", "b", "c"]);
@@ -586,15 +601,15 @@ fn a_mutation_check_that_ends_with_its_driver_drops_each_object_though_each_pani
 }
 
 #[test]
-fn a_filter_that_ends_with_its_handler_drops_each_object_though_each_panics() {
+fn filter_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(throws(&dropped)).unwrap();
+    let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
     let mut hand = Hand::take(&factory);
-    let function = filtered(|_: &Obj<Throws>| true, |_: &Notification<_>| {});
+    let function = filtered(|_: &Obj<PanicsOnDrop>| true, |_: &Notification<_>| {});
     let (_, mut handler) = informer.handler(HandlerOptions::default(), function);
     hand.list(&["a", "b", "c"]);
-    empty(&mut *handler);
+    drain(&mut *handler);
     relist(&mut hand, &informer, "6", &[]);
     drop((informer, factory, hand));
     drop(handler);
@@ -602,11 +617,11 @@ fn a_filter_that_ends_with_its_handler_drops_each_object_though_each_panics() {
 }
 
 #[test]
-fn a_long_list_that_a_mutation_check_has_in_hand_at_the_end_drops_each_object_though_each_panics() {
+fn partly_hashed_list_drops_every_object_despite_panics() {
     for stopped in [false, true] {
         let dropped = Arc::<AtomicU32>::default();
         let factory = factory();
-        let spec = throws(&dropped).check_mutations(MutationCheck::new(|_: &Throws| 1));
+        let spec = panics_on_drop(&dropped).check_mutations(MutationCheck::new(|_: &PanicsOnDrop| 1));
         let informer = factory.informer(spec).unwrap();
         let mut hand = Hand::take(&factory);
         let names: Vec<String> = (0..SLICE + 2).map(|number| number.to_string()).collect();
@@ -615,7 +630,7 @@ fn a_long_list_that_a_mutation_check_has_in_hand_at_the_end_drops_each_object_th
         hand.tell(IoEvent::Body(list, format!("{}]}}", object("last", "5", "")).as_bytes()));
         let (_, deadline) = hand.tell(IoEvent::End(list, &End::Closed));
         assert_eq!(deadline.map(|deadline| deadline.why), Some("mutation check"));
-        assert!(informer.lister().is_empty(), "a part of it was looked at");
+        assert!(informer.lister().is_empty(), "only part of the list is hashed");
         if stopped {
             hand.tell(IoEvent::Stop);
             assert!(informer.is_stopped());
@@ -627,11 +642,13 @@ fn a_long_list_that_a_mutation_check_has_in_hand_at_the_end_drops_each_object_th
 }
 
 #[test]
-fn functions_of_one_informer_are_dropped_each_by_itself() {
+fn closures_of_one_informer_are_dropped_separately() {
     let dropped = Arc::<AtomicU32>::default();
-    let captured = || Throws(Arc::clone(&dropped));
+    let captured = || PanicsOnDrop(Arc::clone(&dropped));
     let factory = factory();
-    let (first, second, hashes) = (captured(), captured(), captured());
+    let first = captured();
+    let second = captured();
+    let hashes = captured();
     let spec = spec().transform(move |object: DynamicObject| {
         let _ = &first;
         Ok(object)
@@ -660,16 +677,16 @@ fn functions_of_one_informer_are_dropped_each_by_itself() {
 }
 
 #[test]
-fn a_saved_state_that_is_replaced_before_a_mutation_check_comes_to_it_drops_each_object_though_each_panics() {
+fn saved_state_replaced_before_it_is_hashed_drops_every_object_despite_panics() {
     for checked in [false, true] {
         let dropped = Arc::<AtomicU32>::default();
         let of = |name: usize| {
-            Obj::new(key(&name.to_string()), Uid::new("u"), Version::new("1"), Throws(Arc::clone(&dropped)))
+            Obj::new(key(&name.to_string()), Uid::new("u"), Version::new("1"), PanicsOnDrop(Arc::clone(&dropped)))
         };
         let saved = informer_core::store::checkpoint::Saved::new("pods", (0..SLICE + 2).map(of), Version::new("2"));
         let factory = factory();
-        let check = MutationCheck::new(|_: &Throws| resume_unwind(Box::new("no hash, and so no handle")));
-        let informer = factory.informer(throws(&dropped).check_mutations(check).preloaded(saved)).unwrap();
+        let check = MutationCheck::new(|_: &PanicsOnDrop| resume_unwind(Box::new("no hash, and so no handle")));
+        let informer = factory.informer(panics_on_drop(&dropped).check_mutations(check).preloaded(saved)).unwrap();
         let mut hand = Hand::take(&factory);
         hand.list(&[]);
         assert!(informer.lister().is_empty());
@@ -683,10 +700,10 @@ fn a_saved_state_that_is_replaced_before_a_mutation_check_comes_to_it_drops_each
 }
 
 #[test]
-fn a_filtered_stream_of_items_drops_each_object_though_each_panics() {
+fn filtered_item_stream_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
-    let informer = factory.informer(throws(&dropped)).unwrap();
+    let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
     let mut hand = Hand::take(&factory);
     let items = ItemSource::filtered(&informer, ItemOptions::default(), |object| object.key().name() != "c");
     hand.list(&["a", "b", "c"]);

@@ -1,5 +1,5 @@
-//! An informer that is fed by hand, without threads of an adapter: what is in the cache when a call returns, what handlers
-//! are told, what comes back, and how it ends.
+//! A manually populated informer, without adapter threads: what is cached when a call returns, what handlers receive,
+//! which input is refused, and how it stops.
 
 use informer_core::fifo::QueueKind;
 use informer_core::informer::Notice;
@@ -53,16 +53,16 @@ fn at(version: &str) -> Version {
     Version::new(version)
 }
 
-/// What waits for a handler.
-fn told(deliveries: &mut Deliveries<u32>) -> Vec<String> {
-    let mut told = Vec::new();
+/// Takes the handler's pending deliveries.
+fn delivered(deliveries: &mut Deliveries<u32>) -> Vec<String> {
+    let mut delivered = Vec::new();
     while let Next::Delivery(delivery) = deliveries.try_next() {
-        told.push(match delivery {
+        delivered.push(match delivery {
             informer_runtime::handler::Lent::Notification(notification) => notification.to_string(),
             informer_runtime::handler::Lent::Synced => "synced".to_string(),
         });
     }
-    told
+    delivered
 }
 
 fn is_closed(deliveries: &mut Deliveries<u32>) -> bool {
@@ -75,15 +75,15 @@ fn cached(informer: &InformerHandle<u32>) -> Vec<String> {
     lines
 }
 
-/// What an adapter does when it is woken. Returns when it wants to be called again.
+/// Drives the informer as a woken adapter does. Returns its next deadline.
 fn drive(drive: &mut dyn Drive, now: Time, event: IoEvent<'_>) -> Option<Time> {
     drive.handle(now, event);
     let action = drive.poll(now);
-    let IoAction::Wait(deadline) = action else { panic!("{action:?}: nothing is sent where everything comes by hand") };
+    let IoAction::Wait(deadline) = action else { panic!("{action:?}: a manual informer sends no requests") };
     deadline.map(|deadline| deadline.at)
 }
 
-/// Two of one factory that is not started: an informer and what feeds it.
+/// An informer and its feeder, on a factory that is not started.
 fn fed() -> (FactoryCore, InformerHandle<u32>, Feeder<u32>) {
     let factory = factory();
     let (informer, feeder) = factory.fed(spec()).unwrap();
@@ -91,20 +91,23 @@ fn fed() -> (FactoryCore, InformerHandle<u32>, Feeder<u32>) {
 }
 
 #[test]
-fn what_is_fed_is_in_the_cache_and_told_when_the_call_returns_before_any_start() {
+fn fed_changes_are_cached_and_buffered_on_return_even_before_the_start() {
     let (_factory, informer, feeder) = fed();
     let (_, mut early) = informer.channel(HandlerOptions::default());
     let odd = informer.index("odd", |n| **n % 2 == 1);
     feeder.list([light("a", 1), light("b", 2)], at("2")).unwrap();
     assert_eq!(cached(&informer), ["hall/a@1", "hall/b@2"]);
-    assert_eq!(told(&mut early), ["added hall/a@1", "added hall/b@2", "synced"]);
+    assert_eq!(delivered(&mut early), ["added hall/a@1", "added hall/b@2", "synced"]);
     feeder.apply(applied("a", 3)).unwrap();
     let (_, mut late) = informer.channel(HandlerOptions::default());
     feeder.apply_all([Change::Deleted(light("b", 4)), applied("c", 5)]).unwrap();
-    assert_eq!(told(&mut early), ["updated hall/a@3 (was 1)", "deleted hall/b@4", "added hall/c@5"]);
-    assert_eq!(told(&mut late), ["added hall/a@3", "added hall/b@2", "synced", "deleted hall/b@4", "added hall/c@5"]);
+    assert_eq!(delivered(&mut early), ["updated hall/a@3 (was 1)", "deleted hall/b@4", "added hall/c@5"]);
+    assert_eq!(
+        delivered(&mut late),
+        ["added hall/a@3", "added hall/b@2", "synced", "deleted hall/b@4", "added hall/c@5"]
+    );
     feeder.list([light("c", 5), light("d", 6)], at("6")).unwrap();
-    assert_eq!(told(&mut early), ["deleted hall/a@3 (final state unknown)", "added hall/d@6"]);
+    assert_eq!(delivered(&mut early), ["deleted hall/a@3 (final state unknown)", "added hall/d@6"]);
     assert_eq!((odd.get(&true).len(), informer.lister().namespace("hall").list().len()), (1, 2));
     assert_eq!((feeder.version().as_str(), informer.phase()), ("6", Phase::Watching));
     assert!(informer.has_synced() && informer.last_contact().is_none() && informer.degraded_since().is_none());
@@ -113,7 +116,7 @@ fn what_is_fed_is_in_the_cache_and_told_when_the_call_returns_before_any_start()
 }
 
 #[test]
-fn a_key_that_is_gone_is_told_with_what_the_cache_had() {
+fn deleting_a_key_delivers_the_cached_object() {
     let (_factory, informer, feeder) = fed();
     let (_, mut handler) = informer.channel(HandlerOptions::default());
     let key = |name: &str| Key::new("hall", name);
@@ -124,37 +127,40 @@ fn a_key_that_is_gone_is_told_with_what_the_cache_had() {
     feeder.delete(&key("a")).unwrap();
     feeder.delete(&key("c")).unwrap();
     assert_eq!(
-        told(&mut handler),
+        delivered(&mut handler),
         ["added hall/a@1", "added hall/b@2", "synced", "deleted hall/a@1 (final state unknown)"]
     );
     assert_eq!((cached(&informer), feeder.version().as_str()), (vec!["hall/b@2".to_string()], "2"));
 }
 
 #[test]
-fn what_is_fed_decides_and_not_what_the_cache_has() {
+fn fed_input_is_trusted_over_the_cache() {
     let (_factory, informer, feeder) = fed();
     let (_, mut handler) = informer.channel(HandlerOptions::default());
     let of =
         |uid: &str, version: &str, n: u32| Obj::new(Key::new("hall", "a"), Uid::new(uid), Version::new(version), n);
     feeder.list([of("u", "5", 1)], at("5")).unwrap();
-    told(&mut handler);
+    delivered(&mut handler);
     let value = || *informer.lister().get(&Key::new("hall", "a")).unwrap().value();
     feeder.apply(Change::Applied(of("u", "3", 2))).unwrap();
-    assert_eq!((told(&mut handler), feeder.version().as_str()), (vec!["updated hall/a@3 (was 5)".to_string()], "3"));
+    assert_eq!(
+        (delivered(&mut handler), feeder.version().as_str()),
+        (vec!["updated hall/a@3 (was 5)".to_string()], "3")
+    );
     feeder.list([of("u", "3", 3)], at("6")).unwrap();
-    assert_eq!((told(&mut handler).len(), value()), (0, 2), "the same version");
+    assert_eq!((delivered(&mut handler).len(), value()), (0, 2), "the same version");
     feeder.apply(Change::Applied(of("u", "3", 4))).unwrap();
-    assert_eq!((told(&mut handler).len(), value()), (1, 4), "it is said to change");
+    assert_eq!((delivered(&mut handler).len(), value()), (1, 4), "apply always counts as a change");
     for n in [5, 6] {
         feeder.list([of("u", "", n)], at("7")).unwrap();
-        assert_eq!((told(&mut handler).len(), value()), (1, n), "no version");
+        assert_eq!((delivered(&mut handler).len(), value()), (1, n), "no version");
     }
     feeder.apply(Change::Applied(of("v", "8", 7))).unwrap();
-    assert_eq!(told(&mut handler), ["deleted hall/a@ (final state unknown)", "added hall/a@8"]);
+    assert_eq!(delivered(&mut handler), ["deleted hall/a@ (final state unknown)", "added hall/a@8"]);
 }
 
 #[test]
-fn what_is_wrong_with_an_informer_that_is_fed_is_said_in_its_words() {
+fn lag_and_wait_errors_describe_a_manual_informer() {
     let (factory, informer, feeder) = fed();
     let lagging = factory.lagging();
     assert_eq!(lagging.len(), 1);
@@ -169,7 +175,7 @@ fn what_is_wrong_with_an_informer_that_is_fed_is_said_in_its_words() {
 }
 
 #[test]
-fn what_is_fed_before_the_start_can_be_waited_for() {
+fn fed_version_can_be_awaited_before_the_start() {
     let (factory, informer, feeder) = fed();
     let waits = {
         let informer = informer.clone();
@@ -187,20 +193,20 @@ fn what_is_fed_before_the_start_can_be_waited_for() {
 }
 
 #[test]
-fn many_changes_are_one_call_in_either_order() {
+fn apply_all_works_with_either_queue_kind() {
     for queue in [QueueKind::InOrder, QueueKind::DeltaFifo] {
         let factory = factory();
         let (informer, feeder) = factory.fed(spec().queue(queue)).unwrap();
         let (_, mut handler) = informer.channel(HandlerOptions::named("all").with_overflow(Overflow::Unbounded));
         feeder.list([], Version::default()).unwrap();
         feeder.apply_all((0..1_000).map(|n| applied(&format!("n{}", n % 7), n + 1))).unwrap();
-        assert_eq!(told(&mut handler).len(), 1 + 1_000);
+        assert_eq!(delivered(&mut handler).len(), 1 + 1_000);
         assert_eq!((informer.lister().len(), feeder.version().as_str()), (7, "1000"));
     }
 }
 
 #[test]
-fn changes_before_the_first_list_come_back() {
+fn changes_before_the_first_list_are_refused_and_returned() {
     let (_factory, informer, feeder) = fed();
     let refused = feeder.apply(applied("a", 1)).unwrap_err();
     assert_eq!((refused.why.clone(), format!("{:?}", refused.fed)), (Refusal::NoList, "applied hall/a@1".to_string()));
@@ -210,50 +216,51 @@ fn changes_before_the_first_list_come_back() {
     );
     let refused = feeder.apply_all([applied("a", 1), applied("b", 2)]).unwrap_err();
     assert_eq!(format!("{:?}", refused.fed), "[applied hall/a@1, applied hall/b@2]");
-    assert!(feeder.apply_all([]).is_ok(), "no change is none too early");
+    assert!(feeder.apply_all([]).is_ok(), "an empty batch is accepted");
     feeder.list([], at("1")).unwrap();
     feeder.apply_all(refused.fed).unwrap();
     assert_eq!(informer.lister().len(), 2);
 }
 
 #[test]
-fn while_a_handler_that_has_its_informer_wait_is_full_what_was_not_applied_comes_back() {
+fn full_pausing_handler_makes_the_feeder_return_unapplied_changes() {
     let (_factory, informer, feeder) = fed();
     let options = HandlerOptions::named("slow").with_overflow(Overflow::Pause { limit: 100 });
     let (slow_one, mut slow) = informer.channel(options);
     let (_, mut other) = informer.channel(HandlerOptions::default());
     feeder.list([], at("1")).unwrap();
-    assert_eq!(told(&mut slow), ["synced"]);
+    assert_eq!(delivered(&mut slow), ["synced"]);
     let refused = feeder.apply_all((0..500).map(|n| applied("a", n + 2))).unwrap_err();
     assert_eq!(refused.why, Refusal::Full { handler: "slow".into() });
     assert!(refused.to_string().starts_with("lights.example.com: handler \"slow\" is full "), "{refused}");
     let applied_already = 500 - refused.fed.len();
-    assert!((100..200).contains(&applied_already), "{applied_already}: what is over the limit is less than a part");
-    assert_eq!(told(&mut other).len(), 1 + applied_already);
+    assert!((100..200).contains(&applied_already), "{applied_already}: the excess is less than one commit");
+    assert_eq!(delivered(&mut other).len(), 1 + applied_already);
     assert_eq!(feeder.version().as_str(), (applied_already + 1).to_string(), "what came before was applied");
     assert_eq!(format!("{:?}", feeder.apply(applied("b", 9)).unwrap_err().fed), "applied hall/b@9");
     let all = feeder.list([light("b", 9)], at("9")).unwrap_err();
     assert_eq!((all.fed.len(), cached(&informer).len()), (1, 1), "a list that is refused changes nothing");
     feeder.wait_room(Duration::ZERO).unwrap();
 
-    let (mut left, mut seen) = (refused.fed, applied_already);
-    assert_eq!(told(&mut slow).len(), applied_already);
+    let mut left = refused.fed;
+    let mut seen = applied_already;
+    assert_eq!(delivered(&mut slow).len(), applied_already);
     while let Err(refused) = feeder.apply_all(left) {
         left = refused.fed;
         feeder.wait_room(Duration::ZERO).unwrap();
-        seen += told(&mut slow).len();
+        seen += delivered(&mut slow).len();
     }
-    seen += told(&mut slow).len();
+    seen += delivered(&mut slow).len();
     assert_eq!((seen, feeder.version().as_str()), (500, "501"), "nothing is lost");
 
-    // One that is gone holds up nothing.
+    // A removed handler does not block the feeder.
     feeder.apply_all((0..64 * 3).map(|n| applied("a", n + 502))).unwrap_err();
     slow_one.remove();
     feeder.apply(applied("a", 1_000)).unwrap();
 }
 
 #[test]
-fn who_waits_for_room_is_woken_when_there_is_some() {
+fn wait_room_wakes_when_the_handler_drains() {
     let (_factory, informer, feeder) = fed();
     let options = HandlerOptions::named("slow").with_overflow(Overflow::Pause { limit: 1 });
     let (_, mut slow) = informer.channel(options);
@@ -263,7 +270,7 @@ fn who_waits_for_room_is_woken_when_there_is_some() {
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| feeder.wait_room(Duration::from_secs(600)));
         while !waiting.is_finished() {
-            told(&mut slow);
+            delivered(&mut slow);
             std::thread::yield_now();
         }
         waiting.join().unwrap().unwrap();
@@ -272,14 +279,14 @@ fn who_waits_for_room_is_woken_when_there_is_some() {
 }
 
 #[test]
-fn a_wait_for_room_inside_a_handler_is_refused() {
+fn wait_room_inside_a_handler_is_refused() {
     let (_factory, _informer, feeder) = fed();
     let refused = informer_runtime::guard::call(|| feeder.wait_room(Duration::ZERO)).unwrap().unwrap_err();
     assert!(matches!(refused, Error::WouldDeadlock { what: "wait_room()", .. }), "{refused}");
 }
 
 #[test]
-fn handlers_come_and_go_and_resyncs_fire_while_nobody_feeds() {
+fn adapter_attaches_handlers_and_resyncs_while_nothing_is_fed() {
     let factory = factory();
     let (informer, feeder) = factory.fed(spec().resync(Duration::from_secs(60))).unwrap();
     let mut adapter = factory.take_unstarted().remove(0);
@@ -292,24 +299,24 @@ fn handlers_come_and_go_and_resyncs_fire_while_nobody_feeds() {
     assert!(factory.wake().generation() > seen, "the adapter slept, and now there is a timer");
     let seen = factory.wake().generation();
     feeder.apply(applied("b", 2)).unwrap();
-    assert_eq!(factory.wake().generation(), seen, "it knows of it");
+    assert_eq!(factory.wake().generation(), seen, "the adapter already has that deadline");
     assert!(drive(&mut *adapter, clock.now(), IoEvent::Tick).is_some());
-    assert_eq!(told(&mut first), ["added hall/a@1", "synced", "added hall/b@2"]);
+    assert_eq!(delivered(&mut first), ["added hall/a@1", "synced", "added hall/b@2"]);
 
     let (_, mut second) = informer.channel(HandlerOptions::default().with_resync(Duration::ZERO));
     let later = clock.now() + Duration::from_secs(60);
     drive(&mut *adapter, later, IoEvent::Tick);
-    assert_eq!(told(&mut first), ["resync hall/a@1", "resync hall/b@2"]);
-    assert_eq!(told(&mut second), ["added hall/a@1", "added hall/b@2", "synced"]);
+    assert_eq!(delivered(&mut first), ["resync hall/a@1", "resync hall/b@2"]);
+    assert_eq!(delivered(&mut second), ["added hall/a@1", "added hall/b@2", "synced"]);
     one.remove();
     drive(&mut *adapter, later, IoEvent::Tick);
     feeder.apply(applied("c", 3)).unwrap();
     assert!(is_closed(&mut first));
-    assert_eq!(told(&mut second), ["added hall/c@3"]);
+    assert_eq!(delivered(&mut second), ["added hall/c@3"]);
 }
 
 #[test]
-fn after_a_stop_everything_comes_back_and_handlers_have_ended() {
+fn stop_refuses_all_input_and_closes_the_handlers() {
     type Stop = fn(&FactoryCore, &InformerHandle<u32>, Option<Box<dyn Drive>>);
     let ways: [(&str, Stop); 5] = [
         ("the factory before the start", |factory, _, adapter| {
@@ -350,21 +357,22 @@ fn after_a_stop_everything_comes_back_and_handlers_have_ended() {
         let refused = feeder.list([light("b", 2)], at("2")).unwrap_err();
         assert_eq!((refused.why, refused.fed.len()), (Refusal::Stopped, 1), "{way}");
         assert_eq!(cached(&informer), ["hall/a@1"], "{way}: what is cached can be read as before");
-        assert_eq!(informer.lives().count(), 0, "{way}: who keeps a feeder holds up no stop");
+        assert_eq!(informer.lives().count(), 0, "{way}: a live feeder does not delay the stop");
         feeder.wait_room(Duration::from_secs(600)).unwrap();
     }
 }
 
 #[test]
-fn an_observer_that_feeds_what_it_observes_is_refused_and_not_stuck() {
+fn observer_that_feeds_its_own_informer_is_refused() {
     let feeder: Arc<OnceLock<Feeder<u32>>> = Arc::default();
     let refusals = Arc::new(Mutex::new(Vec::new()));
-    let (known, noted) = (Arc::clone(&feeder), Arc::clone(&refusals));
+    let known = Arc::clone(&feeder);
+    let recorded = Arc::clone(&refusals);
     let observer = Arc::new(move |observed: &Observed<'_>| {
         if let (Observed::Notice { notice: Notice::Phase(phase), .. }, Some(feeder)) = (observed, known.get()) {
             let refused = feeder.list([light("a", 1)], at("1")).unwrap_err();
             assert!(matches!(refused.why, Refusal::Inside { .. }));
-            noted.lock().push((*phase, refused.why.to_string(), refused.fed.len()));
+            recorded.lock().push((*phase, refused.why.to_string(), refused.fed.len()));
         }
     });
     let factory = factory_with(FactoryOptions::observed(observer));
@@ -384,7 +392,7 @@ fn an_observer_that_feeds_what_it_observes_is_refused_and_not_stuck() {
 }
 
 #[test]
-fn an_informer_is_fed_from_its_own_handlers() {
+fn handler_can_feed_its_own_informer() {
     let (_factory, informer, feeder) = fed();
     let feeder = Arc::new(feeder);
     let inside = Arc::clone(&feeder);
@@ -402,7 +410,7 @@ fn an_informer_is_fed_from_its_own_handlers() {
 }
 
 #[test]
-fn an_informer_has_one_source() {
+fn second_source_for_an_informer_is_rejected() {
     let factory = factory();
     let _fed = factory.fed(FedSpec::<DynamicObject>::of(lights())).unwrap();
     let again = factory.fed(FedSpec::<DynamicObject>::of(lights())).unwrap_err();
@@ -418,11 +426,11 @@ fn an_informer_has_one_source() {
 }
 
 #[test]
-fn an_object_on_which_an_index_function_panics_is_put_aside_and_reported() {
+fn object_that_panics_an_index_function_is_quarantined_and_reported() {
     let (_factory, informer, feeder) = fed();
     let inside = informer.clone();
     informer.index("picky", move |n| {
-        // It runs under no lock of the cache: it may read it.
+        // It runs outside the store's lock, so it may read the cache.
         assert_ne!(**n, 7, "a panic that belongs to the test");
         inside.lister().len()
     });
@@ -436,13 +444,13 @@ fn an_object_on_which_an_index_function_panics_is_put_aside_and_reported() {
 }
 
 #[test]
-fn what_cannot_be_an_object_is_put_aside_and_told_and_the_rest_of_its_call_is_applied() {
+fn invalid_objects_are_reported_and_the_rest_of_the_call_is_applied() {
     let failures = Arc::new(Mutex::new(Vec::new()));
-    let noted = Arc::clone(&failures);
+    let recorded = Arc::clone(&failures);
     let observer = Arc::new(move |observed: &Observed<'_>| {
         if let Observed::Notice { notice: Notice::Failure(failure), .. } = observed {
             assert!(failure.quarantined);
-            noted.lock().push(failure.message.clone());
+            recorded.lock().push(failure.message.clone());
         }
     });
     let factory = factory_with(FactoryOptions::observed(observer));
@@ -453,29 +461,29 @@ fn what_cannot_be_an_object_is_put_aside_and_told_and_the_rest_of_its_call_is_ap
     });
     let (_, mut handler) = informer.channel(HandlerOptions::default());
     feeder.list([light("a", 1), light("", 2)], at("2")).unwrap();
-    assert_eq!(told(&mut handler), ["added hall/a@1", "synced"]);
+    assert_eq!(delivered(&mut handler), ["added hall/a@1", "synced"]);
     assert_eq!(failures.lock().split_off(0).len(), 1);
 
     feeder.apply_all([applied("", 3), applied("a", 7), applied("a", 7), applied("b", 8)]).unwrap();
     assert_eq!(
-        (told(&mut handler), cached(&informer)),
+        (delivered(&mut handler), cached(&informer)),
         (vec!["added hall/b@8".into()], vec!["hall/a@1".into(), "hall/b@8".into()])
     );
-    let told_of = failures.lock().split_off(0);
-    assert!(told_of.len() == 2 && told_of[0].contains("no name") && told_of[1].contains("hall/a"), "{told_of:?}");
+    let messages = failures.lock().split_off(0);
+    assert!(messages.len() == 2 && messages[0].contains("no name") && messages[1].contains("hall/a"), "{messages:?}");
     assert_eq!(feeder.version().as_str(), "8");
 
     let gone = |name: &str, version| Change::Deleted(light(name, version));
     feeder.apply_all([gone("", 9), gone("unknown", 10), Change::DeletedKey(Key::new("hall", ""))]).unwrap();
-    assert_eq!((told(&mut handler), failures.lock().len(), feeder.version().as_str()), (vec![], 0, "10"));
+    assert_eq!((delivered(&mut handler), failures.lock().len(), feeder.version().as_str()), (vec![], 0, "10"));
     feeder.apply(applied("a", 11)).unwrap();
-    assert_eq!(told(&mut handler), ["updated hall/a@11 (was 1)"]);
+    assert_eq!(delivered(&mut handler), ["updated hall/a@11 (was 1)"]);
 }
 
-/// The one who asks is not held up, and hears of the room when the other one is done.
+/// The task is not blocked, and is woken when the other feeder is done.
 #[cfg(feature = "async")]
 #[test]
-fn a_task_that_asks_for_room_does_not_wait_for_who_feeds() {
+fn room_does_not_block_while_another_thread_feeds() {
     use std::future::Future;
     use std::sync::mpsc::channel;
     use std::task::{Context, Poll, Wake, Waker};
@@ -505,9 +513,9 @@ fn a_task_that_asks_for_room_does_not_wait_for_who_feeds() {
     std::thread::scope(|scope| {
         let feeds = scope.spawn(|| feeder.apply(applied("a", 7)).unwrap());
         begins.recv().unwrap();
-        // On this thread: the other one feeds until it is told to go on.
+        // The other thread stays in `apply` until `go_on` is sent.
         assert!(room.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
-        assert!(feeder.wait_room(Duration::ZERO).is_ok(), "a deadline is kept beside who feeds");
+        assert!(feeder.wait_room(Duration::ZERO).is_ok(), "the timeout applies while another thread feeds");
         go_on.send(()).unwrap();
         feeds.join().unwrap();
     });
@@ -516,12 +524,12 @@ fn a_task_that_asks_for_room_does_not_wait_for_who_feeds() {
 }
 
 #[test]
-fn changes_of_cached_objects_are_found_as_ever() {
+fn mutation_check_works_on_a_manual_informer() {
     let mutated = Arc::new(Mutex::new(Vec::new()));
-    let noted = Arc::clone(&mutated);
+    let recorded = Arc::clone(&mutated);
     let observer = Arc::new(move |observed: &Observed<'_>| {
         if let Observed::Mutated { key, .. } = observed {
-            noted.lock().push(key.as_str().to_string());
+            recorded.lock().push(key.as_str().to_string());
         }
     });
     let factory = factory_with(FactoryOptions::observed(observer));
@@ -535,7 +543,7 @@ fn changes_of_cached_objects_are_found_as_ever() {
 }
 
 #[test]
-fn a_driver_that_panics_ends_its_informer_and_nobody_waits_for_it() {
+fn driver_panic_stops_the_informer_without_blocking_callers() {
     let factory = factory();
     let check = MutationCheck::new(|n: &AtomicU32| u64::from(n.load(Ordering::Relaxed))).panicking();
     let (informer, feeder) = factory.fed(FedSpec::of(lights()).check_mutations(check)).unwrap();
@@ -552,14 +560,14 @@ fn a_driver_that_panics_ends_its_informer_and_nobody_waits_for_it() {
 }
 
 #[test]
-fn a_panic_passes_over_its_own_notification_and_no_other() {
+fn handler_panic_skips_only_its_own_notification() {
     let (_factory, informer, feeder) = fed();
     let seen = Arc::new(Mutex::new(Vec::new()));
-    let noted = Arc::clone(&seen);
+    let recorded = Arc::clone(&seen);
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |notification| {
         let version = **notification.object();
         assert!(version % 5 != 0, "a panic that belongs to the test");
-        noted.lock().push(version);
+        recorded.lock().push(version);
     });
     feeder.list([], at("1")).unwrap();
     feeder.apply_all((1..=64).map(|version| applied("a", version))).unwrap();
@@ -569,10 +577,11 @@ fn a_panic_passes_over_its_own_notification_and_no_other() {
 }
 
 #[test]
-fn what_a_handler_has_claimed_is_not_delivered_once_it_is_removed() {
+fn claimed_notifications_are_not_delivered_after_removal() {
     let (_factory, informer, feeder) = fed();
     let own = Arc::new(OnceLock::<informer_runtime::handler::Registration>::new());
-    let (mine, seen) = (Arc::clone(&own), Arc::new(AtomicU32::new(0)));
+    let mine = Arc::clone(&own);
+    let seen = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&seen);
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |_| {
         if counted.fetch_add(1, Ordering::Relaxed) + 1 == 3 {
@@ -587,7 +596,7 @@ fn what_a_handler_has_claimed_is_not_delivered_once_it_is_removed() {
 }
 
 #[test]
-fn a_handler_that_falls_behind_while_it_walks_a_batch_sees_an_unbroken_chain() {
+fn handler_that_falls_behind_within_a_batch_sees_an_unbroken_chain() {
     for taken in 0..70 {
         let (_factory, informer, feeder) = fed();
         let (registration, mut handler) = informer.channel(HandlerOptions::default());
@@ -623,7 +632,7 @@ fn a_handler_that_falls_behind_while_it_walks_a_batch_sees_an_unbroken_chain() {
 }
 
 #[test]
-fn nothing_of_what_was_replaced_is_kept_for_long() {
+fn replaced_objects_are_released_promptly() {
     let many = |feeder: &Feeder<u32>, from| feeder.apply_all((from..from + 500).map(|n| applied("a", n))).unwrap();
     let (factory, informer, feeder) = fed();
     let (_, mut handler) = informer.channel(HandlerOptions::default());
@@ -631,18 +640,18 @@ fn nothing_of_what_was_replaced_is_kept_for_long() {
     let first = light("a", 1);
     feeder.list([first.clone()], at("1")).unwrap();
     feeder.apply(applied("a", 2)).unwrap();
-    told(&mut handler);
+    delivered(&mut handler);
     assert!(Obj::is_last(&first), "after one change");
 
     let second = informer.lister().get(&Key::new("hall", "a")).unwrap();
     many(&feeder, 3);
-    told(&mut handler);
+    delivered(&mut handler);
     adapter.rest();
     assert!(Obj::is_last(&second), "after many, when an adapter has nothing to do");
 
     let third = informer.lister().get(&Key::new("hall", "a")).unwrap();
     many(&feeder, 503);
-    told(&mut handler);
+    delivered(&mut handler);
     many(&feeder, 1_003);
     assert!(Obj::is_last(&third), "after many, when more come");
 }
@@ -664,11 +673,11 @@ fn threads_may_feed_one_informer_together() {
             });
         }
     });
-    assert_eq!((informer.lister().len(), told(&mut handler).len()), (40, 1 + 4 * 50 * 11));
+    assert_eq!((informer.lister().len(), delivered(&mut handler).len()), (40, 1 + 4 * 50 * 11));
 }
 
 #[test]
-fn the_function_of_an_index_that_goes_while_it_is_asked_panics_when_it_is_dropped_and_ends_nothing() {
+fn index_removed_while_its_function_runs_survives_a_panicking_closure_drop() {
     struct Captured;
     impl Drop for Captured {
         fn drop(&mut self) {
@@ -677,11 +686,12 @@ fn the_function_of_an_index_that_goes_while_it_is_asked_panics_when_it_is_droppe
     }
     let (_factory, informer, feeder) = fed();
     feeder.list([light("a", 1)], at("1")).unwrap();
-    let (from, captured) = (informer.clone(), Captured);
+    let from = informer.clone();
+    let captured = Captured;
     drop(informer.index("odd", move |n| {
         let _ = &captured;
         if **n == 2 {
-            // Another thread, for which nobody waits but this function.
+            // Remove the index on another thread, for which only this function waits.
             let from = from.clone();
             std::thread::spawn(move || from.remove_index("odd").unwrap()).join().unwrap();
         }
@@ -692,9 +702,9 @@ fn the_function_of_an_index_that_goes_while_it_is_asked_panics_when_it_is_droppe
     assert_eq!(cached(&informer), ["hall/a@3"]);
 }
 
-/// T36, with readers of another thread.
+/// When the first change of a list is delivered, the whole list is cached. The handler reads on another thread.
 #[test]
-fn who_is_told_of_a_change_of_a_list_finds_the_whole_list_in_the_cache() {
+fn handler_finds_the_whole_list_in_the_cache_at_each_of_its_changes() {
     const NAMES: u32 = 20;
     const LISTS: u32 = 300;
     let (_factory, informer, feeder) = fed();
@@ -726,19 +736,19 @@ fn who_is_told_of_a_change_of_a_list_finds_the_whole_list_in_the_cache() {
             }
         });
         for version in 1..=LISTS {
-            // Another one is missing each time: a deletion and an addition beside the updates.
+            // A different name is missing each time, which adds a deletion and an addition to the updates.
             let names = (0..NAMES).filter(|name| *name != version % NAMES);
             let list = names.map(|name| light(&name.to_string(), version));
             feeder.list(list, at(&version.to_string())).unwrap();
         }
         over.store(true, Ordering::SeqCst);
     });
-    let told = NAMES - 1 + (LISTS - 1) * NAMES;
-    assert_eq!((registration.panics(), calls.load(Ordering::Relaxed)), (0, told));
+    let delivered = NAMES - 1 + (LISTS - 1) * NAMES;
+    assert_eq!((registration.panics(), calls.load(Ordering::Relaxed)), (0, delivered));
 }
 
 #[test]
-fn the_longest_span_that_there_is_is_a_wait_that_ends_with_what_it_waits_for() {
+fn waits_accept_duration_max() {
     let (factory, informer, feeder) = fed();
     let _started = factory.take_unstarted();
     let mut events = Events::new(&informer, HandlerOptions::default());
@@ -768,12 +778,12 @@ fn the_longest_span_that_there_is_is_a_wait_that_ends_with_what_it_waits_for() {
 }
 
 #[test]
-fn an_owner_that_cannot_be_is_told_with_each_change_that_names_it_and_calls_for_no_key() {
-    let heard = Arc::new(Mutex::new(Vec::new()));
-    let hears = Arc::clone(&heard);
+fn owner_of_the_wrong_scope_is_reported_on_each_change_and_enqueues_nothing() {
+    let reports = Arc::new(Mutex::new(Vec::new()));
+    let sink = Arc::clone(&reports);
     let factory = factory_with(FactoryOptions::observed(Arc::new(move |observed| {
         if let Observed::OwnerScope(_) = observed {
-            hears.lock().push((observed.is_failure(), observed.to_string()));
+            sink.lock().push((observed.is_failure(), observed.to_string()));
         }
     })));
     let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
@@ -797,13 +807,13 @@ fn an_owner_that_cannot_be_is_told_with_each_change_that_names_it_and_calls_for_
     }
     let wanted = "the cluster-scoped object n names Widget w as its owner, but a Widget lives in a namespace: let a \
         cluster-scoped object own it, or name the owner's resource as cluster-scoped if it is";
-    assert_eq!(*heard.lock(), [(true, wanted.to_string()), (true, wanted.to_string())]);
+    assert_eq!(*reports.lock(), [(true, wanted.to_string()), (true, wanted.to_string())]);
     assert!(matches!(core.next(), Work::Wait(_, None)), "there is nothing to reconcile");
 }
 
-/// A key with a namespace would be another one, and a second reconcile of the node would run beside the first.
+/// A key with a namespace would be a different key, so two reconciles of the node could run at once.
 #[test]
-fn b097_a_node_is_one_key_of_its_controller_whatever_namespace_is_named_beside_it() {
+fn b097_cluster_scoped_controller_key_ignores_the_namespace() {
     let factory = factory();
     let nodes: Resource = "nodes".parse().unwrap();
     let (informer, feeder) = factory.fed(FedSpec::<DynamicObject>::of(nodes.clone())).unwrap();

@@ -1,4 +1,4 @@
-//! The forms in which events are taken: iterators, filters, acknowledged streams.
+//! The ways to consume events: iterators, filters and acknowledged streams.
 
 use super::*;
 use informer_core::controller::Verdict;
@@ -20,7 +20,7 @@ fn start_with(options: FactoryOptions, names: &[&str]) -> (FactoryCore, Informer
     (factory, informer, hand)
 }
 
-/// An observer that keeps the lines of failures.
+/// An observer that records the failures.
 fn failures() -> (FactoryOptions, Arc<Mutex<Vec<String>>>) {
     let lines: Arc<Mutex<Vec<String>>> = Arc::default();
     let kept = Arc::clone(&lines);
@@ -37,19 +37,19 @@ fn label(object: &Obj<DynamicObject>) -> &str {
     object.metadata().label("l").unwrap_or_default()
 }
 
-/// The next event, which is there already.
+/// The next event, without waiting.
 fn next(events: &mut Events<DynamicObject>) -> String {
     events.next_within(Duration::ZERO).map_or("nothing".to_string(), |event| event.to_string())
 }
 
 #[test]
-fn events_come_as_a_handler_gets_them_and_end_with_the_informer() {
+fn events_yield_notifications_and_end_with_the_informer() {
     let (factory, informer, mut hand) = start(&["a"]);
     let mut events = Events::new(&informer, HandlerOptions::named("mine"));
     hand.watch("MODIFIED", "a", 6, "");
     hand.watch("DELETED", "a", 7, "");
     assert_eq!(events.next().unwrap().to_string(), "added web/a@5");
-    assert!(!events.registration().has_synced(), "nobody has said that the first one was dealt with");
+    assert!(!events.registration().has_synced(), "the next event has not been requested yet");
     assert_eq!(events.next().unwrap().to_string(), "updated web/a@6 (was 5)");
     assert!(events.registration().has_synced());
     assert_eq!(events.next().unwrap().to_string(), "deleted web/a@7");
@@ -63,7 +63,7 @@ fn events_come_as_a_handler_gets_them_and_end_with_the_informer() {
 }
 
 #[test]
-fn events_end_when_the_registration_is_removed_and_dropping_them_removes_it() {
+fn events_end_on_removal_and_dropping_them_removes_the_handler() {
     let (_factory, informer, mut hand) = start(&["a", "b"]);
     let mut removed = Events::new(&informer, HandlerOptions::default());
     let dropped = Events::new(&informer, HandlerOptions::default());
@@ -81,7 +81,7 @@ fn events_end_when_the_registration_is_removed_and_dropping_them_removes_it() {
 }
 
 #[test]
-fn the_end_of_the_initial_state_is_an_event_by_choice_and_comes_once() {
+fn with_synced_yields_the_synced_marker_once() {
     for names in [&["a"][..], &[]] {
         let (_factory, informer, mut hand) = start(names);
         let called = Arc::new(AtomicU32::new(0));
@@ -102,7 +102,7 @@ fn the_end_of_the_initial_state_is_an_event_by_choice_and_comes_once() {
 }
 
 #[test]
-fn a_panic_of_on_synced_is_counted_told_and_holds_nothing_up() {
+fn on_synced_panic_is_counted_and_reported_and_does_not_block_the_sync() {
     let (options, lines) = failures();
     let (_factory, informer, mut hand) = start_with(options, &[]);
     let mut options = HandlerOptions::named("mine");
@@ -116,16 +116,16 @@ fn a_panic_of_on_synced_is_counted_told_and_holds_nothing_up() {
     assert_eq!(*lines.lock(), [line]);
 }
 
-/// Each of the two forms that a filter has, as a function that returns what was told since the last call.
-type Told = Box<dyn FnMut() -> Vec<String>>;
+/// Returns what a filtered handler or iterator has received since the last call.
+type TakeReceived = Box<dyn FnMut() -> Vec<String>>;
 
 fn both_filtered(
     informer: &InformerHandle<DynamicObject>,
     keep: fn(&Obj<DynamicObject>) -> bool,
-) -> [(informer_runtime::handler::Registration, Told); 2] {
+) -> [(informer_runtime::handler::Registration, TakeReceived); 2] {
     let mut events = Events::filtered(informer, HandlerOptions::named("events"), keep);
     let of_events = events.registration().clone();
-    let told_events = move || {
+    let take_events = move || {
         std::iter::from_fn(|| events.next_within(Duration::ZERO)).map(|event| event.to_string()).collect::<Vec<_>>()
     };
     let lines: Arc<Mutex<Vec<String>>> = Arc::default();
@@ -133,15 +133,15 @@ fn both_filtered(
     let write = filtered(keep, move |event: &Notification<DynamicObject>| log.lock().push(event.to_string()));
     let (of_handler, mut handler): (_, Box<dyn HandlerLoop>) =
         informer.handler(HandlerOptions::named("handler"), write);
-    let told_handler = move || {
+    let take_handler = move || {
         while handler.step() == Step::Delivered {}
         std::mem::take(&mut *lines.lock())
     };
-    [(of_events, Box::new(told_events)), (of_handler, Box::new(told_handler))]
+    [(of_events, Box::new(take_events)), (of_handler, Box::new(take_handler))]
 }
 
 #[test]
-fn what_crosses_the_border_of_a_filter_is_added_or_deleted() {
+fn object_that_starts_or_stops_matching_is_added_or_deleted() {
     let (_factory, informer, mut hand) = start(&["a"]);
     let forms = both_filtered(&informer, |pod| label(pod) == "in");
     hand.tell(IoEvent::Tick);
@@ -151,16 +151,16 @@ fn what_crosses_the_border_of_a_filter_is_added_or_deleted() {
     hand.watch("MODIFIED", "a", 9, "out");
     hand.watch("ADDED", "b", 10, "in");
     hand.watch("DELETED", "b", 11, "out");
-    for (registration, mut told) in forms {
+    for (registration, mut received) in forms {
         let want =
             ["added web/a@6", "updated web/a@7 (was 6)", "deleted web/a@7", "added web/b@10", "deleted web/b@11"];
-        assert_eq!(told(), want, "{registration:?}");
+        assert_eq!(received(), want, "{registration:?}");
         assert_eq!(registration.panics(), 0);
     }
 }
 
 #[test]
-fn a_predicate_that_panics_is_counted_told_and_lets_nothing_through() {
+fn filter_panic_is_counted_and_reported_and_skips_the_notification() {
     let (options, lines) = failures();
     let (_factory, informer, mut hand) = start_with(options, &[]);
     let forms = both_filtered(&informer, |pod| {
@@ -173,8 +173,8 @@ fn a_predicate_that_panics_is_counted_told_and_lets_nothing_through() {
     }
     hand.watch("ADDED", "b", 9, "bad");
     hand.watch("DELETED", "b", 10, "in");
-    for (registration, mut told) in forms {
-        assert_eq!(told(), ["added web/a@6", "updated web/a@8 (was 6)"], "{registration:?}");
+    for (registration, mut received) in forms {
+        assert_eq!(received(), ["added web/a@6", "updated web/a@8 (was 6)"], "{registration:?}");
         assert_eq!(registration.panics(), 2, "{registration:?}");
         let mine = format!("handler {} panicked", registration.name());
         assert_eq!(lines.lock().iter().filter(|line| line.starts_with(&mine)).count(), 2);
@@ -182,12 +182,12 @@ fn a_predicate_that_panics_is_counted_told_and_lets_nothing_through() {
 }
 
 fn items(informer: &InformerHandle<DynamicObject>) -> ItemSource<DynamicObject> {
-    // Retries come at once: their waits are the core's, and tested there without a clock.
+    // Retries have no delay here. The core's tests cover the delays.
     let options = ItemOptions::named("mine").limiter(Limiter::exponential(Duration::ZERO, Duration::ZERO));
     ItemSource::new(informer, options)
 }
 
-/// The item that is there.
+/// The next item, without waiting.
 fn step(source: &ItemSource<DynamicObject>) -> Option<Item<DynamicObject>> {
     match source.next_item() {
         NextItem::Item(item) => Some(item),
@@ -195,37 +195,38 @@ fn step(source: &ItemSource<DynamicObject>) -> Option<Item<DynamicObject>> {
     }
 }
 
-fn shown(item: Option<&Item<DynamicObject>>) -> String {
+fn describe(item: Option<&Item<DynamicObject>>) -> String {
     item.map_or("nothing".to_string(), |item| format!("{item:?}"))
 }
 
 #[test]
-fn each_key_is_in_one_hand_at_a_time_and_comes_again_with_the_newest_state() {
+fn key_is_with_one_consumer_and_is_redelivered_with_its_newest_state() {
     let (_factory, informer, mut hand) = start(&["a", "b"]);
     let one = items(&informer);
     let two = one.clone();
     hand.tell(IoEvent::Tick);
-    let (a, b) = (step(&one).unwrap(), step(&two).unwrap());
+    let a = step(&one).unwrap();
+    let b = step(&two).unwrap();
     assert_eq!((a.key().name(), b.key().name(), a.is_initial()), ("a", "b", true));
     hand.watch("MODIFIED", "a", 6, "");
     hand.watch("MODIFIED", "a", 7, "");
-    assert_eq!((shown(step(&one).as_ref()), shown(step(&two).as_ref())), ("nothing".into(), "nothing".into()));
+    assert_eq!((describe(step(&one).as_ref()), describe(step(&two).as_ref())), ("nothing".into(), "nothing".into()));
     a.done();
     let a = step(&two).unwrap();
-    assert_eq!(shown(Some(&a)), "web/a@7, attempt 1");
+    assert_eq!(describe(Some(&a)), "web/a@7, attempt 1");
     assert_eq!(a.last().unwrap().version().as_str(), "5");
     hand.watch("MODIFIED", "a", 8, "");
     a.retry("the cloud does not answer");
     let a = step(&one).unwrap();
-    assert_eq!(shown(Some(&a)), "web/a@8, attempt 2");
+    assert_eq!(describe(Some(&a)), "web/a@8, attempt 2");
     a.done();
     b.give_up("nobody wants it");
-    assert_eq!(shown(step(&one).as_ref()), "nothing");
+    assert_eq!(describe(step(&one).as_ref()), "nothing");
     let counts = one.counts();
     assert_eq!((counts.reconciles, counts.done, counts.failures, counts.given_up, one.waiting()), (4, 2, 1, 1, 0));
 }
 
-/// The same for the objects for which `keep` holds.
+/// Like [`items`], for the objects that match `keep`.
 fn items_filtered(
     informer: &InformerHandle<DynamicObject>,
     keep: impl FnMut(&Obj<DynamicObject>) -> bool + Send + Sync + 'static,
@@ -234,8 +235,8 @@ fn items_filtered(
     ItemSource::filtered(informer, options, keep)
 }
 
-/// Deals with what is there; each with what was given before it.
-fn deal(source: &ItemSource<DynamicObject>) -> Vec<String> {
+/// Acknowledges all ready items, and returns `name last>current` for each.
+fn acknowledge_all(source: &ItemSource<DynamicObject>) -> Vec<String> {
     let version = |object: Option<&Obj<DynamicObject>>| object.map_or("-".to_string(), |it| it.version().to_string());
     let line = |item: Item<DynamicObject>| {
         let line = format!("{} {}>{}", item.key().name(), version(item.last()), version(item.object()));
@@ -246,49 +247,52 @@ fn deal(source: &ItemSource<DynamicObject>) -> Vec<String> {
 }
 
 #[test]
-fn an_object_that_ceases_to_pass_the_filter_is_gone_to_who_consumes_items() {
+fn item_for_an_object_that_stops_matching_is_a_deletion() {
     let (_factory, informer, mut hand) = start(&["a", "b"]);
     let source = items_filtered(&informer, |pod| label(pod) == "in");
     hand.tell(IoEvent::Tick);
-    assert!(deal(&source).is_empty() && source.registration().has_synced(), "what does not pass is not waited for");
+    assert!(
+        acknowledge_all(&source).is_empty() && source.registration().has_synced(),
+        "filtered objects do not delay the sync"
+    );
     hand.watch("MODIFIED", "a", 6, "in");
-    assert_eq!(deal(&source), ["a ->6"]);
+    assert_eq!(acknowledge_all(&source), ["a ->6"]);
     hand.watch("MODIFIED", "a", 7, "in");
-    assert_eq!(deal(&source), ["a 6>7"]);
+    assert_eq!(acknowledge_all(&source), ["a 6>7"]);
     hand.watch("MODIFIED", "a", 8, "out");
     let gone = step(&source).unwrap();
-    assert_eq!(shown(Some(&gone)), "web/a@7 is gone, attempt 1");
+    assert_eq!(describe(Some(&gone)), "web/a@7 is gone, attempt 1");
     gone.retry("not yet");
-    assert_eq!(deal(&source), ["a 7>-"], "until it is dealt with");
+    assert_eq!(acknowledge_all(&source), ["a 7>-"], "until it is acknowledged");
     hand.watch("DELETED", "a", 9, "in");
     hand.watch("MODIFIED", "b", 10, "out");
-    assert!(deal(&source).is_empty(), "of what it does not have, nothing is told");
+    assert!(acknowledge_all(&source).is_empty(), "undelivered objects produce no item");
     hand.watch("MODIFIED", "b", 11, "in");
-    assert_eq!(deal(&source), ["b ->11"]);
+    assert_eq!(acknowledge_all(&source), ["b ->11"]);
     hand.watch("DELETED", "b", 12, "out");
-    assert_eq!(deal(&source), ["b 11>-"]);
+    assert_eq!(acknowledge_all(&source), ["b 11>-"]);
     assert_eq!((source.waiting(), source.registration().panics()), (0, 0));
 }
 
 #[test]
-fn an_item_of_a_filtered_stream_never_has_an_object_that_does_not_pass_or_is_not_in_the_cache() {
+fn filtered_item_never_holds_a_non_matching_or_uncached_object() {
     let (_factory, informer, mut hand) = start(&["a", "b", "c"]);
     let source = items_filtered(&informer, |pod| label(pod) != "out");
     hand.tell(IoEvent::Tick);
-    // Nobody has asked yet: the cache is ahead of what was judged.
+    // No item has been requested yet, so the cache is ahead of the filter.
     hand.watch("MODIFIED", "a", 6, "out");
     hand.watch("DELETED", "b", 7, "");
     let a = step(&source).unwrap();
-    assert_eq!(shown(Some(&a)), "web/a@5, attempt 1, initial", "as it passed last");
+    assert_eq!(describe(Some(&a)), "web/a@5, attempt 1, initial", "the last state that matched");
     a.retry("the cloud does not answer");
-    let mut rest = deal(&source);
+    let mut rest = acknowledge_all(&source);
     rest.sort();
-    assert_eq!(rest, ["a 5>-", "a 5>5", "c ->5"], "b is gone, and was never given");
+    assert_eq!(rest, ["a 5>-", "a 5>5", "c ->5"], "b is gone, and was never delivered");
     assert_eq!(source.waiting(), 0);
 }
 
 #[test]
-fn a_filter_of_items_that_panics_is_counted_told_and_lets_nothing_through() {
+fn item_filter_panic_is_counted_and_reported_and_skips_the_notification() {
     let (options, lines) = failures();
     let (_factory, informer, mut hand) = start_with(options, &["a"]);
     let source = items_filtered(&informer, |pod| {
@@ -296,26 +300,27 @@ fn a_filter_of_items_that_panics_is_counted_told_and_lets_nothing_through() {
         true
     });
     hand.tell(IoEvent::Tick);
-    assert_eq!(deal(&source), ["a ->5"]);
+    assert_eq!(acknowledge_all(&source), ["a ->5"]);
     hand.watch("MODIFIED", "a", 6, "bad");
     hand.watch("ADDED", "b", 7, "bad");
-    assert!(deal(&source).is_empty(), "nobody could say that it is gone");
+    assert!(acknowledge_all(&source).is_empty(), "a panic is not a deletion");
     hand.watch("MODIFIED", "a", 8, "good");
-    assert_eq!(deal(&source), ["a 5>8"]);
+    assert_eq!(acknowledge_all(&source), ["a 5>8"]);
     assert_eq!((source.registration().panics(), source.counts().failures), (2, 0));
     let lines = lines.lock();
     assert!(lines.len() == 2 && lines[0].starts_with("handler mine panicked about an update of web/a"), "{lines:?}");
 }
 
 #[test]
-fn a_filter_of_items_may_ask_how_its_stream_stands_and_is_refused_to_take_from_it() {
+fn item_filter_may_read_its_stream_but_not_take_from_it() {
     let (options, lines) = failures();
     let (_factory, informer, mut hand) = start_with(options, &["a"]);
     let itself: Arc<OnceLock<ItemSource<DynamicObject>>> = Arc::default();
-    let (asks, asked) = (Arc::clone(&itself), Arc::new(AtomicU32::new(0)));
-    let count = Arc::clone(&asked);
+    let own_source = Arc::clone(&itself);
+    let calls = Arc::new(AtomicU32::new(0));
+    let count = Arc::clone(&calls);
     let source = items_filtered(&informer, move |_| {
-        let source = asks.get().expect("it is there");
+        let source = own_source.get().expect("it is there");
         assert_eq!((source.waiting(), source.counts().reconciles, source.registration().panics()), (0, 0, 0));
         count.fetch_add(1, Ordering::SeqCst);
         step(source).is_some()
@@ -323,14 +328,14 @@ fn a_filter_of_items_may_ask_how_its_stream_stands_and_is_refused_to_take_from_i
     assert!(itself.set(source.clone()).is_ok());
     hand.tell(IoEvent::Tick);
     assert!(step(&source).is_none());
-    assert_eq!((asked.load(Ordering::SeqCst), source.registration().panics()), (1, 1));
+    assert_eq!((calls.load(Ordering::SeqCst), source.registration().panics()), (1, 1));
     let why = "taking an item of a filtered stream was called inside the filter of a stream of items, and would wait for \
                itself: call it from elsewhere";
     assert!(lines.lock()[0].contains(why), "{lines:?}");
 }
 
 #[test]
-fn an_item_that_is_dropped_or_lost_in_a_panic_comes_again_and_is_counted() {
+fn unacknowledged_item_is_counted_and_redelivered() {
     let (options, lines) = failures();
     let (_factory, informer, mut hand) = start_with(options, &["a"]);
     let source = items(&informer);
@@ -339,18 +344,18 @@ fn an_item_that_is_dropped_or_lost_in_a_panic_comes_again_and_is_counted() {
     let consumer = source.clone();
     let panicked = std::thread::spawn(move || {
         let item = step(&consumer).unwrap();
-        panic!("on purpose, with {item:?} in hand");
+        panic!("on purpose, with {item:?} in flight");
     });
     assert!(panicked.join().is_err());
     let item = step(&source).unwrap();
-    assert_eq!(shown(Some(&item)), "web/a@5, attempt 3");
+    assert_eq!(describe(Some(&item)), "web/a@5, attempt 3");
     item.done();
     assert_eq!((source.counts().unanswered, source.counts().done), (2, 1));
     assert_eq!(lines.lock()[0], "web/a: attempt 1 was dropped without an acknowledgement; retrying in 0ns");
 }
 
 #[test]
-fn a_deletion_is_given_with_what_was_given_before_until_it_is_dealt_with() {
+fn deletion_carries_the_last_delivered_object_until_acknowledged() {
     let (_factory, informer, mut hand) = start(&["a", "b"]);
     let source = items(&informer);
     hand.tell(IoEvent::Tick);
@@ -361,13 +366,13 @@ fn a_deletion_is_given_with_what_was_given_before_until_it_is_dealt_with() {
     assert_eq!((gone.object().is_none(), gone.last().unwrap().version().as_str()), (true, "5"));
     gone.retry("not yet");
     let gone = step(&source).unwrap();
-    assert_eq!(shown(Some(&gone)), "web/a@5 is gone, attempt 2");
+    assert_eq!(describe(Some(&gone)), "web/a@5 is gone, attempt 2");
     gone.done();
-    assert_eq!(shown(step(&source).as_ref()), "nothing", "nobody is told of the end of b, which was never given");
+    assert_eq!(describe(step(&source).as_ref()), "nothing", "b was never delivered, so its deletion is skipped");
 }
 
 #[test]
-fn it_is_synced_when_each_key_of_the_initial_state_was_answered_in_whatever_way() {
+fn item_stream_syncs_once_every_initial_key_is_acknowledged_in_any_way() {
     let (_factory, informer, mut hand) = start(&["a", "b"]);
     let called = Arc::new(AtomicU32::new(0));
     let count = Arc::clone(&called);
@@ -378,14 +383,15 @@ fn it_is_synced_when_each_key_of_the_initial_state_was_answered_in_whatever_way(
     }));
     let source = ItemSource::new(&informer, options);
     hand.tell(IoEvent::Tick);
-    let (a, b) = (step(&source).unwrap(), step(&source).unwrap());
+    let a = step(&source).unwrap();
+    let b = step(&source).unwrap();
     assert!(step(&source).is_none());
     a.give_up("never");
     assert!(!source.registration().has_synced());
     drop(b);
     assert!(source.registration().has_synced());
     assert_eq!((called.load(Ordering::SeqCst), source.registration().panics()), (1, 1));
-    // And at once if there is nothing.
+    // An empty initial state syncs at once.
     let (_factory, informer, mut hand) = start(&[]);
     let source = items(&informer);
     hand.tell(IoEvent::Tick);
@@ -393,17 +399,18 @@ fn it_is_synced_when_each_key_of_the_initial_state_was_answered_in_whatever_way(
 }
 
 #[test]
-fn a_stream_ends_with_its_informer_and_what_is_in_hand_can_be_answered() {
+fn item_in_flight_can_be_acknowledged_after_the_stream_ends() {
     let (options, lines) = failures();
     let (_factory, informer, mut hand) = start_with(options, &["a", "b"]);
     let mut stream = Items::new(&informer, ItemOptions::default());
     let registration = stream.source().registration().clone();
     hand.tell(IoEvent::Tick);
-    let (a, b) = (stream.next().unwrap(), stream.next().unwrap());
+    let a = stream.next().unwrap();
+    let b = stream.next().unwrap();
     b.retry("soon");
     registration.remove();
     assert!(stream.next().is_none() && stream.next().is_none(), "a retry is not waited for");
-    assert!(!registration.is_finished(), "one is in hand");
+    assert!(!registration.is_finished(), "one item is in flight");
     a.retry("too late");
     assert!(registration.is_finished());
     drop(stream);
@@ -411,7 +418,7 @@ fn a_stream_ends_with_its_informer_and_what_is_in_hand_can_be_answered() {
 }
 
 #[test]
-fn the_last_consumer_takes_the_handler_along() {
+fn dropping_the_last_consumer_removes_the_handler() {
     let (_factory, informer, mut hand) = start(&["a"]);
     let one = Items::new(&informer, ItemOptions::default());
     let registration = one.source().registration().clone();
@@ -426,7 +433,7 @@ fn the_last_consumer_takes_the_handler_along() {
 }
 
 #[test]
-fn what_nobody_asks_for_is_bounded_by_the_live_keys() {
+fn unconsumed_backlog_is_bounded_by_the_live_keys() {
     let (_factory, informer, mut hand) = start(&["a"]);
     let mut options = ItemOptions::default();
     options.handler.overflow = Overflow::Coalesce { limit: 8 };
@@ -440,7 +447,7 @@ fn what_nobody_asks_for_is_bounded_by_the_live_keys() {
         hand.watch("MODIFIED", "a", 2 * version + 1, "");
     }
     assert!(source.registration().pending() <= 8 + 2, "{} pending", source.registration().pending());
-    assert_eq!(source.waiting(), 1, "what is in hand");
+    assert_eq!(source.waiting(), 1, "only the item in flight");
     let newest = held.object().unwrap().clone();
     held.done();
     let given: Vec<Key> = std::iter::from_fn(|| step(&source))
@@ -456,7 +463,7 @@ fn what_nobody_asks_for_is_bounded_by_the_live_keys() {
 }
 
 #[test]
-fn keys_that_always_fail_hold_nothing_up() {
+fn always_failing_keys_do_not_block_other_keys() {
     let (_factory, informer, mut hand) = start(&["a", "b", "c"]);
     let source = items(&informer);
     hand.tell(IoEvent::Tick);
@@ -477,9 +484,9 @@ fn keys_that_always_fail_hold_nothing_up() {
 }
 
 #[test]
-fn the_verdict_of_an_item_is_told_as_the_one_of_a_reconcile() {
-    let told: Arc<Mutex<Vec<Verdict>>> = Arc::default();
-    let kept = Arc::clone(&told);
+fn item_verdicts_are_reported_as_reconciles() {
+    let received: Arc<Mutex<Vec<Verdict>>> = Arc::default();
+    let kept = Arc::clone(&received);
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Reconcile(finished) = observed {
             kept.lock().push(finished.verdict.clone());
@@ -498,31 +505,36 @@ fn the_verdict_of_an_item_is_told_as_the_one_of_a_reconcile() {
         Verdict::Unanswered,
         Verdict::GiveUp("never".into()),
     ];
-    assert_eq!(*told.lock(), want);
+    assert_eq!(*received.lock(), want);
 }
 
 #[test]
-fn consumers_on_many_threads_end_with_the_truth() {
+fn concurrent_consumers_converge_on_the_cache() {
     const KEYS: u32 = 20;
     let (factory, informer, mut hand) = start(&[]);
     let source =
         Items::new(&informer, ItemOptions::named("mine").limiter(Limiter::exponential(Duration::ZERO, Duration::ZERO)));
     hand.tell(IoEvent::Tick);
     let view: Mutex<std::collections::BTreeMap<Key, String>> = Mutex::default();
-    let (busy, failed) = (Mutex::new(std::collections::BTreeSet::<Key>::new()), AtomicU32::new(0));
+    let busy = Mutex::new(std::collections::BTreeSet::<Key>::new());
+    let failed = AtomicU32::new(0);
     std::thread::scope(|scope| {
         for _ in 0..4 {
-            let (consumer, view, busy, failed) = (source.clone(), &view, &busy, &failed);
+            let consumer = source.clone();
+            let view = &view;
+            let busy = &busy;
+            let failed = &failed;
             scope.spawn(move || {
                 for item in consumer {
-                    assert!(busy.lock().insert(item.key().clone()), "{item:?} is in two hands");
+                    assert!(busy.lock().insert(item.key().clone()), "{item:?} is with two consumers");
                     std::thread::yield_now();
                     match item.object() {
                         Some(object) => _ = view.lock().insert(item.key().clone(), object.version().to_string()),
-                        None => assert!(view.lock().remove(item.key()).is_some(), "{item:?} was never given"),
+                        None => assert!(view.lock().remove(item.key()).is_some(), "{item:?} was never delivered"),
                     }
                     busy.lock().remove(item.key());
-                    // A deletion that is not done is told again, and has been dealt with here.
+                    // Do not retry a deletion: it would be delivered again, and the key is already removed from the
+                    // view.
                     if item.object().is_some() && failed.fetch_add(1, Ordering::Relaxed) % 3 == 0 {
                         item.retry("now and then");
                     } else {
@@ -539,7 +551,7 @@ fn consumers_on_many_threads_end_with_the_truth() {
                 _ => hand.watch("DELETED", &name, version, ""),
             }
         }
-        // Whoever is idle waits for a signal; the view is whole when nothing waits any more.
+        // Wait until the view equals the cache and nothing is pending.
         let truth = || -> std::collections::BTreeMap<Key, String> {
             let objects = informer.lister().list();
             objects.iter().map(|object| (object.key().to_key(), object.version().to_string())).collect()
@@ -556,7 +568,7 @@ fn consumers_on_many_threads_end_with_the_truth() {
 }
 
 #[test]
-fn a_resync_repeats_what_passes_the_filter_and_what_an_item_is_about() {
+fn resync_reaches_filtered_events_and_items() {
     let (_factory, informer, mut hand) = start(&["a"]);
     let mut options = HandlerOptions::default();
     options.resync = Some(Duration::from_secs(60));
@@ -576,17 +588,18 @@ fn a_resync_repeats_what_passes_the_filter_and_what_an_item_is_about() {
     let again = kept.next_within(Duration::ZERO).unwrap();
     assert_eq!(again.cause(), Cause::Resync);
     assert_eq!(next(&mut left), "nothing");
-    assert_eq!(shown(step(&source).as_ref()), "web/a@5, attempt 1");
-    assert_eq!(shown(step(&kept_items).as_ref()), "web/a@5, attempt 1");
+    assert_eq!(describe(step(&source).as_ref()), "web/a@5, attempt 1");
+    assert_eq!(describe(step(&kept_items).as_ref()), "web/a@5, attempt 1");
     assert!(step(&left_items).is_none());
 }
 
 #[test]
-fn who_holds_events_or_items_can_wait_for_their_end() {
+fn holder_of_events_or_items_can_call_wait_finished() {
     for removed in [false, true] {
         let factory = factory();
         let informer = factory.informer(spec()).unwrap();
-        let (mut events, items) = (Events::new(&informer, HandlerOptions::default()), items(&informer));
+        let mut events = Events::new(&informer, HandlerOptions::default());
+        let items = items(&informer);
         let mut hand = Hand::take(&factory);
         hand.list(&["a"]);
         assert!(events.next().is_some());

@@ -1,4 +1,5 @@
-//! Handlers that panic, block, come and go: what they see of the cache, and that none of it is another one's business.
+//! Handlers that panic, block, or are added and removed: what they see of the cache, and that they do not affect each
+//! other.
 
 use super::*;
 use informer_runtime::events::Events;
@@ -7,7 +8,7 @@ use std::panic::resume_unwind;
 use std::sync::mpsc;
 
 #[test]
-fn b093_what_was_read_stays_as_it_was_and_is_the_old_state_of_the_update_that_follows() {
+fn b093_read_object_is_immutable_and_is_the_old_of_the_next_update() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
@@ -18,14 +19,14 @@ fn b093_what_was_read_stays_as_it_was_and_is_the_old_state_of_the_update_that_fo
     let text = read.json().to_string();
     hand.watch("MODIFIED", "a", 6, "x");
     let Next::Delivery(Lent::Notification(Notification::Updated { old, new, .. })) = deliveries.try_next() else {
-        panic!("an update is told");
+        panic!("expected an update");
     };
     assert!(Obj::ptr_eq(old, &read) && Obj::ptr_eq(new, &informer.lister().get(&key("a")).unwrap()));
     assert_eq!((read.version().as_str(), read.json()), ("5", text.as_str()));
 }
 
 #[test]
-fn b096_a_deletion_leaves_the_values_of_the_cached_state_whatever_the_final_one_says() {
+fn b096_deletion_removes_the_index_values_of_the_cached_state() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
@@ -38,24 +39,26 @@ fn b096_a_deletion_leaves_the_values_of_the_cached_state_whatever_the_final_one_
     hand.watch("DELETED", "a", 7, "");
     assert!(by_label.get("1.2.3.4").is_empty() && by_label.values().is_empty());
     let Next::Delivery(Lent::Notification(Notification::Deleted { object, old, .. })) = deliveries.try_next() else {
-        panic!("a deletion is told");
+        panic!("expected a deletion");
     };
     assert!(old.json().contains("1.2.3.4") && !object.json().contains("1.2.3.4"), "both states are there");
 }
 
 #[test]
-fn b112_a_handler_finds_the_state_that_it_is_told_of_or_a_newer_one_in_the_cache() {
+fn b112_cache_is_at_least_as_new_as_the_notification() {
     const LAST_DELETION: u32 = 1_995;
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let (cache, calls) = (informer.clone(), Arc::new(AtomicU32::new(0)));
+    let cache = informer.clone();
+    let calls = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&calls);
     let (registration, mut handler) = informer.handler(
         HandlerOptions::default().with_overflow(Overflow::Unbounded),
         move |event: &Notification<DynamicObject>| {
             counted.fetch_add(1, Ordering::Relaxed);
             let number = |object: &Obj<DynamicObject>| object.version().as_str().parse::<u32>().unwrap();
-            let (version, deleted) = (number(event.object()), matches!(event, Notification::Deleted { .. }));
+            let version = number(event.object());
+            let deleted = matches!(event, Notification::Deleted { .. });
             match cache.lister().get(&event.key()) {
                 Some(cached) => assert!(number(&cached) >= version + u32::from(deleted), "{event}"),
                 None => assert!(deleted || version < LAST_DELETION, "nothing deletes it after {event}"),
@@ -87,20 +90,20 @@ fn b112_a_handler_finds_the_state_that_it_is_told_of_or_a_newer_one_in_the_cache
     assert_eq!(registration.panics(), 0);
 }
 
-/// A factory that notes what its handlers' panics are said to be about.
-fn noting_panics(told: &Arc<Mutex<Vec<String>>>) -> FactoryCore {
-    let told = Arc::clone(told);
+/// A factory that records the reports of handler panics.
+fn recording_panics(reports: &Arc<Mutex<Vec<String>>>) -> FactoryCore {
+    let reports = Arc::clone(reports);
     factory_with(FactoryOptions::observed(Arc::new(move |observed| {
         if matches!(observed, Observed::HandlerPanic { .. }) {
-            told.lock().push(observed.to_string());
+            reports.lock().push(observed.to_string());
         }
     })))
 }
 
 #[test]
-fn b119_a_panic_about_an_initial_object_costs_that_call_and_the_handler_is_synced() {
+fn b119_panic_on_an_initial_object_skips_that_call_and_the_handler_syncs() {
     let reports = Arc::default();
-    let factory = noting_panics(&reports);
+    let factory = recording_panics(&reports);
     let informer = factory.informer(spec()).unwrap();
     let told = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&told);
@@ -118,13 +121,13 @@ fn b119_a_panic_about_an_initial_object_costs_that_call_and_the_handler_is_synce
     told.sort();
     assert_eq!((told.concat().as_str(), registration.has_synced(), registration.panics()), ("abc", true, 1));
     let report = "handler sync panicked about the addition of web/b: on purpose; the notification was skipped";
-    assert_eq!(*reports.lock(), [report], "reported once, with the key and what was told of it");
+    assert_eq!(*reports.lock(), [report], "reported once, with the key and the kind of notification");
 }
 
 #[test]
-fn a_panic_is_told_with_what_it_is_about_whatever_the_handler_is_told_and_however_it_is_fed() {
+fn panic_report_names_the_notification_for_every_kind_of_handler() {
     let reports = Arc::default();
-    let factory = noting_panics(&reports);
+    let factory = recording_panics(&reports);
     let informer = factory.informer(spec()).unwrap();
     let boom = || resume_unwind(Box::new("on purpose"));
     let options = |name: &str| {
@@ -143,7 +146,7 @@ fn a_panic_is_told_with_what_it_is_about_whatever_the_handler_is_told_and_howeve
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
     run(&mut handler);
-    // Two in one batch, of which the second is not passed over with the first.
+    // Two in one batch: the panic on the first must not skip the second.
     hand.watch_all(&[("MODIFIED", "a", 6, ""), ("DELETED", "a", 7, "")]);
     run(&mut handler);
     while let NextItem::Item(item) = items.next_item() {
@@ -151,7 +154,7 @@ fn a_panic_is_told_with_what_it_is_about_whatever_the_handler_is_told_and_howeve
     }
     assert!(
         events.next_within(Duration::ZERO).is_none(),
-        "its filter panics each time that it is asked: of a deletion it is not, for what it never let pass"
+        "the filter panics on every call, and is not called for the deletion of an object that never passed"
     );
     let short = |report: &String| {
         let about = report.strip_suffix(": on purpose; the notification was skipped").expect("it says what was done");
@@ -173,10 +176,11 @@ fn a_panic_is_told_with_what_it_is_about_whatever_the_handler_is_told_and_howeve
 }
 
 #[test]
-fn b120_a_handler_that_panics_now_and_then_gets_all_the_rest_in_order_and_nothing_piles_up() {
+fn b120_occasional_panics_lose_no_other_notification_and_leave_no_backlog() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let (told, other) = (Arc::new(Mutex::new(Vec::new())), Log::default());
+    let told = Arc::new(Mutex::new(Vec::new()));
+    let other = Log::default();
     let log = Arc::clone(&told);
     let options = || HandlerOptions::default().with_overflow(Overflow::Unbounded);
     let (registration, mut handler) = informer.handler(options(), move |event: &Notification<DynamicObject>| {
@@ -196,10 +200,11 @@ fn b120_a_handler_that_panics_now_and_then_gets_all_the_rest_in_order_and_nothin
 }
 
 #[test]
-fn b122_a_handler_that_blocks_holds_up_no_read_no_other_handler_no_resync_and_no_stop() {
+fn b122_blocked_handler_delays_no_read_other_handler_resync_or_stop() {
     let factory = factory();
     let informer = factory.informer(spec().resync(Duration::from_secs(2))).unwrap();
-    let ((release, held), (called, is_called)) = (mpsc::channel::<()>(), mpsc::channel());
+    let (release, held) = mpsc::channel::<()>();
+    let (called, is_called) = mpsc::channel();
     let (stuck, mut blocked) = informer.handler(HandlerOptions::default(), move |_: &Notification<_>| {
         called.send(()).unwrap();
         held.recv().ok();
@@ -216,7 +221,7 @@ fn b122_a_handler_that_blocks_holds_up_no_read_no_other_handler_no_resync_and_no
         assert_eq!(versions(&informer), ["web/a@5", "web/b@6"]);
         let (late, mut deliveries) = informer.channel(HandlerOptions::default());
         hand.tell(IoEvent::Tick);
-        assert_eq!(told(&mut deliveries).len(), 3, "the two, and that they are all");
+        assert_eq!(told(&mut deliveries).len(), 3, "two objects and the synced marker");
         late.remove();
         hand.now = Time::from_millis(2_000);
         hand.tell(IoEvent::Tick);
@@ -236,12 +241,13 @@ fn b122_a_handler_that_blocks_holds_up_no_read_no_other_handler_no_resync_and_no
 }
 
 #[test]
-fn b124_a_thousand_handlers_that_came_and_went_leave_nothing_and_are_told_nothing_more() {
+fn b124_removed_handlers_leak_nothing_and_receive_nothing_more() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
-    let (calls, lives) = (Arc::new(AtomicU32::new(0)), informer.lives().count());
+    let calls = Arc::new(AtomicU32::new(0));
+    let lives = informer.lives().count();
     for round in 0..1_000_u32 {
         let counted = Arc::clone(&calls);
         let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |_: &Notification<_>| {
@@ -261,10 +267,11 @@ fn b124_a_thousand_handlers_that_came_and_went_leave_nothing_and_are_told_nothin
 }
 
 #[test]
-fn b125_a_handler_removes_another_one_whose_call_runs_and_no_call_begins_after_that() {
+fn b125_handler_can_remove_a_running_handler_which_gets_no_further_call() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let ((release, held), (called, is_called)) = (mpsc::channel::<()>(), mpsc::channel());
+    let (release, held) = mpsc::channel::<()>();
+    let (called, is_called) = mpsc::channel();
     let calls = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&calls);
     let (victim, mut runs) = informer.handler(HandlerOptions::named("victim"), move |_: &Notification<_>| {
@@ -272,7 +279,8 @@ fn b125_a_handler_removes_another_one_whose_call_runs_and_no_call_begins_after_t
         called.send(()).unwrap();
         held.recv().ok();
     });
-    let (refused, other) = (Arc::new(Mutex::new(String::new())), victim.clone());
+    let refused = Arc::new(Mutex::new(String::new()));
+    let other = victim.clone();
     let text = Arc::clone(&refused);
     let (_remover, mut removes) = informer.handler(HandlerOptions::named("remover"), move |_: &Notification<_>| {
         other.remove();
@@ -294,7 +302,7 @@ fn b125_a_handler_removes_another_one_whose_call_runs_and_no_call_begins_after_t
 }
 
 #[test]
-fn b126_one_handler_that_is_removed_before_it_was_told_anything_ends_its_waiters_and_no_other_handler() {
+fn b126_removal_before_the_first_delivery_ends_only_that_handlers_waiters() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (removed, mut first) = Log::default().add(&informer, Overflow::default());
@@ -307,17 +315,18 @@ fn b126_one_handler_that_is_removed_before_it_was_told_anything_ends_its_waiters
         removed.remove();
         assert_eq!(first.step(), Step::Closed);
         drop(first);
-        assert!(!waiter.join().unwrap().unwrap(), "it will never be");
+        assert!(!waiter.join().unwrap().unwrap(), "a removed handler never syncs");
     });
     run(&mut second);
     assert_eq!((other.take().len(), stays.has_synced(), stays.was_removed()), (2, true, false));
 }
 
 #[test]
-fn b126_who_waits_for_a_removed_handler_to_be_synced_does_not_wait_for_the_call_that_it_is_in() {
+fn b126_wait_synced_on_a_removed_handler_does_not_wait_for_its_running_call() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let ((release, held), (called, is_called)) = (mpsc::channel::<()>(), mpsc::channel());
+    let (release, held) = mpsc::channel::<()>();
+    let (called, is_called) = mpsc::channel();
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |_: &Notification<_>| {
         called.send(()).unwrap();
         held.recv().ok();
@@ -326,12 +335,13 @@ fn b126_who_waits_for_a_removed_handler_to_be_synced_does_not_wait_for_the_call_
     hand.list(&["a", "b"]);
     let thread = std::thread::spawn(move || while handler.step() == Step::Delivered {});
     is_called.recv().unwrap();
-    let ((said, says), waits) = (mpsc::channel(), registration.clone());
+    let (said, says) = mpsc::channel();
+    let waits = registration.clone();
     let waiter = std::thread::spawn(move || {
         said.send(waits.wait_synced(Duration::from_secs(3_600)).unwrap()).unwrap();
     });
     registration.remove();
-    assert_eq!(says.recv_timeout(Duration::from_secs(60)), Ok(false), "it will never be");
+    assert_eq!(says.recv_timeout(Duration::from_secs(60)), Ok(false), "a removed handler never syncs");
     assert!(!registration.is_finished(), "its call runs");
     drop(release);
     thread.join().unwrap();

@@ -1,8 +1,7 @@
-//! What code of the user's may call, from each place where it is run: whatever would wait for itself is refused, and
-//! everything else works.
+//! Re-entrant calls from each kind of user callback: those that could deadlock are refused, and the others work.
 //!
-//! Each place is driven by a thread of its own, which arms it, makes something happen there, and hears what became of the
-//! calls. The patience of whoever waits for that thread only turns a hang into a failure.
+//! Each case runs on its own thread, which arms a callback, triggers it, and records the outcome of the calls. The
+//! timeout on that thread only turns a hang into a failure.
 
 use super::*;
 use informer_core::informer::manual::Change;
@@ -14,29 +13,29 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::mpsc::channel;
 
-/// The place, and the calls.
+/// The name of a callback, and the calls to make inside it.
 type Armed = (&'static str, Box<dyn FnOnce()>);
 
 thread_local! {
     static ARMED: RefCell<Option<Armed>> = const { RefCell::new(None) };
 }
 
-/// Code of the user's runs at `place`. If the thread waits for that, it makes its calls, once.
-fn runs(place: &'static str) {
-    // A thread that ends drops what was never called.
+/// Called from the user callback `place`. Makes the armed calls once, if they are armed for that callback.
+fn on_callback(place: &'static str) {
+    // `ARMED` may already be destroyed: an exiting thread drops calls that were never made.
     let call = ARMED.try_with(|armed| armed.borrow_mut().take_if(|(waits, _)| *waits == place)).ok().flatten();
     if let Some((_, call)) = call {
         call();
     }
 }
 
-/// A type that has code of the user's wherever a type can have some.
+/// A type that calls [`on_callback`] from every method that a user can implement.
 #[derive(serde::Deserialize)]
-struct Loud {
+struct Instrumented {
     metadata: LossyObjectMeta,
 }
 
-impl Object for Loud {
+impl Object for Instrumented {
     type Meta = LossyObjectMeta;
 
     fn resource() -> Resource {
@@ -44,48 +43,48 @@ impl Object for Loud {
     }
 
     fn metadata(&self) -> &LossyObjectMeta {
-        runs("labels");
+        on_callback("labels");
         &self.metadata
     }
 
     fn decode(json: &[u8], _: &Resource) -> Result<Self, DecodeError> {
-        runs("decoder");
+        on_callback("decoder");
         serde_json::from_slice(json).map_err(|error| DecodeError::new(error.to_string()))
     }
 
     fn is_same(&self, _: &Self) -> bool {
-        runs("comparison");
+        on_callback("comparison");
         false
     }
 }
 
-impl Drop for Loud {
+impl Drop for Instrumented {
     fn drop(&mut self) {
-        runs("drop");
+        on_callback("drop");
     }
 }
 
-/// What a closure has captured.
+/// A value for closures to capture.
 struct Captured;
 
 impl Drop for Captured {
     fn drop(&mut self) {
-        runs("drop of what a closure captured");
+        on_callback("drop of what a closure captured");
     }
 }
 
-/// One informer that is fed, and whoever feeds it.
+/// A manually populated informer and its feeder.
 #[derive(Clone)]
 struct Fed {
-    informer: InformerHandle<Loud>,
-    feeder: Arc<Feeder<Loud>>,
+    informer: InformerHandle<Instrumented>,
+    feeder: Arc<Feeder<Instrumented>>,
 }
 
 impl Fed {
     fn new(factory: &FactoryCore, name: &'static str) -> Self {
-        let spec = FedSpec::<Loud>::of(Resource::namespaced("example.com", "v1", name, "Light"));
-        let check = MutationCheck::new(|_: &Loud| {
-            runs("mutation check");
+        let spec = FedSpec::<Instrumented>::of(Resource::namespaced("example.com", "v1", name, "Light"));
+        let check = MutationCheck::new(|_: &Instrumented| {
+            on_callback("mutation check");
             0
         });
         let (informer, feeder) = factory.fed(spec.check_mutations(check)).unwrap();
@@ -94,7 +93,7 @@ impl Fed {
     }
 }
 
-fn loud(name: &str, version: &str) -> Obj<Loud> {
+fn instrumented(name: &str, version: &str) -> Obj<Instrumented> {
     let value = serde_json::from_str(&object(name, version, "x")).unwrap();
     Obj::new(Key::new("web", name), Uid::new(&format!("u-{name}")), Version::new(version), value)
 }
@@ -102,7 +101,7 @@ fn loud(name: &str, version: &str) -> Obj<Loud> {
 struct World {
     factory: Arc<FactoryCore>,
     hand: Hand,
-    server: InformerHandle<Loud>,
+    server: InformerHandle<Instrumented>,
     fed: Fed,
     other: Fed,
 }
@@ -111,61 +110,65 @@ impl World {
     fn new(transforms: bool) -> Self {
         let observer = Arc::new(|observed: &Observed<'_>| {
             if let Observed::Notice { subject, notice: Notice::Phase(_) } = observed {
-                runs(if *subject == "pods" { "observer of a server's" } else { "observer of a fed one" });
+                on_callback(if *subject == "pods" { "observer of a server's" } else { "observer of a fed one" });
             }
         });
         let mut options = FactoryOptions::observed(observer);
         options.decode_threads = Some(0);
         options.wall_clock = Some(Arc::new(|| {
-            runs("wall clock");
+            on_callback("wall clock");
             Duration::from_secs(1_790_000_000)
         }));
         let factory = Arc::new(factory_with(options));
         let spec = InformerSpec::of(pods()).strategy(ListStrategy::Paged);
-        let transform = |loud: Loud| {
-            runs("transform");
-            Ok(loud)
+        let transform = |instrumented: Instrumented| {
+            on_callback("transform");
+            Ok(instrumented)
         };
-        // What was transformed is not compared any more.
+        // Transformed objects are not compared, so the transform is optional.
         let spec = if transforms { spec.transform(transform) } else { spec };
         let server = factory.informer(spec).unwrap();
         server.index("old", |_| 0);
         let hand = Hand::take(&factory);
-        let (fed, other) = (Fed::new(&factory, "lights"), Fed::new(&factory, "lamps"));
-        other.feeder.list([loud("a", "1")], Version::new("1")).unwrap();
+        let fed = Fed::new(&factory, "lights");
+        let other = Fed::new(&factory, "lamps");
+        other.feeder.list([instrumented("a", "1")], Version::new("1")).unwrap();
         World { factory, hand, server, fed, other }
     }
 
-    /// With what there is when everything runs.
+    /// Creates a world whose informers all have their first list.
     fn running(transforms: bool) -> Self {
         let mut world = World::new(transforms);
         world.hand.list(&["a", "b"]);
-        world.fed.feeder.list([loud("a", "1"), loud("b", "1")], Version::new("1")).unwrap();
+        world.fed.feeder.list([instrumented("a", "1"), instrumented("b", "1")], Version::new("1")).unwrap();
         world
     }
 
-    /// Every call, as code of the user's makes it: whether it was refused.
-    fn calls(&self, noted: &Arc<Mutex<BTreeMap<&'static str, Outcome>>>) -> Box<dyn FnOnce()> {
+    /// Returns a closure that makes every call and records whether each was refused.
+    fn calls(&self, outcomes: &Arc<Mutex<BTreeMap<&'static str, Outcome>>>) -> Box<dyn FnOnce()> {
         let World { factory, server, fed, other, .. } = self;
-        let (factory, server, fed, other) = (Arc::clone(factory), server.clone(), fed.clone(), other.clone());
+        let factory = Arc::clone(factory);
+        let server = server.clone();
+        let fed = fed.clone();
+        let other = other.clone();
         let spare = Fed::new(&factory, "spares");
         let (handler, _deliveries) = other.informer.channel(HandlerOptions::default());
-        let noted = Arc::clone(noted);
+        let outcomes = Arc::clone(outcomes);
         Box::new(move || {
             let refused = |outcome: Result<(), Error>| Outcome::of(outcome);
-            let add = |informer: &InformerHandle<Loud>| {
+            let add = |informer: &InformerHandle<Instrumented>| {
                 refused(informer.try_index("new", |_| 0).map(drop))
                     .and(refused(informer.try_label_index("l").map(drop)))
             };
-            let remove = |informer: &InformerHandle<Loud>| refused(informer.remove_index("old"));
+            let remove = |informer: &InformerHandle<Instrumented>| refused(informer.remove_index("old"));
             let feed = |fed: &Fed| {
-                let change = || Change::Applied(loud("c", "7"));
+                let change = || Change::Applied(instrumented("c", "7"));
                 refused(fed.feeder.apply(change()).map_err(Error::from))
                     .and(refused(fed.feeder.apply_all([change()]).map_err(Error::from)))
                     .and(refused(fed.feeder.delete(&key("c")).map_err(Error::from)))
-                    .and(refused(fed.feeder.list([loud("d", "8")], Version::new("8")).map_err(Error::from)))
+                    .and(refused(fed.feeder.list([instrumented("d", "8")], Version::new("8")).map_err(Error::from)))
             };
-            let read = |informer: &InformerHandle<Loud>| {
+            let read = |informer: &InformerHandle<Instrumented>| {
                 let lister = informer.lister();
                 let objects = lister.list().len();
                 assert_eq!((lister.snapshot().iter().count(), lister.pages(1).len()), (objects, objects));
@@ -204,7 +207,11 @@ impl World {
                 }),
                 (
                     "ask for informers",
-                    refused(factory.fed(FedSpec::<Loud>::of(Resource::namespaced("", "v1", "news", "New"))).map(drop)),
+                    refused(
+                        factory
+                            .fed(FedSpec::<Instrumented>::of(Resource::namespaced("", "v1", "news", "New")))
+                            .map(drop),
+                    ),
                 ),
                 ("stop one", {
                     server.refresh();
@@ -212,21 +219,21 @@ impl World {
                     Outcome::expected(spare.informer.is_stopped())
                 }),
             ];
-            *noted.lock() = all.into_iter().collect();
+            *outcomes.lock() = all.into_iter().collect();
         })
     }
 }
 
-/// What became of a call.
+/// The result of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Outcome {
     Done,
-    /// With where it says it was made.
+    /// Holds the callback that the error names.
     Refused(String),
 }
 
 impl Outcome {
-    /// Of a call that returns no error.
+    /// The outcome of a call that returns no `Result`.
     fn expected(done: bool) -> Self {
         if done { Outcome::Done } else { Outcome::Refused("nowhere: it had no effect".into()) }
     }
@@ -240,21 +247,21 @@ impl Outcome {
         }
     }
 
-    /// Both, which agree.
+    /// Combines two outcomes, which must be equal.
     fn and(self, other: Outcome) -> Outcome {
         assert_eq!(self, other);
         self
     }
 }
 
-/// What is refused at a place.
+/// The calls that a callback may not make. Each level includes the previous ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Refuses {
-    /// Code of the user's that nobody called.
+    /// User code that runs outside any callback.
     Nothing,
-    /// A handler.
+    /// A handler may not make blocking waits.
     Blocking,
-    /// What an informer waits for.
+    /// Code that an informer waits for may not wait for a version either.
     Waiting,
     Feeding,
     Changing,
@@ -276,26 +283,26 @@ impl Refuses {
     }
 }
 
-/// Makes code of the user's run at a place; `arm` comes right before.
-type Happens = fn(&mut World, &dyn Fn(&World));
+/// Triggers a callback, and calls `arm` just before.
+type Trigger = fn(&mut World, &dyn Fn(&World));
 
-/// Where code of the user's runs, what is refused there, and how it comes to that.
-const PLACES: [(&str, Refuses, &str, Happens); 22] = [
+/// Each callback, what is refused in it, a description of the case, and its trigger.
+const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     ("index function", Refuses::Changing, "while it is filled", |world, arm| {
         arm(world);
-        world.fed.informer.index("loud", |_| runs_and("index function"));
+        world.fed.informer.index("loud", |_| on_callback_then_zero("index function"));
     }),
     ("index function", Refuses::Changing, "while a server's is filled", |world, arm| {
         arm(world);
-        world.server.index("loud", |_| runs_and("index function"));
+        world.server.index("loud", |_| on_callback_then_zero("index function"));
     }),
     ("index function", Refuses::Changing, "for what is fed", |world, arm| {
-        world.fed.informer.index("loud", |_| runs_and("index function"));
+        world.fed.informer.index("loud", |_| on_callback_then_zero("index function"));
         arm(world);
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
     }),
     ("index function", Refuses::Changing, "for what is decoded", |world, arm| {
-        world.server.index("loud", |_| runs_and("index function"));
+        world.server.index("loud", |_| on_callback_then_zero("index function"));
         arm(world);
         world.hand.watch("MODIFIED", "a", 6, "");
     }),
@@ -306,9 +313,9 @@ const PLACES: [(&str, Refuses, &str, Happens); 22] = [
     ("labels", Refuses::Feeding, "for what is fed", |world, arm| {
         world.fed.informer.label_index("other");
         arm(world);
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
     }),
-    ("comparison", Refuses::Changing, "after the server was set back", |world, arm| {
+    ("comparison", Refuses::Changing, "after the server was rolled back", |world, arm| {
         arm(world);
         world.hand.set_back("3", &[object("a", "5", "restored"), object("b", "5", "")]);
     }),
@@ -326,7 +333,7 @@ const PLACES: [(&str, Refuses, &str, Happens); 22] = [
     }),
     ("wall clock", Refuses::Feeding, "of a fed one", |world, arm| {
         arm(world);
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
     }),
     ("observer of a server's", Refuses::Waiting, "at a stop", |world, arm| {
         arm(world);
@@ -339,11 +346,11 @@ const PLACES: [(&str, Refuses, &str, Happens); 22] = [
     }),
     ("mutation check", Refuses::Feeding, "of what is fed", |world, arm| {
         arm(world);
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
     }),
     ("drop", Refuses::Feeding, "of what was replaced", |world, arm| {
         arm(world);
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
     }),
     ("drop", Refuses::Waiting, "of what an event replaced", |world, arm| {
         arm(world);
@@ -374,64 +381,64 @@ const PLACES: [(&str, Refuses, &str, Happens); 22] = [
         assert!(matches!(panics, Err(Error::Index(_))));
     }),
     ("handler", Refuses::Blocking, "of a fed one", |world, arm| {
-        let (_, mut handler) = world.fed.informer.handler(HandlerOptions::default(), |_| runs("handler"));
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        let (_, mut handler) = world.fed.informer.handler(HandlerOptions::default(), |_| on_callback("handler"));
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
         arm(world);
         run(&mut handler);
     }),
     ("handler", Refuses::Blocking, "that is full and has its informer wait", |world, arm| {
         let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 1 });
-        let (_, mut handler) = world.server.handler(options, |_| runs("handler"));
+        let (_, mut handler) = world.server.handler(options, |_| on_callback("handler"));
         world.hand.watch_all(&[("MODIFIED", "a", 6, ""), ("MODIFIED", "a", 7, ""), ("MODIFIED", "a", 8, "")]);
         arm(world);
         run(&mut handler);
     }),
     ("filter", Refuses::Blocking, "of a handler", |world, arm| {
-        let keep = |_: &Obj<Loud>| runs_and("filter") == 0;
-        let filtered = informer_runtime::events::filtered(keep, |_: &Notification<Loud>| {});
+        let keep = |_: &Obj<Instrumented>| on_callback_then_zero("filter") == 0;
+        let filtered = informer_runtime::events::filtered(keep, |_: &Notification<Instrumented>| {});
         let (_, mut handler) = world.fed.informer.handler(HandlerOptions::default(), filtered);
-        world.fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap();
+        world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap();
         arm(world);
         run(&mut handler);
     }),
 ];
 
-fn runs_and(place: &'static str) -> u32 {
-    runs(place);
+fn on_callback_then_zero(place: &'static str) -> u32 {
+    on_callback(place);
     0
 }
 
 #[test]
-fn whatever_code_of_the_users_calls_from_inside_is_done_or_refused_and_never_waits_for_itself() {
-    for (place, refuses, when, happens) in PLACES {
+fn reentrant_calls_succeed_or_are_refused_and_never_deadlock() {
+    for (place, refuses, when, trigger) in PLACES {
         let (done, is_done) = channel();
         let thread = std::thread::spawn(move || {
-            let noted = Arc::default();
+            let outcomes = Arc::default();
             let mut world = World::running(place == "transform");
             let arm = |world: &World| {
-                let calls = world.calls(&noted);
+                let calls = world.calls(&outcomes);
                 ARMED.set(Some((place, calls)));
             };
-            happens(&mut world, &arm);
-            // Nothing is stuck afterwards, and what was refused inside is done outside.
-            let change = || Change::Applied(loud("z", "99"));
+            trigger(&mut world, &arm);
+            // Nothing is stuck afterwards, and the refused calls work outside the callback.
+            let change = || Change::Applied(instrumented("z", "99"));
             world.fed.feeder.apply(change()).unwrap();
             world.other.feeder.apply(change()).unwrap();
             for informer in [&world.server, &world.fed.informer, &world.other.informer] {
                 informer.index("afterwards", |_| 0);
             }
             assert!(world.fed.informer.lister().get(&key("z")).is_some());
-            let noted = std::mem::take(&mut *noted.lock());
-            done.send(noted).unwrap();
+            let outcomes = std::mem::take(&mut *outcomes.lock());
+            done.send(outcomes).unwrap();
         });
-        let noted = match is_done.recv_timeout(Duration::from_secs(120)) {
-            Ok(noted) => noted,
+        let outcomes = match is_done.recv_timeout(Duration::from_secs(120)) {
+            Ok(outcomes) => outcomes,
             Err(_) if thread.is_finished() => panic!("{place}, {when}: {:?}", thread.join()),
             Err(_) => panic!("{place}, {when}: it waits for itself"),
         };
         thread.join().unwrap();
-        assert_eq!(noted.len(), 12, "{place}, {when}: it ran, and made all its calls");
-        for (call, outcome) in noted {
+        assert_eq!(outcomes.len(), 12, "{place}, {when}: it ran, and made all its calls");
+        for (call, outcome) in outcomes {
             let refused = matches!(&outcome, Outcome::Refused(place) if !place.is_empty());
             assert_eq!(refused, refuses.refuses(call), "{place}, {when}: {call}: {outcome:?}");
         }
@@ -439,12 +446,14 @@ fn whatever_code_of_the_users_calls_from_inside_is_done_or_refused_and_never_wai
 }
 
 #[test]
-fn a_refusal_names_the_informer_and_what_was_running() {
+fn refusal_names_the_informer_and_the_callback() {
     let world = World::running(false);
-    let noted: Arc<Mutex<Vec<String>>> = Arc::default();
-    let (inside, fed, seen) = (world.other.informer.clone(), world.fed.clone(), Arc::clone(&noted));
+    let outcomes: Arc<Mutex<Vec<String>>> = Arc::default();
+    let inside = world.other.informer.clone();
+    let fed = world.fed.clone();
+    let seen = Arc::clone(&outcomes);
     let ask = move || {
-        let fed = fed.feeder.apply(Change::Applied(loud("a", "2"))).unwrap_err();
+        let fed = fed.feeder.apply(Change::Applied(instrumented("a", "2"))).unwrap_err();
         seen.lock().extend([inside.try_index("new", |_| 0).unwrap_err().to_string(), fed.to_string()]);
     };
     ARMED.set(Some(("labels", Box::new(ask))));
@@ -452,7 +461,7 @@ fn a_refusal_names_the_informer_and_what_was_running() {
     let place =
         "inside an index function or other code that the cache of lamps.example.com calls while an index is filled";
     assert_eq!(
-        *noted.lock(),
+        *outcomes.lock(),
         [
             format!("adding an index was called {place}, and would wait for itself: call it from elsewhere"),
             format!(
@@ -464,23 +473,23 @@ fn a_refusal_names_the_informer_and_what_was_running() {
 
 #[test]
 #[should_panic(expected = "adding an index was called inside an index function")]
-fn an_index_that_cannot_be_refused_with_an_error_panics() {
+fn infallible_index_panics_where_try_index_is_refused() {
     let world = World::running(false);
     let inside = world.fed.informer.clone();
     let panics = move || _ = inside.index("new", |_| 0);
     ARMED.set(Some(("index function", Box::new(panics))));
-    world.fed.informer.index("loud", |_| runs_and("index function"));
+    world.fed.informer.index("loud", |_| on_callback_then_zero("index function"));
 }
 
 #[test]
-fn a_closure_under_the_lock_of_readers_is_refused_what_waits_for_that_lock() {
+fn read_closure_is_refused_calls_that_need_the_write_lock() {
     let world = World::running(false);
     for informer in [&world.server, &world.fed.informer] {
         informer.read(|_| {
             for refused in [
                 informer.try_index("new", |_| 0).map(drop),
                 informer.remove_index("old"),
-                world.fed.feeder.apply(Change::Applied(loud("a", "2"))).map_err(Error::from),
+                world.fed.feeder.apply(Change::Applied(instrumented("a", "2"))).map_err(Error::from),
                 world.other.feeder.list([], Version::new("2")).map_err(Error::from),
             ] {
                 let Outcome::Refused(place) = Outcome::of(refused) else { panic!("it would wait for itself") };

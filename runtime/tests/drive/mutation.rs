@@ -1,4 +1,4 @@
-//! Objects that are changed in the cache are found by their key.
+//! The mutation detector reports the keys of cached objects that were changed in place.
 
 use super::*;
 use informer_runtime::cache::mutation_detector::{MutationCheck, SLICE};
@@ -15,14 +15,14 @@ fn cells(check: MutationCheck<Cell>) -> InformerSpec<Cell> {
     spec().transform(|_| Ok(Cell(AtomicU32::new(0)))).check_mutations(check)
 }
 
-/// A factory that writes down which objects were changed.
+/// A factory that records which objects were mutated.
 fn watched() -> (FactoryCore, Arc<Mutex<Vec<String>>>) {
     let changed: Arc<Mutex<Vec<String>>> = Arc::default();
-    let told = Arc::clone(&changed);
+    let sink = Arc::clone(&changed);
     let factory = factory_with(FactoryOptions::observed(Arc::new(move |observed| {
         if let Observed::Mutated { key, version, .. } = observed {
             assert!(observed.is_failure());
-            told.lock().push(format!("{key}@{version}"));
+            sink.lock().push(format!("{key}@{version}"));
         }
     })));
     (factory, changed)
@@ -32,8 +32,8 @@ fn change(informer: &InformerHandle<Cell>, name: &str) {
     informer.lister().get(&key(name)).unwrap().0.fetch_add(1, Ordering::Relaxed);
 }
 
-/// Lets so much time pass, a millisecond at a time.
-fn pass(hand: &mut Hand, time: Duration) {
+/// Advances the clock by `time`, a millisecond at a time.
+fn advance(hand: &mut Hand, time: Duration) {
     let end = hand.now + time;
     while hand.now < end {
         hand.now = hand.now + Duration::from_millis(1);
@@ -42,29 +42,29 @@ fn pass(hand: &mut Hand, time: Duration) {
 }
 
 #[test]
-fn a_changed_object_is_named_within_a_period_and_once_per_change() {
+fn mutation_is_reported_once_within_a_period() {
     let (factory, changed) = watched();
     let check = MutationCheck::new(content).every(Duration::from_millis(100));
     let informer = factory.informer(cells(check)).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a", "b"]);
-    pass(&mut hand, Duration::from_millis(300));
+    advance(&mut hand, Duration::from_millis(300));
     assert!(changed.lock().is_empty(), "nobody changed anything");
     change(&informer, "b");
-    pass(&mut hand, Duration::from_millis(300));
+    advance(&mut hand, Duration::from_millis(300));
     assert_eq!(*changed.lock(), ["web/b@5"]);
     change(&informer, "b");
-    pass(&mut hand, Duration::from_millis(300));
+    advance(&mut hand, Duration::from_millis(300));
     assert_eq!(changed.lock().len(), 2);
     hand.watch("ADDED", "c", 6, "");
     hand.watch("MODIFIED", "b", 7, "");
     change(&informer, "c");
-    pass(&mut hand, Duration::from_millis(300));
+    advance(&mut hand, Duration::from_millis(300));
     assert_eq!(changed.lock()[2..], ["web/c@6"]);
 }
 
 #[test]
-fn an_object_is_looked_at_once_more_when_it_is_replaced_or_deleted() {
+fn replaced_or_deleted_object_is_checked_one_last_time() {
     let (factory, changed) = watched();
     let informer = factory.informer(cells(MutationCheck::new(content))).unwrap();
     let mut hand = Hand::take(&factory);
@@ -77,22 +77,22 @@ fn an_object_is_looked_at_once_more_when_it_is_replaced_or_deleted() {
 }
 
 #[test]
-fn a_large_cache_is_looked_at_in_slices_and_whole() {
+fn large_cache_is_checked_completely_in_slices() {
     let (factory, changed) = watched();
     let informer = factory.informer(cells(MutationCheck::new(content).every(Duration::from_millis(10)))).unwrap();
     let mut hand = Hand::take(&factory);
     let names: Vec<String> = (0..5_000).map(|n| format!("n{n}")).collect();
     hand.list(&names.iter().map(String::as_str).collect::<Vec<_>>());
     names.iter().for_each(|name| change(&informer, name));
-    pass(&mut hand, Duration::from_millis(8)); // 12 since the start
+    advance(&mut hand, Duration::from_millis(8)); // 12 since the start
     let first = changed.lock().len();
     assert!((1..5_000).contains(&first), "{first} at once");
-    pass(&mut hand, Duration::from_millis(20));
+    advance(&mut hand, Duration::from_millis(20));
     assert_eq!(changed.lock().len(), 5_000);
 }
 
 #[test]
-fn nobody_waits_for_more_than_a_part_of_a_list_to_be_hashed_and_it_shows_whole() {
+fn long_list_is_hashed_in_slices_and_becomes_visible_atomically() {
     const OBJECTS: usize = 5_000;
     let hashed = Arc::new(AtomicU32::new(0));
     let count = Arc::clone(&hashed);
@@ -104,7 +104,7 @@ fn nobody_waits_for_more_than_a_part_of_a_list_to_be_hashed_and_it_shows_whole()
     let informer = factory.informer(cells(check)).unwrap();
     let lister = informer.lister();
     let mut hand = Hand::take(&factory);
-    // One step of the driver, after which others have their turn; what it has hashed.
+    // Runs one driver step, and returns how many objects it hashed.
     let step = |hand: &mut Hand, event: IoEvent<'_>| {
         let (_, deadline) = hand.tell(event);
         hand.now = hand.now + Duration::from_millis(1);
@@ -125,7 +125,7 @@ fn nobody_waits_for_more_than_a_part_of_a_list_to_be_hashed_and_it_shows_whole()
     }
     assert_eq!((steps, hashes, lister.len()), (OBJECTS.div_ceil(SLICE), OBJECTS % SLICE, OBJECTS));
 
-    // All of them are changed, and gone with the next list.
+    // Mutate all objects, then delete them with the next list.
     lister.list().iter().for_each(|cell| _ = cell.0.fetch_add(1, Ordering::Relaxed));
     informer.refresh();
     step(&mut hand, IoEvent::Tick);
@@ -134,11 +134,11 @@ fn nobody_waits_for_more_than_a_part_of_a_list_to_be_hashed_and_it_shows_whole()
     for _ in 0..2_000 {
         assert!(step(&mut hand, IoEvent::Tick).0 <= SLICE);
     }
-    assert_eq!(changed.lock().len(), OBJECTS, "each is looked at once more");
+    assert_eq!(changed.lock().len(), OBJECTS, "each is checked once more");
 }
 
 #[test]
-fn a_stop_does_not_wait_until_a_list_is_hashed() {
+fn stop_does_not_wait_for_a_list_to_be_hashed() {
     let (factory, _) = watched();
     let informer = factory.informer(cells(MutationCheck::new(content))).unwrap();
     let mut hand = Hand::take(&factory);
@@ -154,7 +154,7 @@ fn a_stop_does_not_wait_until_a_list_is_hashed() {
 }
 
 #[test]
-fn a_check_that_panics_names_the_object_and_ends_the_informer() {
+fn panicking_check_names_the_object_and_stops_the_informer() {
     let (factory, changed) = watched();
     let check = MutationCheck::new(content).every(Duration::from_millis(10)).panicking();
     let informer = factory.informer(cells(check)).unwrap();
@@ -162,7 +162,7 @@ fn a_check_that_panics_names_the_object_and_ends_the_informer() {
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
     change(&informer, "a");
-    let panic = catch_unwind(AssertUnwindSafe(|| pass(&mut hand, Duration::from_millis(30)))).unwrap_err();
+    let panic = catch_unwind(AssertUnwindSafe(|| advance(&mut hand, Duration::from_millis(30)))).unwrap_err();
     let text = panic.downcast::<String>().unwrap();
     assert!(text.starts_with("pods: web/a at version 5 was changed in the cache"), "{text}");
     assert_eq!(changed.lock().len(), 1);
@@ -173,9 +173,11 @@ fn a_check_that_panics_names_the_object_and_ends_the_informer() {
 }
 
 #[test]
-fn what_is_preloaded_is_hashed_by_the_driver_and_under_no_lock_of_the_factory() {
-    let (hashed, asks) = (Arc::new(AtomicU32::new(0)), Arc::<OnceLock<Arc<FactoryCore>>>::default());
-    let (count, factory) = (Arc::clone(&hashed), Arc::clone(&asks));
+fn preloaded_objects_are_hashed_by_the_driver_outside_the_factory_lock() {
+    let hashed = Arc::new(AtomicU32::new(0));
+    let factory_slot = Arc::<OnceLock<Arc<FactoryCore>>>::default();
+    let count = Arc::clone(&hashed);
+    let factory = Arc::clone(&factory_slot);
     let check = MutationCheck::new(move |cell: &Cell| {
         if let Some(factory) = factory.get() {
             assert_eq!(factory.lagging().len(), 1, "it may ask the factory");
@@ -187,19 +189,20 @@ fn what_is_preloaded_is_hashed_by_the_driver_and_under_no_lock_of_the_factory() 
     });
     let (factory, changed) = watched();
     let objects = [("a", 0), ("b", 7), ("c", 0)].map(|(name, content)| {
-        let (uid, version) = (informer_core::Uid::new(&format!("u-{name}")), informer_core::Version::new("5"));
+        let uid = informer_core::Uid::new(&format!("u-{name}"));
+        let version = informer_core::Version::new("5");
         Obj::new(key(name), uid, version, Cell(AtomicU32::new(content)))
     });
     let saved = informer_core::store::checkpoint::Saved::new("pods", objects, informer_core::Version::new("9"));
     let informer = factory.informer(cells(check.every(Duration::from_millis(100))).preloaded(saved)).unwrap();
     assert_eq!(hashed.load(Ordering::Relaxed), 0, "informers are made under the factory's lock");
-    assert!(asks.set(Arc::new(factory)).is_ok());
-    let mut hand = Hand::take(asks.get().unwrap());
+    assert!(factory_slot.set(Arc::new(factory)).is_ok());
+    let mut hand = Hand::take(factory_slot.get().unwrap());
     hand.tell(IoEvent::Start);
     assert_eq!(hashed.load(Ordering::Relaxed), 3);
     change(&informer, "a");
     change(&informer, "b");
-    pass(&mut hand, Duration::from_millis(300));
+    advance(&mut hand, Duration::from_millis(300));
     assert_eq!(*changed.lock(), ["web/a@5"], "one whose hash panics is not checked");
 }
 

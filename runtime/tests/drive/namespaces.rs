@@ -1,4 +1,4 @@
-//! Several namespaces as one informer, driven by hand.
+//! Multi-namespace informers, driven manually.
 
 #[path = "namespaces/controller.rs"]
 mod controller;
@@ -31,9 +31,9 @@ impl Multi {
         let picky =
             |pod: DynamicObject| if pod.json().contains("u-bad") { Err(DecodeError::new("no")) } else { Ok(pod) };
         let (informer, namespaces) = factory.multi_namespace(spec().transform(picky), names).unwrap();
-        let (requests, paused) = Default::default();
+        let drive = Hand::take(factory).drive;
         let mut multi =
-            Multi { informer, namespaces, drive: Hand::take(factory).drive, requests, paused, now: Time::ZERO };
+            Multi { informer, namespaces, drive, requests: BTreeMap::new(), paused: BTreeSet::new(), now: Time::ZERO };
         multi.send(IoEvent::Start);
         multi
     }
@@ -190,7 +190,9 @@ fn relist_and_removal_touch_only_their_namespace() {
 fn versions_are_tracked_per_namespace() {
     let factory = factory();
     let mut multi = Multi::synced(&factory, &["a", "b"], &[]);
-    let (informer, written, ten) = (multi.informer.clone(), Key::new("a", "x"), Version::new("10"));
+    let informer = multi.informer.clone();
+    let written = Key::new("a", "x");
+    let ten = Version::new("10");
     let own = informer.own_writes();
     let value = DynamicObject::decode(pod("a", "x", 10).as_bytes(), &pods()).unwrap();
     own.put(Obj::new(written.clone(), Uid::new("u-x"), ten.clone(), value)).unwrap();
@@ -255,7 +257,7 @@ fn full_handler_pauses_every_namespace_and_loses_nothing() {
 }
 
 #[test]
-fn items_tell_a_removed_namespace_from_a_deletion() {
+fn items_distinguish_a_removed_namespace_from_a_deletion() {
     let factory = factory();
     let mut multi = Multi::synced(&factory, &["a", "b"], &["x"]);
     let mut items = Items::new(&multi.informer, ItemOptions::default());
@@ -301,8 +303,10 @@ proptest! {
         let mut events = multi.handler(HandlerOptions::default());
         let mut server: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (version, (namespace, name, action, delete)) in (1..).zip(steps) {
-            let (namespace, name) = (["a", "b", "c"][namespace], ["x", "y", "z"][name]);
-            let (objects, watched) = (server.entry(namespace).or_default(), multi.requests.contains_key(namespace));
+            let namespace = ["a", "b", "c"][namespace];
+            let name = ["x", "y", "z"][name];
+            let objects = server.entry(namespace).or_default();
+            let watched = multi.requests.contains_key(namespace);
             let all: Vec<_> = objects.iter().copied().collect();
             let (verb, names) = if action > 0 {
                 let (kind, verb) = if objects.insert(name) {

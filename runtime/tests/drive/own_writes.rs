@@ -1,4 +1,4 @@
-//! Waiting for a version: every wait ends, and says how.
+//! Waiting for a version: every wait ends, with a result or a specific error.
 
 use super::*;
 use informer_core::Version;
@@ -9,8 +9,8 @@ use informer_runtime::cache::lister::Lister;
 use informer_runtime::error::{Behind, Why};
 use std::thread;
 
-/// Far longer than anything takes; a test that needs it has failed.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// A timeout that only a failing test reaches.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn version(text: &str) -> Version {
     Version::new(text)
@@ -26,10 +26,10 @@ fn behind<R>(outcome: Result<R, Error>) -> Behind {
 }
 
 #[test]
-fn a_wait_on_an_informer_that_was_not_started_or_was_stopped_fails_at_once() {
+fn wait_on_an_unstarted_or_stopped_informer_fails_at_once() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let error = behind(informer.wait_at_least(&version("7"), PATIENCE));
+    let error = behind(informer.wait_at_least(&version("7"), TIMEOUT));
     assert_eq!(
         error.to_string(),
         "the cache of pods has not reached version 7: it is not started; call start() after asking for an informer; it \
@@ -39,8 +39,12 @@ fn a_wait_on_an_informer_that_was_not_started_or_was_stopped_fails_at_once() {
     hand.list(&["a"]);
     factory.request_stop();
     hand.tell(IoEvent::Stop);
-    assert_eq!(informer.wait_at_least(&version("5"), PATIENCE).unwrap().len(), 1, "what it has it has");
-    let error = behind(informer.wait_for(&key("a"), &version("7"), PATIENCE));
+    assert_eq!(
+        informer.wait_at_least(&version("5"), TIMEOUT).unwrap().len(),
+        1,
+        "a version that was reached still succeeds"
+    );
+    let error = behind(informer.wait_for(&key("a"), &version("7"), TIMEOUT));
     assert_eq!(
         error.to_string(),
         "the cache of pods has not reached web/a at version 7: it was stopped; it is at version 5"
@@ -48,19 +52,19 @@ fn a_wait_on_an_informer_that_was_not_started_or_was_stopped_fails_at_once() {
 }
 
 #[test]
-fn a_wait_ends_with_the_first_change_that_is_new_enough_also_with_a_bookmark() {
+fn wait_ends_at_the_first_new_enough_change_or_bookmark() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
     hand.tell(IoEvent::Start);
     thread::scope(|scope| {
-        let listed = scope.spawn(|| informer.wait_at_least(&version("5"), PATIENCE));
+        let listed = scope.spawn(|| informer.wait_at_least(&version("5"), TIMEOUT));
         hand.answer_list("5", &[object("a", "5", "")]);
         let lister: Lister<DynamicObject> = listed.join().unwrap().unwrap();
         assert_eq!(lister.version(), "5");
 
-        let written = scope.spawn(|| informer.wait_for(&key("a"), &version("8"), PATIENCE));
-        let passed = scope.spawn(|| informer.wait_at_least(&version("10"), PATIENCE));
+        let written = scope.spawn(|| informer.wait_for(&key("a"), &version("8"), TIMEOUT));
+        let passed = scope.spawn(|| informer.wait_at_least(&version("10"), TIMEOUT));
         hand.watch("ADDED", "b", 6, "");
         hand.watch("MODIFIED", "a", 8, "");
         let seen = written.join().unwrap().unwrap();
@@ -76,7 +80,7 @@ fn a_wait_ends_with_the_first_change_that_is_new_enough_also_with_a_bookmark() {
 }
 
 #[test]
-fn no_wake_up_is_lost_between_the_look_and_the_change() {
+fn wait_loses_no_wake_up_under_concurrent_changes() {
     const ROUNDS: u32 = 2_000;
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
@@ -88,7 +92,7 @@ fn no_wake_up_is_lost_between_the_look_and_the_change() {
                 scope.spawn(|| {
                     for n in 6..6 + ROUNDS {
                         let asked = version(&n.to_string());
-                        let lister = informer.wait_at_least(&asked, PATIENCE).unwrap();
+                        let lister = informer.wait_at_least(&asked, TIMEOUT).unwrap();
                         assert!(!version(&lister.version()).is_before(&asked));
                     }
                 })
@@ -100,20 +104,20 @@ fn no_wake_up_is_lost_between_the_look_and_the_change() {
 }
 
 #[test]
-fn a_wait_for_an_object_that_others_deleted_says_that_it_is_gone() {
+fn wait_for_a_deleted_object_returns_absent() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
     thread::scope(|scope| {
-        let written = scope.spawn(|| informer.wait_for(&key("b"), &version("7"), PATIENCE));
+        let written = scope.spawn(|| informer.wait_for(&key("b"), &version("7"), TIMEOUT));
         hand.watch("DELETED", "a", 9, "");
         assert!(written.join().unwrap().unwrap().is_absent());
     });
 }
 
 #[test]
-fn a_wait_whose_time_is_over_says_what_for_where_the_cache_stands_and_what_failed() {
+fn wait_timeout_names_the_goal_the_cache_version_and_the_last_failure() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -129,17 +133,17 @@ fn a_wait_whose_time_is_over_says_what_for_where_the_cache_stands_and_what_faile
 }
 
 #[test]
-fn a_wait_for_what_cannot_be_compared_fails_at_once_and_names_both() {
+fn wait_for_an_incomparable_version_fails_at_once_and_names_both() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
     hand.list(&["a"]);
-    let text = behind(informer.wait_at_least(&version("7a"), PATIENCE)).to_string();
+    let text = behind(informer.wait_at_least(&version("7a"), TIMEOUT)).to_string();
     assert!(text.contains("\"7a\" cannot be compared with \"5\", the version of the cache"), "{text}");
 }
 
 #[test]
-fn a_server_that_is_set_back_ends_every_wait_with_an_error() {
+fn server_rollback_fails_pending_waits() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -150,7 +154,7 @@ fn a_server_that_is_set_back_ends_every_wait_with_an_error() {
             let mut wait = informer.catch_up_with(&key("a"), &version("9"));
             assert!(wait.check().unwrap().is_err(), "it is not there yet");
             begun.send(()).unwrap();
-            wait.wait(PATIENCE)
+            wait.wait(TIMEOUT)
         });
         has_begun.recv().unwrap();
         hand.set_back("3", &[object("a", "3", "")]);
@@ -161,7 +165,7 @@ fn a_server_that_is_set_back_ends_every_wait_with_an_error() {
 }
 
 #[test]
-fn the_answer_to_a_deletion_hides_what_is_gone_and_shows_what_waits() {
+fn delete_response_hides_a_deleted_object_and_shows_a_terminating_one() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -176,7 +180,7 @@ fn the_answer_to_a_deletion_hides_what_is_gone_and_shows_what_waits() {
     };
     let status = r#"{"kind":"Status","apiVersion":"v1","status":"Success","details":{"name":"a","uid":"u-a"}}"#;
     assert!(answered("a", 200, status), "without a version, up to the one that was seen");
-    assert!(!answered("c", 202, status), "nobody knows how it waits, so the cache is to tell");
+    assert!(!answered("c", 202, status), "a 202 Status does not give the object's state, so the cache decides");
     let marks =
         r#""deletionTimestamp":"2026-01-01T00:00:00Z","deletionGracePeriodSeconds":0,"finalizers":["x/y"],"labels""#;
     assert!(answered("b", 200, &object("b", "8", "").replace("\"labels\"", marks)));
@@ -189,7 +193,7 @@ fn the_answer_to_a_deletion_hides_what_is_gone_and_shows_what_waits() {
 }
 
 impl Hand {
-    /// The watch has expired, and so has the list at our version; the newest state is an older one.
+    /// Simulates a rollback: the watch and the list at our version both get 410, and the newest state is older.
     pub(super) fn set_back(&mut self, version: &str, items: &[String]) {
         let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Expired","code":410}"#;
         let watch = self.last.expect("a watch is open");

@@ -1,4 +1,4 @@
-//! An informer that begins with the state of an earlier run.
+//! Informers that are preloaded with the saved state of an earlier run.
 
 use super::*;
 use informer_core::store::checkpoint::Saved;
@@ -13,7 +13,7 @@ fn saved(objects: &[String], version: &str) -> Saved<DynamicObject> {
 }
 
 #[test]
-fn readers_have_the_saved_state_at_once_and_handlers_are_told_what_changed_since() {
+fn saved_state_is_readable_at_once_and_handlers_receive_the_difference() {
     let factory = factory();
     let objects = [object("a", "3", ""), object("b", "4", ""), object("c", "5", "")];
     let informer = factory.informer(spec().preloaded(saved(&objects, "9"))).unwrap();
@@ -27,10 +27,10 @@ fn readers_have_the_saved_state_at_once_and_handlers_are_told_what_changed_since
 
     hand.answer_list("12", &[object("a", "3", ""), object("b", "10", ""), object("d", "11", "")]);
     assert!(informer.has_synced() && factory.lagging().is_empty());
-    let mut told_now = told(&mut deliveries);
-    told_now[..3].sort();
+    let mut received = told(&mut deliveries);
+    received[..3].sort();
     let difference = ["deleted web/c@5 (final state unknown)", "updated web/b@10 (was 4)", "added web/d@11", "synced"];
-    assert_eq!(told_now, [&["added web/a@3", "added web/b@4", "added web/c@5"][..], &difference[..]].concat());
+    assert_eq!(received, [&["added web/a@3", "added web/b@4", "added web/c@5"][..], &difference[..]].concat());
     assert!(!registration.has_synced(), "it is not marked before the loop says so");
 
     let (_late, mut deliveries) = informer.channel(HandlerOptions::default());
@@ -42,7 +42,7 @@ fn readers_have_the_saved_state_at_once_and_handlers_are_told_what_changed_since
     assert_eq!(told(&mut deliveries), ["deleted web/a@13"]);
 }
 
-/// Every pair of what was saved and what is listed.
+/// Covers every combination of saved and listed state.
 #[test]
 fn each_handler_sees_a_legal_sequence_that_ends_with_what_is_listed() {
     let object = |uid: &str, version: &str| incarnation("a", uid, version);
@@ -74,7 +74,7 @@ fn each_handler_sees_a_legal_sequence_that_ends_with_what_is_listed() {
 }
 
 #[test]
-fn what_is_unchanged_is_neither_decoded_nor_transformed_again() {
+fn unchanged_objects_are_not_decoded_or_transformed_again() {
     let factory = factory();
     let decoded = Arc::new(AtomicU32::new(0));
     let count = Arc::clone(&decoded);
@@ -93,7 +93,7 @@ fn what_is_unchanged_is_neither_decoded_nor_transformed_again() {
 }
 
 #[test]
-fn a_handler_that_comes_while_the_first_list_is_read_begins_with_the_saved_state_too() {
+fn handler_added_during_the_first_list_also_starts_with_the_saved_state() {
     let factory = factory();
     let informer = factory.informer(spec().preloaded(saved(&[object("a", "5", "")], "9"))).unwrap();
     let mut hand = Hand::take(&factory);
@@ -109,7 +109,7 @@ fn a_handler_that_comes_while_the_first_list_is_read_begins_with_the_saved_state
 }
 
 #[test]
-fn a_server_that_was_set_back_since_is_believed() {
+fn rolled_back_server_overrides_the_saved_state() {
     let factory = factory();
     let informer =
         factory.informer(spec().preloaded(saved(&[object("a", "95", ""), object("b", "7", "")], "100"))).unwrap();
@@ -136,7 +136,7 @@ fn a_server_that_was_set_back_since_is_believed() {
 }
 
 #[test]
-fn the_state_of_one_run_is_written_as_lines_and_begins_the_next() {
+fn saved_state_round_trips_through_lines() {
     let first = factory();
     let informer = first.informer(spec()).unwrap();
     assert!(informer.saved().is_none());
@@ -161,7 +161,7 @@ fn the_state_of_one_run_is_written_as_lines_and_begins_the_next() {
 }
 
 #[test]
-fn a_state_in_another_form_is_refused_where_it_is_read_and_where_the_informer_is_asked_for() {
+fn saved_state_with_another_schema_is_rejected_by_read_saved_and_by_the_factory() {
     let first = factory();
     let informer = first.informer(spec().schema("pods v1")).unwrap();
     Hand::take(&first).list(&["a"]);

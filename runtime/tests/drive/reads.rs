@@ -1,4 +1,4 @@
-//! What is read of a cache: by namespace, where there are namespaces and where there are none, by index, and again.
+//! Cache reads: by namespace, for namespaced and cluster-scoped resources, by index, and repeated.
 
 use super::*;
 use informer_core::Version;
@@ -14,13 +14,13 @@ fn node(name: &str, version: &str) -> String {
     object(name, version, "").replace(r#""namespace":"web","#, "").replace("\"Pod\"", "\"Node\"")
 }
 
-/// With a namespace of choice.
-fn within(namespace: &str, name: &str, version: u32) -> String {
+/// A Pod in the given namespace.
+fn pod_in(namespace: &str, name: &str, version: u32) -> String {
     object(name, &version.to_string(), "x").replace("\"web\"", &format!("{namespace:?}"))
 }
 
 #[test]
-fn b081_of_an_object_that_was_made_again_unseen_no_index_has_the_first_one() {
+fn b081_unseen_recreation_removes_the_old_object_from_indexes() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let by_label = informer.label_index("l");
@@ -40,12 +40,12 @@ fn b081_of_an_object_that_was_made_again_unseen_no_index_has_the_first_one() {
 }
 
 #[test]
-fn b091_an_object_that_an_index_function_fails_on_is_put_aside_until_it_is_good_or_gone() {
+fn b091_object_that_fails_an_index_function_is_quarantined_until_fixed_or_deleted() {
     let failures = Arc::new(Mutex::new(Vec::new()));
-    let told = Arc::clone(&failures);
+    let sink = Arc::clone(&failures);
     let factory = factory_with(FactoryOptions::observed(Arc::new(move |event: &Observed<'_>| {
         if let Observed::Notice { notice: Notice::Failure(failure), .. } = event {
-            told.lock().push(failure.to_string());
+            sink.lock().push(failure.to_string());
         }
     })));
     let informer = factory.informer(spec()).unwrap();
@@ -78,7 +78,7 @@ fn b091_an_object_that_an_index_function_fails_on_is_put_aside_until_it_is_good_
     let mut hand = Hand::take(&factory);
     hand.tell(IoEvent::Start);
     hand.answer_list("5", &[object("a", "5", "x"), object("b", "5", "odd")]);
-    assert!(informer.has_synced(), "the list stands without it");
+    assert!(informer.has_synced(), "the list succeeds without that object");
     assert_eq!((versions(&informer), values()), (vec!["web/a@5".to_string()], vec!["x".to_string()]));
     reported("web/b at version 5");
     hand.watch("MODIFIED", "b", 6, "y");
@@ -96,21 +96,22 @@ fn b091_an_object_that_an_index_function_fails_on_is_put_aside_until_it_is_good_
     assert_eq!((versions(&informer).concat(), values()), ("web/b@10".into(), vec!["z".into()]));
 }
 
-/// What comes takes the places of what went, which were another namespace's.
+/// New objects reuse the slots of deleted objects from another namespace.
 #[test]
-fn b095_a_namespace_is_read_whole_and_alone_while_objects_of_others_come_and_go() {
+fn b095_namespace_reads_are_complete_and_exclusive_while_other_namespaces_change() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
     hand.tell(IoEvent::Start);
-    let stay = (0..50).map(|n| within("stay", &format!("s{n}"), 5));
-    let go = (0..10).map(|n| within("even", &format!("p{n}"), 5));
+    let stay = (0..50).map(|n| pod_in("stay", &format!("s{n}"), 5));
+    let go = (0..10).map(|n| pod_in("even", &format!("p{n}"), 5));
     hand.answer_list("5", &stay.chain(go).collect::<Vec<_>>());
     let watch = hand.last.unwrap();
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
-                let (lister, all) = (informer.lister(), LabelSelector::everything());
+                let lister = informer.lister();
+                let all = LabelSelector::everything();
                 for _ in 0..200 {
                     for (namespace, least, most) in [("stay", 50, 50), ("even", 0, 10), ("odd", 0, 10)] {
                         let lister = lister.namespace(namespace);
@@ -127,7 +128,7 @@ fn b095_a_namespace_is_read_whole_and_alone_while_objects_of_others_come_and_go(
             let [from, to] = if round % 2 == 0 { ["odd", "even"] } else { ["even", "odd"] };
             for n in 0..10 {
                 for (kind, namespace, later) in [("DELETED", from, 0), ("ADDED", to, 1)] {
-                    let object = within(namespace, &format!("p{n}"), 20 * round + 2 * n + later);
+                    let object = pod_in(namespace, &format!("p{n}"), 20 * round + 2 * n + later);
                     let event = format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n");
                     hand.tell(IoEvent::Body(watch, event.as_bytes()));
                 }
@@ -138,13 +139,14 @@ fn b095_a_namespace_is_read_whole_and_alone_while_objects_of_others_come_and_go(
 }
 
 #[test]
-fn b097_a_node_is_found_whatever_namespace_is_named_beside_it() {
+fn b097_cluster_scoped_lookup_ignores_the_namespace() {
     let factory = factory();
     let informer = factory.informer(InformerSpec::<DynamicObject>::of(nodes()).strategy(ListStrategy::Paged)).unwrap();
     let mut hand = Hand::take(&factory);
     hand.tell(IoEvent::Start);
     hand.answer_list_of("Node", "5", &[node("a", "5"), node("b", "5")]);
-    let (lister, own) = (informer.lister(), informer.own_writes());
+    let lister = informer.lister();
+    let own = informer.own_writes();
     for key in [Key::new("", "a"), Key::new("web", "a")] {
         for found in [lister.get(&key), lister.namespace("web").get(&key), own.get(&key)] {
             assert_eq!(found.unwrap_or_else(|| panic!("{key} is not gone")).key().as_str(), "a");
@@ -166,7 +168,7 @@ fn b097_a_node_is_found_whatever_namespace_is_named_beside_it() {
 }
 
 #[test]
-fn b098_nodes_of_three_namespaces_are_one_informer_with_each_node_once() {
+fn b098_cluster_scoped_specs_with_different_namespaces_share_one_informer() {
     let factory = factory();
     let spec = || InformerSpec::<DynamicObject>::of(nodes()).strategy(ListStrategy::Paged);
     let same = [spec().namespace("a"), spec().namespace("b"), spec().namespace(""), spec()]
@@ -185,13 +187,16 @@ fn b098_nodes_of_three_namespaces_are_one_informer_with_each_node_once() {
 }
 
 #[test]
-fn b099_whatever_is_read_a_hundred_times_is_the_same_each_time() {
+fn b099_repeated_reads_return_the_same_result() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let (index, lister) = (informer.label_index("l"), informer.lister());
+    let index = informer.label_index("l");
+    let lister = informer.lister();
     let mut hand = Hand::take(&factory);
     hand.list(&["a", "b", "c"]);
-    let (web, own, selector) = (lister.namespace("web"), informer.own_writes(), "l in (x,)".parse().unwrap());
+    let web = lister.namespace("web");
+    let own = informer.own_writes();
+    let selector = "l in (x,)".parse().unwrap();
     for _ in 0..100 {
         let lengths = [
             lister.list().len(),
@@ -212,15 +217,15 @@ fn b099_whatever_is_read_a_hundred_times_is_the_same_each_time() {
     }
 }
 
-/// As text it would be none, and the server would send everything.
+/// As a query string it would be empty, and the server would send everything.
 #[test]
 #[should_panic = "the label selector must be able to match an object"]
-fn b107_a_selector_of_nothing_makes_no_informer() {
+fn b107_selector_that_matches_nothing_is_rejected() {
     _ = spec().labels(&LabelSelector::nothing());
 }
 
 #[test]
-fn b097_given_objects_without_namespaces_are_read_as_those_of_an_informer_of_nodes() {
+fn b097_fixed_lister_without_namespaces_is_cluster_scoped() {
     let node = |name: &str| {
         let json = node(name, "5");
         Obj::of(DynamicObject::decode(json.as_bytes(), &nodes()).unwrap()).unwrap()
@@ -242,7 +247,7 @@ fn b097_given_objects_without_namespaces_are_read_as_those_of_an_informer_of_nod
 }
 
 #[test]
-fn b102_without_managed_fields_nobody_has_them_and_a_change_of_them_alone_is_an_update() {
+fn b102_stripped_managed_fields_are_absent_and_their_change_is_still_an_update() {
     let factory = factory();
     let strip = |object: DynamicObject| Ok(object.without(&["metadata", "managedFields"]));
     let [whole, stripped] =
@@ -274,7 +279,7 @@ fn b102_without_managed_fields_nobody_has_them_and_a_change_of_them_alone_is_an_
 }
 
 #[test]
-fn of_more_than_is_read_at_a_time_every_index_answers_as_a_look_at_every_object_does() {
+fn indexes_equal_a_full_scan_beyond_one_read_batch() {
     const OBJECTS: usize = 9_000;
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();

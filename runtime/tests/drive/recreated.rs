@@ -1,4 +1,4 @@
-//! Objects that were deleted and made again while nobody watched, as different handlers are told of them.
+//! How handlers receive objects that were deleted and recreated unseen.
 
 use super::*;
 use informer_core::listener::Recreated;
@@ -9,13 +9,13 @@ fn flagged() -> HandlerOptions {
 }
 
 impl Hand {
-    /// An event of the watch with this object.
+    /// Sends a watch event with this object.
     fn event(&mut self, kind: &str, object: &str) {
         let id = self.last.expect("a watch is open");
         self.tell(IoEvent::Body(id, format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").as_bytes()));
     }
 
-    /// The watch expires, and what is there now is listed.
+    /// Expires the watch, and responds to the relist with `items`.
     fn relist(&mut self, version: &str, items: &[String]) {
         self.event("ERROR", r#"{"kind":"Status","reason":"Expired","code":410}"#);
         self.now = self.now + Duration::from_secs(2);
@@ -25,7 +25,7 @@ impl Hand {
 }
 
 #[test]
-fn who_asks_is_told_of_one_flagged_update_and_who_does_not_of_two_changes() {
+fn recreation_is_one_flagged_update_on_request_and_otherwise_two_changes() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (_split, mut split) = informer.channel(HandlerOptions::default());
@@ -53,7 +53,7 @@ fn who_asks_is_told_of_one_flagged_update_and_who_does_not_of_two_changes() {
 }
 
 #[test]
-fn a_filter_tells_of_a_recreation_what_it_is_to_its_handler() {
+fn filtered_recreation_depends_on_which_of_the_two_objects_match() {
     let labelled = |uid: &str, version: &str, label: &str| object("a", version, label).replace("u-a", uid);
     let keep = |pod: &Obj<DynamicObject>| {
         use informer_core::object::{Meta, Object};

@@ -1,9 +1,9 @@
-//! One informer leaves, and the others go on.
+//! Stopping one informer while the others keep running.
 
 use super::*;
 use informer_runtime::factory::Leased;
 
-/// The actions of a driver that looks for what to do.
+/// Passes an event to a driver, and returns the actions that it requests.
 fn actions(drive: &mut dyn Drive, event: IoEvent<'_>) -> Vec<&'static str> {
     drive.handle(Time::ZERO, event);
     let mut actions = Vec::new();
@@ -22,10 +22,12 @@ fn other() -> InformerSpec<DynamicObject> {
 }
 
 #[test]
-fn an_informer_that_is_stopped_cancels_its_request_and_ends_its_handlers_and_no_others() {
+fn stopping_one_informer_cancels_only_its_request_and_handlers() {
     let factory = factory();
-    let (one, two) = (factory.informer(spec()).unwrap(), factory.informer(other()).unwrap());
-    let (mut mine, mut its) = (one.channel(HandlerOptions::named("mine")), two.channel(HandlerOptions::named("its")));
+    let one = factory.informer(spec()).unwrap();
+    let two = factory.informer(other()).unwrap();
+    let mut mine = one.channel(HandlerOptions::named("mine"));
+    let mut its = two.channel(HandlerOptions::named("its"));
     let mut drives = factory.take_unstarted();
     drives.iter_mut().for_each(|drive| drop(actions(&mut **drive, IoEvent::Start)));
     one.request_stop();
@@ -39,7 +41,7 @@ fn an_informer_that_is_stopped_cancels_its_request_and_ends_its_handlers_and_no_
 }
 
 #[test]
-fn b060_a_stopped_informer_that_is_asked_for_again_is_a_fresh_one_with_any_options() {
+fn b060_request_after_a_stop_creates_a_new_informer_with_any_options() {
     let factory = factory();
     let first = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -58,7 +60,7 @@ fn b060_a_stopped_informer_that_is_asked_for_again_is_a_fresh_one_with_any_optio
 }
 
 #[test]
-fn an_informer_that_is_stopped_before_its_start_never_runs() {
+fn informer_stopped_before_its_start_never_runs() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (registration, mut deliveries) = informer.channel(HandlerOptions::default());
@@ -71,7 +73,7 @@ fn an_informer_that_is_stopped_before_its_start_never_runs() {
 }
 
 #[test]
-fn an_informer_that_is_stopped_on_its_way_to_the_driver_sends_nothing() {
+fn informer_stopped_before_its_first_poll_sends_nothing() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -81,13 +83,14 @@ fn an_informer_that_is_stopped_on_its_way_to_the_driver_sends_nothing() {
 }
 
 #[test]
-fn a_leased_informer_goes_with_its_last_lease() {
+fn leased_informer_stops_with_its_last_lease() {
     let factory = factory();
     let lease = || {
         let (handle, lease) = factory.lease(spec()).unwrap();
         Leased::new(handle, lease)
     };
-    let (first, second) = (lease(), lease());
+    let first = lease();
+    let second = lease();
     let third = first.clone();
     let watched = InformerHandle::clone(&first);
     let mut hand = Hand::take(&factory);
@@ -106,14 +109,14 @@ fn a_leased_informer_goes_with_its_last_lease() {
 }
 
 #[test]
-fn a_lease_does_not_stop_what_others_asked_for_without_one() {
+fn last_lease_does_not_stop_an_informer_that_was_also_requested_without_one() {
     let factory = factory();
     let (handle, lease) = factory.lease(spec()).unwrap();
     let pinned = factory.informer(spec()).unwrap();
     drop((handle, lease.clone(), lease));
     assert!(!pinned.is_stopped());
     assert_eq!(factory.take_unstarted().len(), 1);
-    // A stop by name counts more than a lease.
+    // An explicit stop overrides the leases.
     let (handle, lease) = factory.lease(spec()).unwrap();
     let later = lease.clone();
     handle.request_stop();
@@ -122,7 +125,7 @@ fn a_lease_does_not_stop_what_others_asked_for_without_one() {
 }
 
 #[test]
-fn b129_what_is_asked_of_a_stopped_informer_ends_at_once_and_what_it_has_can_be_read() {
+fn b129_calls_on_a_stopped_informer_return_at_once_and_its_cache_stays_readable() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -143,7 +146,7 @@ fn b129_what_is_asked_of_a_stopped_informer_ends_at_once_and_what_it_has_can_be_
 }
 
 #[test]
-fn b134_an_informer_that_is_asked_for_after_the_start_says_so_and_a_second_start_starts_it_alone() {
+fn b134_informer_requested_after_the_start_is_reported_and_started_by_the_next() {
     let factory = factory();
     factory.informer(spec()).unwrap();
     let mut first = Hand::take(&factory);
@@ -163,7 +166,7 @@ fn b134_an_informer_that_is_asked_for_after_the_start_says_so_and_a_second_start
 }
 
 #[test]
-fn an_informer_whose_driver_died_is_named_and_who_asks_again_gets_a_fresh_one() {
+fn informer_with_a_dead_driver_is_reported_and_replaced_on_request() {
     let factory = factory();
     for synced in [false, true] {
         let (informer, lease) = factory.lease(spec()).unwrap();
@@ -172,14 +175,14 @@ fn an_informer_whose_driver_died_is_named_and_who_asks_again_gets_a_fresh_one() 
             hand.list(&["a"]);
             factory.wait_synced(Duration::ZERO).unwrap();
         }
-        drop(hand); // as a panic does it
+        drop(hand); // as a panic would
         assert!(informer.is_stopped() && informer.has_synced() == synced);
         let [dead] = &factory.lagging()[..] else { panic!("one is dead") };
         assert!(dead.dead && dead.to_string().starts_with("pods: its driver ended by a panic"), "{dead}");
         let error = factory.wait_synced(std::time::Duration::from_secs(60)).unwrap_err().to_string();
         assert!(error.contains("ask the factory for the informer again"), "{error}");
 
-        // Also with other options: there is nothing that it could disagree with.
+        // Other options are accepted, because the dead informer cannot conflict with them.
         let fresh = factory.informer(spec().strict()).unwrap();
         assert!(!fresh.is_stopped() && !fresh.has_synced());
         drop(lease);
@@ -194,9 +197,10 @@ fn an_informer_whose_driver_died_is_named_and_who_asks_again_gets_a_fresh_one() 
 }
 
 #[test]
-fn a_sync_that_one_informer_holds_up_is_done_when_that_one_is_stopped() {
+fn stopping_the_unsynced_informer_completes_wait_synced() {
     let factory = factory();
-    let (_good, bad) = (factory.informer(spec()).unwrap(), factory.informer(other()).unwrap());
+    let _good = factory.informer(spec()).unwrap();
+    let bad = factory.informer(other()).unwrap();
     let mut drives = factory.take_unstarted();
     let mut started: Vec<Hand> =
         drives.drain(..).map(|drive| Hand { drive, last: None, paused: None, now: Time::ZERO }).collect();

@@ -47,7 +47,8 @@ fn read<T: Object>(spec: &InformerSpec<T>, file: &str) -> Result<Saved<T>, Saved
 }
 
 fn open<T: Object>(spec: InformerSpec<T>, file: &str) -> (FactoryCore, InformerHandle<T>) {
-    let (factory, saved) = (factory(), read(&spec, file).unwrap());
+    let factory = factory();
+    let saved = read(&spec, file).unwrap();
     let informer = factory.informer(spec.preloaded(saved)).unwrap();
     (factory, informer)
 }

@@ -1,4 +1,4 @@
-//! The streams for tasks, polled by hand: no executor, and no clock.
+//! Async streams, polled manually without an executor or a clock.
 
 use super::*;
 use futures_core::Stream;
@@ -18,7 +18,7 @@ impl Wake for Count {
     }
 }
 
-/// A stream as combinators see it, and a task that waits for it.
+/// A stream with the waker of the task that polls it.
 struct Polled<S> {
     stream: S,
     count: Arc<Count>,
@@ -38,7 +38,7 @@ impl<S: Stream + Unpin> Polled<S> {
         self.count.0.load(Ordering::SeqCst)
     }
 
-    /// Everything that comes without a wait longer than that of other tasks.
+    /// Collects items until the stream ends or has to wait. Polls again after a yield.
     fn all(&mut self) -> Vec<S::Item> {
         let mut all = Vec::new();
         loop {
@@ -58,7 +58,7 @@ fn lines(events: Vec<Notification<DynamicObject>>) -> Vec<String> {
 }
 
 #[test]
-fn a_stream_waits_is_woken_and_ends() {
+fn stream_waits_is_woken_and_ends() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut events = Polled::new(EventStream::new(&informer, HandlerOptions::default()));
@@ -76,7 +76,7 @@ fn a_stream_waits_is_woken_and_ends() {
 }
 
 #[test]
-fn a_dropped_wait_loses_nothing_and_a_dropped_stream_wakes_nobody_and_removes_the_handler() {
+fn dropped_next_loses_nothing_and_dropped_stream_releases_its_waker_and_handler() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -107,7 +107,7 @@ fn notification(delivery: Delivery<DynamicObject>) -> Option<Notification<Dynami
 }
 
 #[test]
-fn a_stream_that_always_has_something_gives_other_tasks_their_turn() {
+fn busy_stream_yields_to_other_tasks() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut events = Polled::new(EventStream::new(&informer, HandlerOptions::default()));
@@ -123,7 +123,7 @@ fn a_stream_that_always_has_something_gives_other_tasks_their_turn() {
                 *in_a_row.last_mut().unwrap() += 1;
             }
             Poll::Pending => {
-                assert_eq!(events.woken(), woken + 1, "it asks for its next turn itself");
+                assert_eq!(events.woken(), woken + 1, "a yield wakes its own task");
                 in_a_row.push(0);
             }
         }
@@ -132,7 +132,7 @@ fn a_stream_that_always_has_something_gives_other_tasks_their_turn() {
 }
 
 #[test]
-fn a_filtered_stream_tells_what_crosses_its_border() {
+fn filtered_stream_reports_objects_that_start_or_stop_matching() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let keep = |pod: &Obj<DynamicObject>| pod.json().contains("\"in\"");

@@ -1,17 +1,16 @@
-//! What "synced" means, of an informer and of a handler, and that one which is not synced says why and costs the others
-//! nothing.
+//! When informers and handlers count as synced. An unsynced informer reports why, and does not affect the others.
 
 use super::*;
 
 const FORBIDDEN: &str = r#"{"kind":"Status","reason":"Forbidden","message":"no list for \"ci\"","code":403}"#;
 
-/// All that was asked for, each to be driven by itself.
+/// One manual driver for each unstarted informer.
 fn hands(factory: &FactoryCore) -> Vec<Hand> {
     let hand = |drive| Hand { drive, last: None, paused: None, now: Time::ZERO };
     factory.take_unstarted().into_iter().map(hand).collect()
 }
 
-/// Answers the last request with a failure.
+/// Responds to the last request with a failure.
 fn refuse(hand: &mut Hand, code: u16, body: &str) {
     let id = hand.last.expect("a request was sent");
     hand.tell(IoEvent::Head(id, &Head::new(code)));
@@ -19,8 +18,8 @@ fn refuse(hand: &mut Hand, code: u16, body: &str) {
     hand.tell(IoEvent::End(id, &End::Closed));
 }
 
-/// The next request goes out after its wait; what it asks for.
-fn after_the_wait(hand: &mut Hand) -> String {
+/// Skips the backoff, and returns the target of the next request.
+fn after_backoff(hand: &mut Hand) -> String {
     let (_, deadline) = hand.tell(IoEvent::Tick);
     hand.now = deadline.expect("it is tried again").at;
     let (sent, _) = hand.tell(IoEvent::Tick);
@@ -28,10 +27,10 @@ fn after_the_wait(hand: &mut Hand) -> String {
 }
 
 #[test]
-fn b100_two_namespaces_are_two_paths_and_the_forbidden_one_is_named_while_the_other_is_served() {
+fn b100_forbidden_namespace_is_reported_while_the_other_is_served() {
     let factory = factory();
-    let (web, other) =
-        (factory.informer(spec().namespace("web")).unwrap(), factory.informer(spec().namespace("other")).unwrap());
+    let web = factory.informer(spec().namespace("web")).unwrap();
+    let other = factory.informer(spec().namespace("other")).unwrap();
     let [mut served, mut forbidden] = <[Hand; 2]>::try_from(hands(&factory)).ok().expect("there are two");
     let paths: Vec<_> = [&mut served, &mut forbidden]
         .map(|hand| hand.tell(IoEvent::Start).0.iter().map(Request::target).collect::<Vec<_>>())
@@ -48,7 +47,7 @@ fn b100_two_namespaces_are_two_paths_and_the_forbidden_one_is_named_while_the_ot
 }
 
 #[test]
-fn b113_who_waits_for_a_forbidden_list_is_told_what_was_refused_and_why_and_it_syncs_once_it_is_allowed() {
+fn b113_wait_synced_explains_a_forbidden_list_and_succeeds_once_it_is_allowed() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut hand = Hand::take(&factory);
@@ -60,7 +59,7 @@ fn b113_who_waits_for_a_forbidden_list_is_told_what_was_refused_and_why_and_it_s
             assert!(error.contains(part), "{part:?} is missing: {error}");
         }
         assert!(!informer.has_synced());
-        assert!(after_the_wait(&mut hand).starts_with("/api/v1/pods?"), "it goes on asking");
+        assert!(after_backoff(&mut hand).starts_with("/api/v1/pods?"), "it keeps retrying");
     }
     hand.answer_list("5", &[object("a", "5", "")]);
     factory.wait_synced(Duration::ZERO).unwrap();
@@ -68,9 +67,10 @@ fn b113_who_waits_for_a_forbidden_list_is_told_what_was_refused_and_why_and_it_s
 }
 
 #[test]
-fn b114_an_informer_that_cannot_sync_holds_up_no_other_one() {
+fn b114_unsynced_informer_does_not_block_others() {
     let factory = factory();
-    let (good, bad) = (factory.informer(spec()).unwrap(), factory.informer(spec().namespace("other")).unwrap());
+    let good = factory.informer(spec()).unwrap();
+    let bad = factory.informer(spec().namespace("other")).unwrap();
     let log = Log::default();
     let (registration, mut handler) = log.add(&good, Overflow::default());
     let [mut works, mut fails] = <[Hand; 2]>::try_from(hands(&factory)).ok().expect("there are two");
@@ -83,14 +83,14 @@ fn b114_an_informer_that_cannot_sync_holds_up_no_other_one() {
     assert_eq!(log.take(), ["added web/a@5", "updated web/a@6 (was 5)"]);
     assert!(registration.has_synced() && good.has_synced() && !bad.has_synced());
     let lagging: Vec<_> = factory.lagging().into_iter().map(|one| one.subject).collect();
-    assert_eq!(lagging, ["pods in namespace \"other\""], "each has an answer of its own");
+    assert_eq!(lagging, ["pods in namespace \"other\""], "each informer has its own status");
     assert!(bad.lister().is_empty(), "reading what is not there yet does not wait");
     let behind = bad.wait_at_least(&informer_core::Version::new("1"), Duration::ZERO).unwrap_err();
     assert!(behind.to_string().contains("500"), "{behind}");
 }
 
 #[test]
-fn b115_what_is_synced_stays_synced_while_it_lists_again_and_its_phase_says_that_it_does() {
+fn b115_synced_stays_true_during_a_relist_and_the_phase_shows_it() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (registration, mut handler) = Log::default().add(&informer, Overflow::default());
@@ -105,11 +105,11 @@ fn b115_what_is_synced_stays_synced_while_it_lists_again_and_its_phase_says_that
     };
     refuse(&mut hand, 410, r#"{"kind":"Status","reason":"Expired","code":410}"#);
     synced();
-    assert!(after_the_wait(&mut hand).contains("resourceVersion=5"));
+    assert!(after_backoff(&mut hand).contains("resourceVersion=5"));
     synced();
     refuse(&mut hand, 500, "");
     synced();
-    after_the_wait(&mut hand);
+    after_backoff(&mut hand);
     hand.answer_list("9", &[object("b", "8", "")]);
     synced();
     assert_eq!(phases, [Phase::Watching, Phase::Backoff, Phase::Listing, Phase::Backoff, Phase::Watching]);
@@ -117,11 +117,12 @@ fn b115_what_is_synced_stays_synced_while_it_lists_again_and_its_phase_says_that
 }
 
 #[test]
-fn b116_an_informer_is_synced_with_its_list_and_a_handler_with_the_return_of_its_last_call_about_it() {
+fn b116_informer_syncs_with_its_list_and_a_handler_after_its_last_initial_call() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let me: Arc<OnceLock<Registration>> = Arc::default();
-    let (inside, calls) = (Arc::clone(&me), Arc::new(AtomicU32::new(0)));
+    let inside = Arc::clone(&me);
+    let calls = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&calls);
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |_: &Notification<_>| {
         counted.fetch_add(1, Ordering::Relaxed);
@@ -139,7 +140,7 @@ fn b116_an_informer_is_synced_with_its_list_and_a_handler_with_the_return_of_its
 }
 
 #[test]
-fn b117_an_empty_list_is_a_list_and_what_comes_after_it_is_not_initial() {
+fn b117_empty_list_syncs_and_later_objects_are_not_initial() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (registration, mut deliveries) = informer.channel(HandlerOptions::default());
@@ -150,19 +151,19 @@ fn b117_an_empty_list_is_a_list_and_what_comes_after_it_is_not_initial() {
     deliveries.synced(None, |_| {});
     assert!(registration.has_synced());
     hand.watch("ADDED", "a", 6, "");
-    let Next::Delivery(Lent::Notification(first)) = deliveries.try_next() else { panic!("it is told") };
+    let Next::Delivery(Lent::Notification(first)) = deliveries.try_next() else { panic!("expected a notification") };
     assert!(matches!(first, Notification::Added { initial: false, cause: Cause::Watch, .. }), "{first:?}");
 }
 
 #[test]
-fn b118_a_change_that_comes_while_the_first_list_is_told_syncs_nobody_and_is_not_initial() {
+fn b118_change_during_initial_delivery_neither_syncs_the_handler_nor_is_initial() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let initial = Arc::new(Mutex::new(Vec::new()));
-    let told = Arc::clone(&initial);
+    let sink = Arc::clone(&initial);
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |event: &Notification<_>| {
         let initial = matches!(event, Notification::Added { initial: true, .. });
-        told.lock().push((event.key().name().to_string(), initial));
+        sink.lock().push((event.key().name().to_string(), initial));
     });
     let mut hand = Hand::take(&factory);
     hand.list(&["a", "b"]);

@@ -1,4 +1,4 @@
-//! What the compiler promises to users of the shared parts: which types may cross threads, and which are errors.
+//! Compile-time guarantees: which public types are `Send + Sync`, and which implement `Error`.
 
 use informer_core::DynamicObject;
 use informer_runtime::cache::lister::{Index, Lister};
@@ -33,7 +33,7 @@ fn every_public_type_may_cross_threads() {
 }
 
 #[test]
-fn every_error_is_one() {
+fn error_types_implement_error() {
     is_an_error::<Error>();
     is_an_error::<ConfigError>();
 }

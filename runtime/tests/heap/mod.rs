@@ -1,7 +1,7 @@
-//! What a process has on its heap, to the byte, and tests that are alone in theirs: the adapters' `tests/heap` share it.
+//! Byte-exact heap measurements, with each test in its own process. The adapters' `tests/heap` share this module.
 //!
-//! A test that does not find its bytes again says how many, not whose they are. `dhat` in the place of `stats_alloc` tells
-//! where each one was asked for.
+//! A failing test reports how many bytes leaked, but not from where. Replace `stats_alloc` with `dhat` to find the
+//! allocation sites.
 
 use informer_core::queue::Limiter;
 use informer_core::reflector::Tuning;
@@ -16,22 +16,22 @@ use std::time::{Duration, Instant};
 #[global_allocator]
 static COUNTED: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// Far longer than anything takes; a test that needs it has failed.
+/// A timeout that only a failing test reaches.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How many more cycles must leave what a few have left.
+/// How many cycles after the warm-up must leave the heap unchanged.
 const CYCLES: usize = 10;
 
-/// Rounds before the first look at what may not grow.
-const FIRST: usize = 16;
+/// The rounds before the first measurement of [`does_not_grow`].
+const WARM_UP_ROUNDS: usize = 16;
 
-/// How many of the last rounds are looked at; the least counts.
-const LOOKS: usize = 8;
+/// How many of the last rounds are measured. The smallest value counts.
+const SAMPLES: usize = 8;
 
-/// How often it is looked again.
+/// How many further measurements may show growth before the test fails.
 const TRIES: usize = 6;
 
-/// What lives on the heap.
+/// The live allocations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Heap {
     pub(crate) bytes: usize,
@@ -51,13 +51,14 @@ impl Heap {
 /// See [`alone`].
 pub(crate) const TEAR: &str = "tear";
 
-/// The threads of this process: one that has left this list has given back all that it had.
+/// The number of threads in this process. A thread that is no longer listed has freed all its memory.
 pub(crate) fn threads() -> usize {
     std::fs::read_dir("/proc/self/task").unwrap().count()
 }
 
-/// Runs the test that calls this in a process in which nothing else happens. The server, whose address `body` is given, is in
-/// another one: its memory is none of ours. It tears all watches when an object called [`TEAR`] comes, and deletes that.
+/// Reruns the calling test in its own process, and passes `body` the server's URL. The server stays in the parent
+/// process, so its memory is not counted. When an object named [`TEAR`] is created, the server deletes it and resets
+/// all watches.
 pub(crate) fn alone(body: impl FnOnce(&str)) {
     const SERVER: &str = "INFORMER_HEAP_SERVER";
     if let Ok(url) = std::env::var(SERVER) {
@@ -65,19 +66,19 @@ pub(crate) fn alone(body: impl FnOnce(&str)) {
     }
     let current = std::thread::current();
     let test = current.name().expect("a test runs on a thread of its name");
-    // Versions that keep their length.
+    // Start high, so that versions keep their number of digits.
     let mut server = Server::new(Config { first_version: 1_000_000, ..Config::default() });
     server.register_common();
     server.register(Widget::resource(), Options { custom: true, status_subresource: false });
     let served = Served::start(server, "127.0.0.1:0".parse().unwrap()).unwrap();
-    let mut me = Command::new(std::env::current_exe().unwrap())
+    let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", test, "--nocapture", "--test-threads", "1"])
         .env(SERVER, served.url())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    while me.try_wait().unwrap().is_none() {
+    while child.try_wait().unwrap().is_none() {
         served.with(|server, _| {
             if server.delete(&Widget::resource(), &Key::new("ns", TEAR)).is_some() {
                 server.drop_watches();
@@ -85,13 +86,12 @@ pub(crate) fn alone(body: impl FnOnce(&str)) {
         });
         std::thread::sleep(Duration::from_millis(1));
     }
-    let me = me.wait_with_output().unwrap();
-    let text = String::from_utf8_lossy(&me.stdout) + String::from_utf8_lossy(&me.stderr);
-    assert!(me.status.success() && text.contains("1 passed"), "{text}");
+    let child = child.wait_with_output().unwrap();
+    let text = String::from_utf8_lossy(&child.stdout) + String::from_utf8_lossy(&child.stderr);
+    assert!(child.status.success() && text.contains("1 passed"), "{text}");
 }
 
-/// Asserts that a process which did `cycle` a few times has the same heap, and as many threads and descriptors, as one that
-/// did it more often.
+/// Asserts that, after a warm-up, repeating `cycle` changes neither the heap nor the number of threads and descriptors.
 pub(crate) fn leaves_nothing(mut cycle: impl FnMut()) {
     let alone = threads();
     let mut after = || {
@@ -99,7 +99,7 @@ pub(crate) fn leaves_nothing(mut cycle: impl FnMut()) {
         eventually("its threads are gone", || threads() == alone);
         (Heap::now(), std::fs::read_dir("/proc/self/fd").unwrap().count())
     };
-    // What is made once and stays: statics, and what the thread of the test harness waits with.
+    // Warm up one-time allocations: statics, and those that the test harness's main thread makes before it sleeps.
     let mut harness = String::new();
     while std::mem::replace(&mut harness, main_thread()) != harness || !harness.contains("sleeping") {
         (0..3).for_each(|_| _ = after());
@@ -112,43 +112,43 @@ pub(crate) fn leaves_nothing(mut cycle: impl FnMut()) {
     }
 }
 
-/// Asserts that what comes and goes in a process that goes on does not make it grow. `round` ends when all that it began is
-/// over.
+/// Asserts that repeating `round` does not grow the heap of a running process. `round` must wait for all that it
+/// starts.
 ///
-/// Memory is kept for what comes next, as much as was in use at once, and chance decides when that was most; tokio keeps
-/// 40 bytes for each of its threads that ever waited (`ParkThread`), and a table of as many threads for blocking work as there
-/// were. So it is looked several times, each time after as many rounds as all before: what grows with the rounds has grown
-/// each time, even where room is taken for twice as much at once.
+/// Buffers keep their peak size, and the peak comes at a random time. tokio also keeps 40 bytes for each of its threads
+/// that ever parked (`ParkThread`), and a table sized for its blocking threads. So the heap is measured several times,
+/// doubling the total rounds each time. A real leak shows growth every time, even in a collection that doubles its
+/// capacity.
 pub(crate) fn does_not_grow(mut round: impl FnMut()) {
     let mut after = |rounds: usize| {
-        (LOOKS..rounds).for_each(|_| round());
-        let looks = (0..LOOKS).map(|_| {
+        (SAMPLES..rounds).for_each(|_| round());
+        let samples = (0..SAMPLES).map(|_| {
             round();
-            // Whoever has told that all is over may still be giving back.
+            // A thread that has signalled completion may still be freeing memory.
             std::thread::sleep(Duration::from_millis(2));
             Heap::now()
         });
-        looks.min().unwrap()
+        samples.min().unwrap()
     };
-    let mut before = after(FIRST);
+    let mut before = after(WARM_UP_ROUNDS);
     for tried in 0..TRIES {
-        let now = after(FIRST << tried);
+        let now = after(WARM_UP_ROUNDS << tried);
         if now <= before {
             return;
         }
         eprintln!("{now:?} after {before:?}");
         before = now;
     }
-    panic!("it grows with what passes through");
+    panic!("the heap grows with the number of rounds");
 }
 
-/// Whether the first thread of the process sleeps, and how often it did not.
+/// The main thread's state and context switch counts.
 fn main_thread() -> String {
     let status = std::fs::read_to_string(format!("/proc/self/task/{}/status", std::process::id())).unwrap();
     status.lines().filter(|line| line.starts_with("State") || line.contains("ctxt_switches")).collect()
 }
 
-/// Waits until something is true.
+/// Waits until `holds` returns true, or panics after [`PATIENCE`].
 #[track_caller]
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
@@ -158,7 +158,7 @@ pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// A custom resource: a server takes anything for its `size`, which here is a number.
+/// A custom resource. The server accepts any `size`, but this type requires a number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Widget {
     pub(crate) metadata: LossyObjectMeta,
@@ -185,12 +185,12 @@ impl Widget {
     }
 }
 
-/// Something that is no [`Widget`], although the server takes it for one.
+/// An object that the server accepts but that does not decode as a [`Widget`].
 pub(crate) fn unreadable(name: &str) -> serde_json::Value {
     serde_json::json!({"metadata": {"name": name}, "size": "large"})
 }
 
-/// Tries again soon, and takes no watch for too short.
+/// Short backoffs, and no penalty for short watches.
 pub(crate) fn tuning() -> Tuning {
     let mut tuning = Tuning::default();
     tuning.backoff = Duration::from_millis(5);

@@ -8,61 +8,61 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// The driver's clock: the core's [`Time`] counts from its creation.
 ///
-/// It reads what its adapter sleeps by, so that nobody wakes to a time that is not there yet, and sleeps again, and
-/// again: the system's clock for threads, and for tasks that of their runtime ([`AsyncRuntime::now`]), which a test may
-/// stop.
+/// It reads the same clock that its adapter sleeps on. Otherwise a driver could wake before its deadline and sleep
+/// again, repeatedly. Threads use the system clock. Tasks use their runtime's ([`AsyncRuntime::now`]), which a test may
+/// pause.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     start: Instant,
     read: fn() -> Instant,
 }
 
-/// What an adapter to an asynchronous runtime says of that.
+/// The hooks that an async adapter provides for its runtime.
 #[derive(Clone, Copy, Debug)]
 pub struct AsyncRuntime {
-    /// Whether the calling thread belongs to it: a blocking wait there would hold up the very tasks that it waits for.
+    /// Returns true on a thread of the runtime, where a blocking wait would block the tasks that it waits for.
     pub is_here: fn() -> bool,
-    /// What its clock says, by which its tasks sleep.
+    /// Reads the clock that the runtime's timers use.
     pub now: fn() -> Instant,
 }
 
 impl Clock {
-    /// The system's clock, from now on.
+    /// Starts a clock that follows the system's monotonic clock.
     pub fn start() -> Self {
         Clock::reading(Instant::now)
     }
 
-    /// The clock that `read` reads, from now on.
+    /// Starts a clock that follows `read`.
     pub fn reading(read: fn() -> Instant) -> Self {
         Clock { start: read(), read }
     }
 
-    /// The time now. A reading before the start is the start: another thread may have another clock.
+    /// Returns the time since the start. An earlier reading gives zero; another thread may have a different clock.
     pub fn now(&self) -> Time {
         let since = self.instant_now().saturating_duration_since(self.start);
         Time::from_nanos(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
     }
 
-    /// The instant now.
+    /// Returns the current instant.
     pub fn instant_now(&self) -> Instant {
         (self.read)()
     }
 
-    /// The instant of a deadline; `None` if it is beyond what the system's clock can hold.
+    /// Converts a deadline to an instant, or returns `None` if `Instant` cannot represent it.
     pub fn instant(&self, deadline: Deadline) -> Option<Instant> {
         self.at(deadline.at)
     }
 
-    /// The instant of a time; `None` if it is beyond what the system's clock can hold.
+    /// Converts a time to an instant, or returns `None` if `Instant` cannot represent it.
     pub fn at(&self, time: Time) -> Option<Instant> {
         self.start.checked_add(Duration::from_nanos(time.as_nanos()))
     }
 }
 
-/// Says what the wall clock says: the time since the beginning of 1970. For tests of a suspend. A panic counts as no answer.
+/// Returns the time since the Unix epoch. Tests replace it to simulate a suspend. A panic counts as no reading.
 pub type WallClock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// The system's wall clock. Before 1970 it says zero.
+/// Reads the system's wall clock. Returns zero before 1970.
 pub(crate) fn system_wall_clock() -> Duration {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
 }
@@ -78,7 +78,7 @@ mod tests {
     use std::cell::Cell;
 
     #[test]
-    fn a_clock_says_what_its_adapter_reads_and_nothing_before_its_start() {
+    fn clock_follows_its_source_and_clamps_to_its_start() {
         thread_local!(static NOW: Cell<Instant> = Cell::new(Instant::now() + Duration::from_secs(60)));
         let start = NOW.get();
         let clock = Clock::reading(|| NOW.get());

@@ -1,4 +1,4 @@
-//! Where user code is called: panics are caught, and a wait that could never end is recognised.
+//! Calls user code: catches its panics, and rejects waits that would deadlock.
 //!
 //! `panic = "abort"` disables the isolation: the process ends with the panic.
 
@@ -30,30 +30,30 @@ pub fn is_inside() -> bool {
     INSIDE.with(Cell::get)
 }
 
-/// Refuses a wait for something that cannot happen before the caller returns.
+/// Rejects a blocking call `what` that could not complete before the current callback returns.
 ///
 /// # Errors
 ///
-/// [`Error::WouldDeadlock`] inside a handler or reconciler, and inside what an informer waits for.
+/// [`Error::WouldDeadlock`] inside a handler or reconciler, or in code that an informer waits for.
 pub fn refuse_inside(what: &'static str) -> Result<(), Error> {
     refuse_held(Level::Driven, what)?;
     if is_inside() { Err(Error::WouldDeadlock { what, place: "a handler or reconciler".into() }) } else { Ok(()) }
 }
 
-/// Refuses a wait for something of `level`, where that may wait for this thread.
+/// Rejects a wait for a resource of `level` if the lock order forbids it on this thread.
 ///
 /// # Errors
 ///
-/// [`Error::WouldDeadlock`] with the name of what waits.
+/// [`Error::WouldDeadlock`], which names the callback that is running.
 pub(crate) fn refuse_held(level: Level, what: &'static str) -> Result<(), Error> {
     lock_order::inside(level).map_or(Ok(()), |place| Err(Error::WouldDeadlock { what, place: place.into() }))
 }
 
-/// Calls user code and turns a panic into its text.
+/// Calls user code and catches a panic.
 ///
 /// # Errors
 ///
-/// The text of the panic.
+/// The panic message.
 pub fn call<R>(work: impl FnOnce() -> R) -> Result<R, String> {
     let before = INSIDE.with(|inside| inside.replace(true));
     let outcome = catch(work);
@@ -65,8 +65,8 @@ pub fn call<R>(work: impl FnOnce() -> R) -> Result<R, String> {
 pub(crate) fn catch<R>(work: impl FnOnce() -> R) -> Result<R, String> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
         let text = text(&*panic);
-        // What was thrown is the user's, too, and may throw when it is dropped. What that throws is forgotten, or it
-        // would not end.
+        // The payload's destructor is user code and may panic too. Leak that second payload, or this could go on
+        // forever.
         if let Err(again) = catch_unwind(AssertUnwindSafe(|| drop(panic))) {
             std::mem::forget(again);
         }
@@ -85,7 +85,7 @@ impl Guard for CatchUnwind {
 
 fn text(panic: &(dyn Any + Send)) -> String {
     let known = panic.downcast_ref::<&str>().map(|text| (*text).to_string());
-    known.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a text".to_string())
+    known.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a message".to_string())
 }
 
 #[cfg(test)]
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_thrown_may_throw_when_it_is_dropped() {
+    fn panic_in_the_payload_destructor_is_caught() {
         struct Thrown(u8);
         impl Drop for Thrown {
             fn drop(&mut self) {
@@ -103,14 +103,14 @@ mod tests {
             }
         }
         let thrown = || std::panic::resume_unwind(Box::new(Thrown(2)));
-        assert_eq!(call(thrown).unwrap_err(), "a panic without a text");
+        assert_eq!(call(thrown).unwrap_err(), "a panic without a message");
         assert!(!is_inside());
     }
 
     #[test]
-    fn panics_become_texts_and_the_mark_goes_away() {
+    fn call_returns_the_panic_message_and_resets_is_inside() {
         assert_eq!(call(|| panic!("no {}", 7)).unwrap_err(), "no 7");
-        assert_eq!(call(|| std::panic::panic_any(7)).unwrap_err(), "a panic without a text");
+        assert_eq!(call(|| std::panic::panic_any(7)).unwrap_err(), "a panic without a message");
         assert!(!is_inside());
         assert!(call(is_inside).unwrap());
         let refused = call(|| refuse_inside("stop()")).unwrap().unwrap_err();

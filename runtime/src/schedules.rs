@@ -1,9 +1,8 @@
-//! What runs a piece of concurrent code under many schedules: all there are, or as many as are worth their time, drawn from
-//! fixed seeds.
+//! Runs concurrent code under shuttle, with all thread interleavings or a sample from fixed seeds.
 //!
-//! The files called `schedules.rs` say what holds under each of them, and plant the mistake that one would make: the checker
-//! has to find it, or it would not find ours. A thread that waits for ever is a deadlock to it, and a deadline never passes;
-//! so nothing here holds because a wait ends by itself.
+//! The files called `schedules.rs` assert invariants under these interleavings. Their `detects_*` tests plant a likely
+//! bug, to show that shuttle would find it. Under shuttle a thread that waits forever is a deadlock and deadlines never
+//! pass, so no test can succeed through a timeout.
 
 use crate::Config;
 use crate::factory::{FactoryCore, FactoryOptions};
@@ -15,19 +14,19 @@ use shuttle::Runner;
 use shuttle::scheduler::{DfsScheduler, PctScheduler, RandomScheduler, Scheduler};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Schedules of each kind where there are too many for all of them.
+/// How many schedules each sampling scheduler tries.
 const SCHEDULES: usize = 1_000;
 
-/// The most orders that are tried where all of them should be: beyond it a test is too large to be one for [`always`].
-const ALL: usize = 200_000;
+/// The limit for an exhaustive search. A test with more schedules is too large for [`always`].
+const MAX_EXHAUSTIVE: usize = 200_000;
 
-/// Changes of priority in a schedule that is drawn like that: most faults need two or three steps at the wrong moment.
+/// The priority changes per PCT schedule. Most bugs need two or three badly timed steps.
 const DEPTH: usize = 3;
 
-/// Decoders use more stack than shuttle gives.
+/// Decoders need more stack than shuttle's default.
 const STACK: usize = 512 * 1024;
 
-/// Runs `check` under the schedules of `scheduler`, and says under how many.
+/// Runs `check` under the schedules of `scheduler`, and returns how many there were.
 fn run(scheduler: impl Scheduler + 'static, check: fn()) -> usize {
     let mut config = shuttle::Config::new();
     config.stack_size = STACK;
@@ -35,56 +34,56 @@ fn run(scheduler: impl Scheduler + 'static, check: fn()) -> usize {
     Runner::new(scheduler, config).run(check)
 }
 
-/// `check` holds in whatever order its threads go.
+/// Runs `check` under every interleaving.
 ///
 /// # Panics
 ///
-/// If it does not, with the schedule; if there are too many orders.
+/// If `check` fails, with the schedule, or if there are too many interleavings.
 pub(crate) fn always(check: fn()) {
-    let tried = run(DfsScheduler::new(Some(ALL), false), check);
-    assert!(tried < ALL, "there are more orders than {ALL}: make it smaller, or use often()");
+    let tried = run(DfsScheduler::new(Some(MAX_EXHAUSTIVE), false), check);
+    assert!(tried < MAX_EXHAUSTIVE, "more than {MAX_EXHAUSTIVE} interleavings: make the test smaller, or use often()");
 }
 
-/// `check` holds under many orders of its threads.
+/// Runs `check` under a sample of interleavings.
 ///
 /// # Panics
 ///
-/// If it does not, with the schedule.
+/// If `check` fails, with the schedule.
 pub(crate) fn often(check: fn()) {
-    drawn(SCHEDULES, check);
+    sample(SCHEDULES, check);
 }
 
-/// The same under fewer, for what takes longer.
+/// Like [`often`], with a smaller sample for slow tests.
 ///
 /// # Panics
 ///
-/// If it does not, with the schedule.
+/// If `check` fails, with the schedule.
 pub(crate) fn seldom(check: fn()) {
-    drawn(SCHEDULES / 4, check);
+    sample(SCHEDULES / 4, check);
 }
 
-fn drawn(schedules: usize, check: fn()) {
+fn sample(schedules: usize, check: fn()) {
     run(RandomScheduler::new_from_seed(7, schedules), check);
     run(PctScheduler::new_from_seed(7, DEPTH, schedules), check);
 }
 
-/// The checker finds the fault that is planted in `check`, among as many schedules as [`seldom`] tries.
+/// Asserts that the bug planted in `check` is found within the schedules of [`seldom`].
 ///
 /// # Panics
 ///
-/// If it does not.
+/// If `check` never fails.
 pub(crate) fn finds(check: fn()) {
     let found = catch_unwind(AssertUnwindSafe(|| seldom(check))).is_err();
-    assert!(found, "a planted fault was not found: such a fault of ours would not be, either");
+    assert!(found, "the planted bug was not found, so a real bug of this kind would be missed too");
 }
 
-/// A factory whose only threads are those of the test.
+/// A factory that starts no threads.
 pub(crate) fn factory() -> FactoryCore {
     let options = FactoryOptions { seed: Some(7), decode_threads: Some(0), ..FactoryOptions::default() };
     FactoryCore::new(Config::from_url("http://127.0.0.1:1").unwrap(), options)
 }
 
-/// An informer of it that is fed by hand: whoever feeds it does what a driver does. It ends with its factory.
+/// A manually populated informer. The feeding thread acts as its driver, and it stops with its factory.
 pub(crate) fn fed() -> (FactoryCore, InformerHandle<u32>, Feeder<u32>) {
     let factory = factory();
     let (informer, feeder) = factory.fed(FedSpec::of(Resource::cluster("", "v1", "nodes", "Node"))).unwrap();
@@ -96,7 +95,7 @@ pub(crate) fn object(name: &str, n: u32) -> Obj<u32> {
     Obj::new(Key::new("", name), Uid::new("u"), Version::new(&n.to_string()), n)
 }
 
-/// A watch tells of it.
+/// A watch event that adds or updates that object.
 pub(crate) fn applied(name: &str, n: u32) -> Change<u32> {
     Change::Applied(object(name, n))
 }

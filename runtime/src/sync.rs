@@ -1,21 +1,20 @@
-//! Everything this crate takes from `std::sync`, and the threads that it starts, so that a model checker can take its place:
-//! with `--cfg shuttle` it is shuttle's, which runs threads in orders of its choice (`.ci/schedules`, and the files called
-//! `schedules.rs` beside what they check).
+//! Locks, atomics, threads and [`Signal`]. With `--cfg shuttle` these are shuttle's, so that the `schedules.rs` tests
+//! can explore thread interleavings (run them with `.ci/schedules`).
 //!
-//! No other module of this crate or of the adapters names `std::sync`. The locks here ignore poisoning: where user
-//! code runs while one is held, its panic is caught there, or the lock is one for reading. So a poisoned lock could
-//! only come from a panic of our own between two statements that cannot leave the data half changed; to answer it with
-//! a second panic in every reader would turn one fault into many.
+//! Code that shuttle should check must use this module instead of `std::sync`.
 //!
-//! [`Signal`] is the one thing that threads and, with the feature `async`, tasks wait on. It carries no data. The rule
-//! that loses no wake-up:
+//! The locks ignore poisoning. Where user code runs under a lock, either its panic is caught there or the lock is a
+//! read lock. Only a panic of our own could poison one, at a point that leaves the data consistent, and panicking again
+//! in every reader would spread that one failure.
+//!
+//! Threads and, with the feature `async`, tasks wait on a [`Signal`]. It carries no data. To avoid lost wake-ups:
 //!
 //! 1. read [`Signal::generation`],
-//! 2. look at the condition (under its own lock),
+//! 2. check the condition (under its own lock),
 //! 3. if it does not hold, wait *past* the generation of step 1.
 //!
-//! Whoever changes the condition calls [`Signal::notify`] afterwards. A change between 2 and 3 has already moved the
-//! generation on, so the wait of step 3 returns at once.
+//! Call [`Signal::notify`] after changing the condition. A change between steps 2 and 3 has then advanced the
+//! generation, so the wait returns at once.
 //!
 //! ```
 //! use informer_runtime::sync::{Arc, Mutex, Signal};
@@ -77,32 +76,31 @@ pub mod thread {
 /// The atomic integers and their orderings.
 pub mod atomic {
     pub use super::imp::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-    /// For a static, which outlives every schedule that is tried, as shuttle's may not.
+    /// For statics. They outlive a shuttle execution, which shuttle's atomics must not.
     pub use std::sync::atomic::AtomicU64 as StaticU64;
 }
 
-/// Longer than any wait lasts, and an instant that far away is one that every clock can hold: some thirty years.
-const FOR_EVER: Duration = Duration::from_secs(1_000_000_000);
+/// The cap on timeouts, about thirty years. Every platform's `Instant` can represent it.
+const MAX_TIMEOUT: Duration = Duration::from_secs(1_000_000_000);
 
-/// The end of a wait that begins `now` and lasts at most for `within`; for [`Duration::MAX`], and whatever else no clock can
-/// hold, that is as good as never.
+/// Returns `now + within`, capped at about thirty years, so that even [`Duration::MAX`] does not overflow.
 ///
-/// Users say how long they wait; until when is what waits share inside. `now` is of the clock that the wait is slept by.
+/// Public methods take timeouts, and internal waits share deadlines. `now` must come from the clock that the wait uses.
 pub fn deadline(now: Instant, within: Duration) -> Instant {
-    now + within.min(FOR_EVER)
+    now + within.min(MAX_TIMEOUT)
 }
 
-/// A mutual exclusion lock whose `lock` cannot fail (see the module about poisoning).
+/// A mutex whose `lock` ignores poisoning. See the [module](self).
 #[derive(Default)]
 pub struct Mutex<T: ?Sized>(imp::Mutex<T>);
 
 impl<T> Mutex<T> {
-    /// An open lock around `value`.
+    /// Creates an unlocked mutex.
     pub const fn new(value: T) -> Self {
         Mutex(imp::Mutex::new(value))
     }
 
-    /// The value, without its lock.
+    /// Consumes the mutex and returns its value.
     pub fn into_inner(self) -> T {
         self.0.into_inner().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
@@ -113,73 +111,73 @@ impl<T: ?Sized> Mutex<T> {
     ///
     /// # Panics
     ///
-    /// May panic, or block for ever, if this thread already holds it, as std's does.
+    /// May panic or deadlock if this thread already holds the lock, as in std.
     pub fn lock(&self) -> MutexGuard<'_, T> {
         self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 
-    /// The value through an exclusive reference: nobody else can hold the lock.
+    /// Returns the value without locking, which the exclusive borrow makes safe.
     pub fn get_mut(&mut self) -> &mut T {
         self.0.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
 
 impl<T: ?Sized> fmt::Debug for Mutex<T> {
-    /// Never the content: it may be a credential, and to read it would need the lock.
+    /// Omits the value, which may be a credential and would need the lock.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Mutex(..)")
     }
 }
 
-/// A lock for many readers or one writer; taking it cannot fail (see the module about poisoning).
+/// A reader-writer lock that ignores poisoning. See the [module](self).
 #[derive(Default)]
 pub struct RwLock<T: ?Sized>(imp::RwLock<T>);
 
 impl<T> RwLock<T> {
-    /// An open lock around `value`.
+    /// Creates an unlocked lock.
     pub const fn new(value: T) -> Self {
         RwLock(imp::RwLock::new(value))
     }
 
-    /// The value, without its lock.
+    /// Consumes the lock and returns its value.
     pub fn into_inner(self) -> T {
         self.0.into_inner().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
 
 impl<T: ?Sized> RwLock<T> {
-    /// Waits until no writer holds the lock and shares it.
+    /// Blocks until it has shared access.
     ///
     /// # Panics
     ///
-    /// May panic, or block for ever, if this thread already holds it, as std's does.
+    /// May panic or deadlock if this thread already holds the lock, as in std.
     pub fn read(&self) -> RwLockReadGuard<'_, T> {
         self.0.read().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 
-    /// Waits until nobody holds the lock and takes it alone.
+    /// Blocks until it has exclusive access.
     ///
     /// # Panics
     ///
-    /// May panic, or block for ever, if this thread already holds it, as std's does.
+    /// May panic or deadlock if this thread already holds the lock, as in std.
     pub fn write(&self) -> RwLockWriteGuard<'_, T> {
         self.0.write().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 
-    /// The value through an exclusive reference: nobody else can hold the lock.
+    /// Returns the value without locking, which the exclusive borrow makes safe.
     pub fn get_mut(&mut self) -> &mut T {
         self.0.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
 
 impl<T: ?Sized> fmt::Debug for RwLock<T> {
-    /// Never the content, as [`Mutex`].
+    /// Omits the value, as [`Mutex`] does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("RwLock(..)")
     }
 }
 
-/// A condition variable for [`Mutex`]. A wait may end without a notification: look at the condition again.
+/// A condition variable for [`Mutex`]. Wake-ups can be spurious, so check the condition again.
 #[derive(Debug, Default)]
 pub struct Condvar(imp::Condvar);
 
@@ -194,7 +192,7 @@ impl Condvar {
         self.0.wait(guard).unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 
-    /// As [`wait`](Self::wait), but not beyond `deadline`; at once if it has passed.
+    /// Like [`wait`](Self::wait), but returns at `deadline`, or at once if it has passed.
     pub fn wait_until<'a, T>(&self, guard: MutexGuard<'a, T>, deadline: Instant) -> MutexGuard<'a, T> {
         let left = deadline.saturating_duration_since(Instant::now());
         self.0.wait_timeout(guard, left).unwrap_or_else(|poisoned| poisoned.into_inner()).0
@@ -211,7 +209,7 @@ impl Condvar {
     }
 }
 
-/// Something happened: wakes every waiter, thread or task. See the module for the rule that loses no wake-up.
+/// An event counter that wakes all waiting threads and tasks. The [module](self) explains how to avoid lost wake-ups.
 ///
 /// A notification without waiters costs one uncontended lock.
 #[derive(Default)]
@@ -241,7 +239,7 @@ impl Signal {
         Signal { state: Mutex::new(state), threads: Condvar::new() }
     }
 
-    /// Moves the generation on by one and wakes every waiter.
+    /// Increments the generation and wakes every waiter.
     pub fn notify(&self) {
         let mut state = self.state.lock();
         state.generation += 1;
@@ -252,7 +250,7 @@ impl Signal {
         if sleepers > 0 {
             self.threads.notify_all();
         }
-        // A waker is an executor's code: it runs, and is dropped, outside the lock.
+        // Wakers run executor code, so call and drop them outside the lock.
         #[cfg(feature = "async")]
         tasks.for_each(std::task::Waker::wake);
     }
@@ -299,7 +297,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_ends_when_its_span_is_over_and_the_longest_ones_as_good_as_never() {
+    fn deadline_adds_the_timeout_and_caps_huge_ones() {
         let now = Instant::now();
         assert_eq!(deadline(now, Duration::ZERO), now);
         assert_eq!(deadline(now, Duration::from_secs(7)), now + Duration::from_secs(7));
@@ -309,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notification_between_the_look_and_the_wait_is_not_lost() {
+    fn notify_between_check_and_wait_is_not_lost() {
         let signal = Signal::new();
         let seen = signal.generation();
         signal.notify();
@@ -317,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_with_a_passed_deadline_reports_that_nothing_happened() {
+    fn wait_past_returns_false_at_its_deadline() {
         let signal = Signal::new();
         assert!(!signal.wait_past(0, Some(Instant::now())));
         assert!(!signal.wait_past(0, Some(Instant::now() + Duration::from_millis(2))));
@@ -343,7 +341,8 @@ mod tests {
         let signal = Signal::new();
         std::thread::scope(|scope| {
             for me in 0..2 {
-                let (turn, signal) = (&turn, &signal);
+                let turn = &turn;
+                let signal = &signal;
                 scope.spawn(move || {
                     loop {
                         let seen = signal.generation();
@@ -368,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_outlives_a_panic_of_its_holder() {
+    fn locks_ignore_poisoning() {
         let lock = Mutex::new(1);
         let table = RwLock::new(1);
         let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {

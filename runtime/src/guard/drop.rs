@@ -3,20 +3,22 @@
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 
-/// Drops many, each as [`drop_quietly`] does: under one guard, and under another one behind each that panics. What is
-/// dropped must come one by one, as from `into_objects`: two that panic in one would end the process.
+/// Drops each item and catches panics. One `catch_unwind` covers all items up to the next panic. Each item must hold
+/// one user value, as those of `into_objects` do, because two panics in one drop abort the process.
 pub(crate) fn drop_each<T>(mut dropped: impl Iterator<Item = T>) {
     while crate::guard::call(|| dropped.by_ref().for_each(drop)).is_err() {}
 }
 
-/// A type's own `drop` is user code, and its panic costs nobody else anything.
+/// Drops a value and catches a panic in its destructor, which is user code.
 pub(crate) fn drop_quietly<T>(dropped: T) {
-    // Nobody is left to be told: it is gone either way.
+    // There is no caller to report the panic to, and the value is gone either way.
     let _ = crate::guard::call(|| drop(dropped));
 }
 
-/// A function of the user's that a runtime has a handle of, perhaps the last one. What it has captured is code of the user's,
-/// too, and a panic of its `drop` is passed over. One for each function: two that panic in one drop would end the process.
+/// Holds a user's closure and ignores a panic when it is dropped.
+///
+/// The runtime may hold the last handle, and the destructors of captured values are user code. Wrap each closure
+/// separately, because two panics in one drop abort the process.
 ///
 /// ```
 /// use informer_runtime::guard::Quiet;
@@ -25,7 +27,7 @@ pub(crate) fn drop_quietly<T>(dropped: T) {
 ///
 /// impl Drop for Captured {
 ///     fn drop(&mut self) {
-///         panic!("nobody else's affair");
+///         panic!("this panic is caught");
 ///     }
 /// }
 ///
@@ -40,7 +42,7 @@ pub(crate) fn drop_quietly<T>(dropped: T) {
 pub struct Quiet<F>(Option<F>);
 
 impl<F> Quiet<F> {
-    /// Takes the function over.
+    /// Wraps `function`.
     pub fn new(function: F) -> Self {
         Quiet(Some(function))
     }
@@ -52,19 +54,19 @@ impl<F> fmt::Debug for Quiet<F> {
     }
 }
 
-const THERE: &str = "it is taken only when this is dropped";
+const PRESENT: &str = "the value is taken only on drop";
 
 impl<F> Deref for Quiet<F> {
     type Target = F;
 
     fn deref(&self) -> &F {
-        self.0.as_ref().expect(THERE)
+        self.0.as_ref().expect(PRESENT)
     }
 }
 
 impl<F> DerefMut for Quiet<F> {
     fn deref_mut(&mut self) -> &mut F {
-        self.0.as_mut().expect(THERE)
+        self.0.as_mut().expect(PRESENT)
     }
 }
 

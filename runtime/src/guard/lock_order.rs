@@ -1,22 +1,23 @@
-//! [`Section`]: what others may have to wait for while this thread runs code of the user's.
+//! Deadlock prevention: records what each thread holds while it runs user code.
 //!
 //! ```text
-//! level     what is held                 by whom                                   who waits for it
-//! Taking    the filter of a stream       who asks that stream for an item          its other consumers
-//! Driven    the driver of an informer    its adapter; threads that decode for it   who waits for a version, a sync, an end
-//! Fed       the seat of one that is fed  who feeds it, or its adapter              who feeds it
-//! Changing  the writer of a cache        who commits, or adds or removes an index  the same
-//!           its store, for a look        a closure of `InformerHandle::read`       the same, and later readers
+//! level     resource                    held by                            waited for by
+//! Taking    a stream's filter           a consumer taking an item          the other consumers
+//! Driven    an informer's driver        its adapter and decode threads     waits for a version, sync or stop
+//! Fed       a manual informer's driver  a feeder, or the adapter           feeders
+//! Changing  a cache's writer lock       commits and index changes          commits and index changes
+//!           a cache's read lock         an `InformerHandle::read` closure  the same, and later readers
 //! ```
 //!
-//! They are taken in this order. While a thread has one, its user code may wait for nothing of that level or of one above
-//! it, of whatever informer: two that wait for each other are as stuck as one that waits for itself. What is left goes down
-//! only, so no ring of waits can close. Reading the cache waits for none of them, and handlers and reconcilers run in none.
+//! Resources are acquired from top to bottom. While a thread holds one, its user code must not wait for a resource of
+//! that level or a higher one, even of another informer, because two informers could wait for each other. All remaining
+//! waits go downwards, so there is no cycle. Reading the cache waits for none of these resources, and handlers and
+//! reconcilers hold none.
 //!
-//! An index function is a section by itself: it runs under the writer of its cache only now and then, and a call from it
-//! that is refused then should be refused always.
+//! An index function always counts as `Changing`. It runs under the writer lock only sometimes, but a call from it
+//! should be rejected consistently.
 //!
-//! The record is the thread's own, and whoever waits asks it first.
+//! The record is thread-local. Each blocking call checks it before it waits.
 
 use crate::sync::{Arc, thread_local};
 use std::cell::RefCell;
@@ -24,11 +25,11 @@ use std::fmt;
 use std::marker::PhantomData;
 
 thread_local! {
-    /// The innermost last. As many as there are levels, unless user code drives another informer by hand.
+    /// The held resources, innermost last. At most one per level, unless user code drives another informer manually.
     static HELD: RefCell<Vec<Held>> = const { RefCell::new(Vec::new()) };
 }
 
-/// What may be waited for, in the order in which it is taken.
+/// The kinds of resources, in the order in which they are acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Level {
     Taking,
@@ -37,22 +38,22 @@ pub(crate) enum Level {
     Changing,
 }
 
-/// What a thread has. `Display` says where code of the user's runs that is called meanwhile.
+/// A resource that a thread holds. `Display` describes the user code that runs meanwhile, for error messages.
 #[derive(Clone, Debug)]
 pub(crate) enum Held {
     /// The filter of an acknowledged stream.
     Filter,
     /// The driver of this informer.
     Driver(Arc<str>),
-    /// A part of a batch that a driver waits for.
+    /// Part of a decode batch that a driver waits for.
     Decoding,
-    /// The driver of this informer, which is fed.
+    /// The driver of this manually populated informer.
     Seat(Arc<str>),
-    /// The writer of the cache of what is called `of`, while `doing`.
+    /// The writer lock of the cache named `of`. `doing` describes the operation.
     Writer { of: Arc<str>, doing: &'static str },
-    /// The store of this informer, for a look.
+    /// The read lock of this informer's store.
     Store(Arc<str>),
-    /// An object, to which an index function is applied.
+    /// No lock: an index function is running.
     IndexFunction,
 }
 
@@ -83,16 +84,16 @@ impl fmt::Display for Held {
     }
 }
 
-/// This thread has something until this is dropped, on the same thread.
+/// Records that this thread holds a resource, until it is dropped. It is not `Send`.
 pub(crate) struct Section {
-    /// Where it stands in the record: what came after it is gone, or is forgotten with it.
+    /// The index in `HELD`. Dropping the section also removes any later entries.
     at: usize,
     _of_this_thread: PhantomData<*const ()>,
 }
 
-/// From here on this thread has `held`.
+/// Records that this thread holds `held`.
 pub(crate) fn enter(held: Held) -> Section {
-    // A thread that is ending and has no record any more drops values of the user's, and nothing drives there.
+    // `HELD` is gone while thread-locals are destroyed. User values may be dropped then, but no informer is driven.
     let at = HELD.try_with(|all| {
         let mut all = all.borrow_mut();
         all.push(held);
@@ -107,8 +108,8 @@ impl Drop for Section {
     }
 }
 
-/// Where this thread is, if it is inside something of `level` or below: the innermost of these. What would wait for
-/// something of that level is to be refused then.
+/// Describes the innermost resource that this thread holds at `level` or further down the table. If there is one, a
+/// wait at `level` must be rejected.
 pub(crate) fn inside(level: Level) -> Option<String> {
     HELD.try_with(|all| all.borrow().iter().rev().find(|held| held.level() >= level).map(ToString::to_string))
         .unwrap_or_default()
@@ -119,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_waits_is_refused_inside_its_own_level_and_those_below_and_nowhere_else() {
+    fn wait_is_rejected_while_holding_the_same_or_a_later_level() {
         let all = [Level::Taking, Level::Driven, Level::Fed, Level::Changing];
         let levels = || all.map(|level| inside(level).is_some());
         assert_eq!(levels(), [false; 4]);
@@ -138,7 +139,7 @@ mod tests {
         assert_eq!(levels(), [true, true, false, false]);
         assert_eq!(inside(Level::Driven).unwrap(), "an observer or other code that the informer of pods waits for");
         std::thread::scope(|scope| {
-            scope.spawn(|| assert!(inside(Level::Driven).is_none(), "it is another thread's"));
+            scope.spawn(|| assert!(inside(Level::Driven).is_none(), "the record is per thread"));
         });
         drop(driver);
         drop(filter);

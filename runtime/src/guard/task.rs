@@ -1,12 +1,12 @@
-//! User code that is a future.
+//! Catches the panics of a user's future.
 
 use super::call;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-/// What [`call`] does for a function, for a future of the user's: each poll is guarded, and so is its drop, done or not.
-/// A panic of the drop is passed over: nobody waits for its answer, and the hook has printed it.
+/// Like [`call`], for a future: catches panics in each poll and in its drop, whether or not it has completed. A panic
+/// in the drop is ignored; the panic hook has already printed it.
 pub fn guarded<F: Future>(future: F) -> Guarded<F> {
     Guarded(Some(Box::pin(future)))
 }
@@ -19,7 +19,7 @@ impl<F: Future> Future for Guarded<F> {
 
     /// # Panics
     ///
-    /// If it was ready before.
+    /// If the future has already completed.
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let future = self.0.as_mut().expect("a future is not polled after it was ready");
         let poll = match call(|| future.as_mut().poll(cx)) {
@@ -27,14 +27,14 @@ impl<F: Future> Future for Guarded<F> {
             Err(panic) => Poll::Ready(Err(panic)),
         };
         if poll.is_ready() {
-            self.let_go();
+            self.drop_future();
         }
         poll
     }
 }
 
 impl<F> Guarded<F> {
-    fn let_go(&mut self) {
+    fn drop_future(&mut self) {
         let future = self.0.take();
         let _ = call(|| drop(future));
     }
@@ -42,7 +42,7 @@ impl<F> Guarded<F> {
 
 impl<F> Drop for Guarded<F> {
     fn drop(&mut self) {
-        self.let_go();
+        self.drop_future();
     }
 }
 
@@ -52,10 +52,10 @@ mod tests {
     use std::cell::Cell;
     use std::task::Waker;
 
-    /// Ready or not, it panics when it is dropped, and counts that.
-    struct Spiteful<'a>(Poll<u8>, &'a Cell<u32>);
+    /// A future that counts its drops and panics in each.
+    struct PanicsOnDrop<'a>(Poll<u8>, &'a Cell<u32>);
 
-    impl Future for Spiteful<'_> {
+    impl Future for PanicsOnDrop<'_> {
         type Output = u8;
 
         fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<u8> {
@@ -63,7 +63,7 @@ mod tests {
         }
     }
 
-    impl Drop for Spiteful<'_> {
+    impl Drop for PanicsOnDrop<'_> {
         fn drop(&mut self) {
             self.1.set(self.1.get() + 1);
             std::panic::resume_unwind(Box::new("on purpose")) // without a line on stderr
@@ -71,13 +71,13 @@ mod tests {
     }
 
     #[test]
-    fn a_future_whose_drop_panics_ends_nothing_but_itself() {
+    fn panic_in_the_drop_of_a_future_is_ignored() {
         let drops = Cell::new(0);
-        let mut ready = guarded(Spiteful(Poll::Ready(7), &drops));
+        let mut ready = guarded(PanicsOnDrop(Poll::Ready(7), &drops));
         let mut cx = Context::from_waker(Waker::noop());
-        assert_eq!(Pin::new(&mut ready).poll(&mut cx), Poll::Ready(Ok(7)), "its answer counts");
+        assert_eq!(Pin::new(&mut ready).poll(&mut cx), Poll::Ready(Ok(7)), "the output is kept");
         assert_eq!(drops.get(), 1, "as soon as it is ready");
-        let mut waits = guarded(Spiteful(Poll::Pending, &drops));
+        let mut waits = guarded(PanicsOnDrop(Poll::Pending, &drops));
         assert_eq!(Pin::new(&mut waits).poll(&mut cx), Poll::Pending);
         drop((ready, waits));
         assert_eq!(drops.get(), 2);

@@ -1,18 +1,19 @@
-//! [`Launch`]: work that waits until the start says what runs it.
+//! [`Launch`]: queues tasks until the factory starts and provides an executor.
 //!
 //! ```text
-//!  waiting ── start: all of it, and what comes later, is for the runner ──► running ── stop ──► stopped: dropped
+//!  Waiting ── start: run queued and later work ──► Running ── stop: drop later work ──► Stopped
 //! ```
 //!
-//! Whatever is handed out to be run is counted already: who stops and then waits until nobody lives waits for it. For
-//! adapters whose work is tasks, which have no runtime before the start.
+//! Work enters the wait group before it is returned to the caller, so a stop that then waits on the group includes it.
+//! This is for async adapters, which have no runtime before the start.
 //!
 //! ```
 //! use informer_runtime::sync::Lives;
 //! use informer_runtime::sync::deferred_spawn::Launch;
 //! use informer_runtime::sync::Arc;
 //!
-//! let (launch, lives) = (Launch::default(), Arc::new(Lives::default()));
+//! let launch = Launch::default();
+//! let lives = Arc::new(Lives::default());
 //! assert!(launch.run("a handler", &lives).is_none() && launch.run("one that was removed", &lives).is_none());
 //! launch.forget(|work| work.ends_with("removed"));
 //! let waited = launch.start("a runtime", &lives);
@@ -29,7 +30,7 @@ use crate::sync::{Arc, Mutex};
 use crate::sync::{Life, Lives};
 use std::fmt;
 
-/// Work `W` of a factory, and the `R` that runs it.
+/// A factory's queued work `W`, or the executor `R` once it has started.
 pub struct Launch<R, W>(Mutex<State<R, W>>);
 
 enum State<R, W> {
@@ -45,9 +46,9 @@ impl<R, W> Default for Launch<R, W> {
 }
 
 impl<R: Clone, W> Launch<R, W> {
-    /// The work back, with what is to run it. `None` before the start, for which it waits, and after a stop, which
-    /// drops it.
-    #[must_use = "nobody else runs it"]
+    /// Returns `work` with the executor and a wait-group guard, for the caller to spawn. Returns `None` before the
+    /// start, when the work is queued, and after a stop, when it is dropped.
+    #[must_use = "the caller must spawn the returned work"]
     pub fn run(&self, work: W, lives: &Arc<Lives>) -> Option<(R, W, Life)> {
         let mut state = self.0.lock();
         match &mut *state {
@@ -55,14 +56,14 @@ impl<R: Clone, W> Launch<R, W> {
             State::Waiting(waiting) => waiting.push(work),
             State::Stopped => {
                 drop(state);
-                drop(work); // under no lock: it may hold what users gave us
+                drop(work); // outside the lock, because it may run the user's destructors
             }
         }
         None
     }
 
-    /// From here on there is a runner, unless there is one or was a stop. The work that has waited for it.
-    #[must_use = "nobody else runs it"]
+    /// Sets the executor and returns the queued work. Does nothing after a start or a stop.
+    #[must_use = "the caller must spawn the returned work"]
     pub fn start(&self, runner: R, lives: &Arc<Lives>) -> Vec<(W, Life)> {
         let mut state = self.0.lock();
         let State::Waiting(waiting) = &mut *state else { return Vec::new() };
@@ -71,13 +72,13 @@ impl<R: Clone, W> Launch<R, W> {
         waited
     }
 
-    /// Drops what waits and is over. `is_over` is called under a lock.
+    /// Drops the queued work for which `is_over` returns true. `is_over` runs under the lock.
     pub fn forget(&self, is_over: impl Fn(&W) -> bool) {
         let over: Vec<W> = match &mut *self.0.lock() {
             State::Waiting(waiting) => waiting.extract_if(.., |work| is_over(work)).collect(),
             State::Running(_) | State::Stopped => return,
         };
-        drop(over); // under no lock, as above
+        drop(over); // outside the lock
     }
 
     /// True before the start, unless there was a stop.
@@ -85,10 +86,10 @@ impl<R: Clone, W> Launch<R, W> {
         matches!(*self.0.lock(), State::Waiting(_))
     }
 
-    /// Nothing is run any more. Drops what waits.
+    /// Drops the queued work, and all that is submitted later.
     pub fn stop(&self) {
         let before = std::mem::replace(&mut *self.0.lock(), State::Stopped);
-        drop(before); // under no lock, as above
+        drop(before); // outside the lock
     }
 }
 

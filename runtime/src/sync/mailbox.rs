@@ -1,12 +1,12 @@
-//! [`Inbox`]: what others leave for the one thread that drives a factory's informers.
+//! [`Inbox`]: the message queue of the thread that drives a factory's informers.
 //!
 //! ```text
-//!  start:  begin (a thread, if there is none) ─► put: an informer ─┐
-//!  reader: put: what came, put … ──────────────────────────────────┴─► driver: take, take … ─► end
+//!  start:  begin (spawns the driver once) ─► put an informer ─┐
+//!  reader: put response data ─────────────────────────────────┴─► driver: take, take … ─► end
 //! ```
 //!
-//! What is put is taken once, in order, or dropped with the driver's end. A start that the system has no thread for has
-//! put nothing yet, and the next one asks for a thread again. Who puts something wakes the driver afterwards.
+//! Each message is taken once, in order, or dropped when the driver ends. If the driver's thread cannot be spawned,
+//! that start has put nothing yet, and the next start tries again. The sender must wake the driver after `put`.
 //!
 //! ```
 //! use informer_runtime::sync::mailbox::Inbox;
@@ -14,7 +14,7 @@
 //! let inbox = Inbox::default();
 //! assert!(inbox.begin(|| Err(std::io::ErrorKind::WouldBlock.into())).is_err());
 //! inbox.begin(|| Ok(()))?;
-//! inbox.begin(|| unreachable!("there is one"))?;
+//! inbox.begin(|| unreachable!("the driver is already running"))?;
 //! inbox.put("an informer");
 //! assert_eq!(inbox.take(), ["an informer"]);
 //! inbox.end();
@@ -30,71 +30,71 @@ use crate::sync::Mutex;
 use std::collections::VecDeque;
 use std::{fmt, io};
 
-/// Things for a driver. Who puts them bounds them.
+/// An unbounded queue for a driver. The senders limit how much they put.
 pub struct Inbox<T>(Mutex<State<T>>);
 
 struct State<T> {
-    left: VecDeque<T>,
+    queue: VecDeque<T>,
     driver: Driver,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Driver {
     None,
-    Runs,
+    Running,
     Ended,
 }
 
 impl<T> Default for Inbox<T> {
     fn default() -> Self {
-        Inbox(Mutex::new(State { left: VecDeque::new(), driver: Driver::None }))
+        Inbox(Mutex::new(State { queue: VecDeque::new(), driver: Driver::None }))
     }
 }
 
 impl<T> Inbox<T> {
-    /// From here on there is a driver, or there has been one. `spawn` starts its thread, if there was none.
+    /// Calls `spawn` to start the driver's thread, unless a driver was already started.
     ///
     /// # Errors
     ///
-    /// What `spawn` says: there is none then.
+    /// The error of `spawn`. There is then no driver.
     pub fn begin(&self, spawn: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let mut state = self.0.lock();
         if state.driver == Driver::None {
             spawn()?;
-            state.driver = Driver::Runs;
+            state.driver = Driver::Running;
         }
         Ok(())
     }
 
-    /// Leaves something for the driver; drops it if that has ended.
-    pub fn put(&self, thing: T) {
+    /// Queues a message, or drops it if the driver has ended.
+    pub fn put(&self, message: T) {
         let mut state = self.0.lock();
         if state.driver == Driver::Ended {
             drop(state);
-            drop(thing); // under no lock: it may hold what users gave us
+            drop(message); // outside the lock, because it may run the user's destructors
             return;
         }
-        state.left.push_back(thing);
+        state.queue.push_back(message);
     }
 
-    /// All that was left since the last time, in order.
+    /// Takes all queued messages, in order.
     pub fn take(&self) -> VecDeque<T> {
-        std::mem::take(&mut self.0.lock().left)
+        std::mem::take(&mut self.0.lock().queue)
     }
 
-    /// The driver has ended, and there is no other one.
+    /// Records that the driver has ended for good, and drops the queued messages.
     pub fn end(&self) {
         let mut state = self.0.lock();
         state.driver = Driver::Ended;
-        let left = std::mem::take(&mut state.left);
+        let queue = std::mem::take(&mut state.queue);
         drop(state);
-        drop(left);
+        drop(queue);
     }
 }
 
 impl<T> fmt::Debug for Inbox<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.0.lock();
-        write!(f, "inbox of {}, driver: {:?}", state.left.len(), state.driver)
+        write!(f, "inbox of {}, driver: {:?}", state.queue.len(), state.driver)
     }
 }

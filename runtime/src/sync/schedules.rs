@@ -6,7 +6,7 @@ use shuttle::thread::spawn;
 
 type Ready = Arc<(Mutex<bool>, Signal)>;
 
-/// As the module says.
+/// Waits as the documentation of `sync` prescribes.
 fn wait(ready: &Ready) {
     loop {
         let seen = ready.1.generation();
@@ -23,7 +23,7 @@ fn change(ready: &Ready) {
 }
 
 #[test]
-fn whoever_follows_the_rule_is_woken() {
+fn waiter_that_reads_the_generation_first_is_woken() {
     always(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
@@ -45,7 +45,7 @@ fn a_notification_wakes_every_waiter() {
 }
 
 #[test]
-fn two_who_take_turns_go_on_to_the_end() {
+fn alternating_threads_both_finish() {
     often(|| {
         let turns = Arc::new((Mutex::new(0), Signal::new()));
         let players = [0, 1].map(|me| (me, Arc::clone(&turns))).map(|(me, turns)| {
@@ -70,7 +70,7 @@ fn two_who_take_turns_go_on_to_the_end() {
 }
 
 #[test]
-fn a_generation_that_is_read_after_the_look_loses_a_wake_up() {
+fn detects_generation_read_after_the_check() {
     finds(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
@@ -86,7 +86,7 @@ fn a_generation_that_is_read_after_the_look_loses_a_wake_up() {
 }
 
 #[test]
-fn a_notification_before_the_change_loses_a_wake_up() {
+fn detects_notify_before_the_change() {
     finds(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
@@ -98,13 +98,13 @@ fn a_notification_before_the_change_loses_a_wake_up() {
 }
 
 #[test]
-fn a_count_of_sleepers_that_is_read_before_the_generation_moves_loses_a_wake_up() {
+fn detects_sleepers_read_before_the_increment() {
     finds(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
         let waiter = spawn(move || wait(&other));
         *ready.0.lock() = true;
-        // What `notify` does, with its lock given back in between.
+        // Like `notify`, but releases the lock between the two steps.
         let sleepers = ready.1.state.lock().sleepers;
         ready.1.state.lock().generation += 1;
         if sleepers > 0 {
@@ -133,7 +133,8 @@ mod task {
     fn a_task_and_a_thread_are_woken_by_the_same_notification() {
         often(|| {
             let ready = Ready::default();
-            let (one, other) = (Arc::clone(&ready), Arc::clone(&ready));
+            let one = Arc::clone(&ready);
+            let other = Arc::clone(&ready);
             let task = spawn(move || block_on(wait(&one)));
             let thread = spawn(move || super::wait(&other));
             change(&ready);
@@ -143,7 +144,7 @@ mod task {
     }
 
     #[test]
-    fn a_task_that_looks_before_it_reads_the_generation_sleeps_for_ever() {
+    fn detects_task_checking_before_it_reads_the_generation() {
         finds(|| {
             let ready = Ready::default();
             let other = Arc::clone(&ready);

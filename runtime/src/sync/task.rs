@@ -1,4 +1,4 @@
-//! Tasks that wait on a [`Signal`]: the part of it that only an asynchronous runtime has.
+//! Waiting on a [`Signal`] from an async task.
 
 use super::Signal;
 use std::collections::BTreeMap;
@@ -9,15 +9,15 @@ use std::task::{Context, Poll, Waker};
 /// The tasks that wait on one signal.
 #[derive(Default)]
 pub(super) struct Tasks {
-    /// The id that a place was given last. Ids are not used twice, so that a drop never removes a stranger.
-    next_id: u64,
-    /// Wakers of live places; each removes its own.
+    /// The last id that was assigned. Ids are never reused, so a drop cannot remove another task's waker.
+    last_id: u64,
+    /// The registered wakers. Each [`Place`] removes its own.
     wakers: BTreeMap<u64, Waker>,
 }
 
 impl Tasks {
     pub(super) const fn new() -> Self {
-        Tasks { next_id: 0, wakers: BTreeMap::new() }
+        Tasks { last_id: 0, wakers: BTreeMap::new() }
     }
 
     pub(super) fn take(&mut self) -> impl Iterator<Item = Waker> + use<> {
@@ -26,7 +26,7 @@ impl Tasks {
 }
 
 impl Signal {
-    /// A future that is ready once the generation is greater than `seen`. Dropping it leaves nothing behind.
+    /// Returns a future that is ready once the generation is greater than `seen`. Dropping it unregisters its waker.
     ///
     /// ```
     /// use informer_runtime::sync::Signal;
@@ -45,8 +45,8 @@ impl Signal {
         Past { signal: self, seen, place: Place::default() }
     }
 
-    /// The same for a poll function of one's own, which keeps its `place` on this signal and
-    /// [leaves](Self::leave) it at its end.
+    /// Like [`past`](Self::past), for a manual `poll` function. The caller keeps one `place` for this signal, and calls
+    /// [`leave`](Self::leave) when it is done.
     pub fn poll_past(&self, seen: u64, place: &mut Place, cx: &mut Context<'_>) -> Poll<()> {
         let waker = cx.waker().clone();
         let mut state = self.state.lock();
@@ -55,8 +55,8 @@ impl Signal {
         }
         let tasks = &mut state.tasks;
         let id = place.0.unwrap_or_else(|| {
-            tasks.next_id += 1;
-            tasks.next_id
+            tasks.last_id += 1;
+            tasks.last_id
         });
         let displaced = tasks.wakers.insert(id, waker);
         drop(state);
@@ -66,7 +66,7 @@ impl Signal {
         Poll::Pending
     }
 
-    /// Nobody at this place is woken any more.
+    /// Unregisters the waker of `place`.
     pub fn leave(&self, place: &mut Place) {
         if let Some(id) = place.0.take() {
             let waker = self.state.lock().tasks.wakers.remove(&id);
@@ -75,7 +75,7 @@ impl Signal {
     }
 }
 
-/// A task's place among those that wait on one [`Signal`]: under which id its waker is registered, if it is.
+/// A task's waker registration on one [`Signal`].
 #[derive(Debug, Default)]
 pub struct Place(Option<u64>);
 
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dropped_future_takes_its_waker_along() {
+    fn dropping_the_future_unregisters_its_waker() {
         let signal = Signal::new();
         let (count, waker) = counting();
         for _ in 0..100 {
@@ -162,7 +162,8 @@ mod tests {
     #[test]
     fn a_future_that_moves_to_another_task_wakes_only_that_one() {
         let signal = Signal::new();
-        let (first, second) = (counting(), counting());
+        let first = counting();
+        let second = counting();
         let mut past = pin!(signal.past(0));
         assert_eq!(past.as_mut().poll(&mut Context::from_waker(&first.1)), Poll::Pending);
         assert_eq!(past.as_mut().poll(&mut Context::from_waker(&second.1)), Poll::Pending);
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_future_of_a_past_generation_is_ready_and_leaves_nothing() {
+    fn future_for_a_past_generation_is_ready_and_registers_nothing() {
         let signal = Signal::new();
         signal.notify();
         assert_eq!(pin!(signal.past(0)).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(()));

@@ -12,31 +12,31 @@ pub struct Lives {
     signal: Signal,
 }
 
-/// One counted life; it ends when this is dropped.
+/// A wait-group guard. It is counted until it is dropped.
 pub struct Life(Arc<Lives>);
 
 impl Lives {
-    /// Counts one more.
+    /// Adds a guard to the group.
     pub fn enter(self: &Arc<Self>) -> Life {
         self.count.fetch_add(1, Ordering::AcqRel);
         Life(Arc::clone(self))
     }
 
-    /// How many live.
+    /// Returns the number of guards.
     pub fn count(&self) -> usize {
         self.count.load(Ordering::Acquire)
     }
 
-    /// Told when one ends.
+    /// Returns the signal that is notified when a guard is dropped.
     pub fn signal(&self) -> &Signal {
         &self.signal
     }
 
-    /// Waits on this thread until none lives, at most for `within`.
+    /// Blocks until no guard remains, for at most `within`.
     ///
     /// # Errors
     ///
-    /// [`Error::StillRunning`] when the time is over.
+    /// [`Error::StillRunning`] on timeout.
     pub fn wait_none(&self, within: Duration) -> Result<(), Error> {
         let deadline = deadline(Instant::now(), within);
         loop {

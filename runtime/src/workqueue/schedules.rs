@@ -11,7 +11,8 @@ fn last_add_is_processed_and_no_key_runs_twice_at_once() {
         let queue = WorkQueue::new();
         let state = Arc::new((AtomicBool::new(false), AtomicUsize::new(0), AtomicUsize::new(0)));
         let workers = [(); 2].map(|()| {
-            let (queue, state) = (queue.clone(), Arc::clone(&state));
+            let queue = queue.clone();
+            let state = Arc::clone(&state);
             thread::Builder::new().spawn(move || {
                 let (busy, written, read) = &*state;
                 while let Some(_item) = queue.get() {

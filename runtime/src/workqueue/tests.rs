@@ -13,7 +13,8 @@ fn wait_until_parked<K>(queue: &WorkQueue<K>) {
 #[test]
 fn rate_limiters_give_client_go_delays() {
     let delays = |limiter: RateLimiter<u32>| [0, 1, 2, 3, 4].map(|failures| limiter.backoff(&9, failures).as_millis());
-    let (exponential, fast_slow) = (RateLimiter::exponential(MS, 10 * MS), RateLimiter::fast_slow(3 * MS, 9 * MS, 3));
+    let exponential = RateLimiter::exponential(MS, 10 * MS);
+    let fast_slow = RateLimiter::fast_slow(3 * MS, 9 * MS, 3);
     assert_eq!(delays(exponential.clone()), [1, 2, 4, 8, 10]);
     assert_eq!(delays(fast_slow.clone()), [3, 3, 3, 9, 9]);
     assert_eq!(delays(RateLimiter::max_of([exponential, fast_slow])), [3, 3, 4, 9, 10]);
@@ -70,7 +71,8 @@ fn async_get_wakes_for_each_delayed_key_without_a_runtime() {
         }
     }
     fn block_on<F: Future>(future: F) -> F::Output {
-        let (mut future, waker) = (std::pin::pin!(future), Arc::new(Unpark(thread::current())).into());
+        let mut future = std::pin::pin!(future);
+        let waker = Arc::new(Unpark(thread::current())).into();
         loop {
             match future.as_mut().poll(&mut std::task::Context::from_waker(&waker)) {
                 std::task::Poll::Ready(output) => return output,

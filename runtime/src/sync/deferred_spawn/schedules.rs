@@ -1,4 +1,4 @@
-//! [`Launch`]: work is run once or dropped, and a stop that has waited finds none left.
+//! [`Launch`]: work runs once or is dropped, and none remains after a stop has waited.
 
 use super::{Launch, State};
 use crate::schedules::{finds, often};
@@ -10,14 +10,18 @@ use std::time::Duration;
 type Work = Arc<()>;
 type Start = fn(&Launch<(), Work>, &Arc<Lives>) -> Vec<(Work, Life)>;
 
-/// A handler that was added before the start and one that is added beside it, while somebody else stops, if `stops`.
-fn a_start(stops: bool, start: Start) {
-    let (launch, lives) = (Arc::new(Launch::default()), Arc::new(Lives::default()));
+/// One handler is added before the start and one concurrently with it. If `stops`, a stop races with both.
+fn race_start(stops: bool, start: Start) {
+    let launch = Arc::new(Launch::default());
+    let lives = Arc::new(Lives::default());
     let handlers = [Work::default(), Work::default()];
     assert!(launch.run(Arc::clone(&handlers[0]), &lives).is_none());
-    let (starts, counts) = (Arc::clone(&launch), Arc::clone(&lives));
+    let starts = Arc::clone(&launch);
+    let counts = Arc::clone(&lives);
     let starter = spawn(move || start(&starts, &counts).len());
-    let (adds, counts, handler) = (Arc::clone(&launch), Arc::clone(&lives), Arc::clone(&handlers[1]));
+    let adds = Arc::clone(&launch);
+    let counts = Arc::clone(&lives);
+    let handler = Arc::clone(&handlers[1]);
     let adder = spawn(move || usize::from(adds.run(handler, &counts).is_some()));
     if stops {
         launch.stop();
@@ -25,24 +29,24 @@ fn a_start(stops: bool, start: Start) {
         assert_eq!(Arc::strong_count(&handlers[0]), 1, "it is held after the stop");
     }
     let ran = starter.join().unwrap() + adder.join().unwrap();
-    assert!(stops || ran == 2, "one waits for ever");
+    assert!(stops || ran == 2, "a handler was never run");
     assert!(handlers.iter().all(|handler| Arc::strong_count(handler) == 1));
 }
 
 #[test]
-fn what_is_added_beside_the_start_is_run_once() {
-    often(|| a_start(false, |launch, lives| launch.start((), lives)));
+fn work_added_during_start_runs_once() {
+    often(|| race_start(false, |launch, lives| launch.start((), lives)));
 }
 
 #[test]
-fn whoever_stops_beside_a_start_and_waits_finds_nothing_left() {
-    often(|| a_start(true, |launch, lives| launch.start((), lives)));
+fn stop_racing_with_start_leaves_no_work() {
+    often(|| race_start(true, |launch, lives| launch.start((), lives)));
 }
 
 #[test]
-fn a_start_that_takes_what_waits_before_it_says_who_runs_it_leaves_work_behind() {
+fn detects_queue_taken_before_the_runner_is_set() {
     finds(|| {
-        a_start(false, |launch, lives| {
+        race_start(false, |launch, lives| {
             let mut state = launch.0.lock();
             let State::Waiting(waiting) = &mut *state else { return Vec::new() };
             let waited = std::mem::take(waiting);
@@ -54,9 +58,9 @@ fn a_start_that_takes_what_waits_before_it_says_who_runs_it_leaves_work_behind()
 }
 
 #[test]
-fn work_that_is_counted_after_it_was_taken_outlives_a_stop() {
+fn detects_work_counted_after_it_was_taken() {
     finds(|| {
-        a_start(true, |launch, lives| {
+        race_start(true, |launch, lives| {
             let taken = launch.start((), &Arc::new(Lives::default()));
             taken.into_iter().map(|(work, _)| (work, lives.enter())).collect()
         });

@@ -1,4 +1,4 @@
-//! [`Inbox`]: there is one driver, and nothing that was left for it stays behind.
+//! [`Inbox`]: there is one driver, and no message is left in the queue.
 
 use super::{Driver, Inbox};
 use crate::schedules::{always, finds, often};
@@ -7,7 +7,7 @@ use crate::sync::{Arc, Signal};
 use shuttle::thread::spawn;
 use std::io;
 
-/// An adapter in small, whose driver ends when it was given two things.
+/// A minimal adapter whose driver ends after two messages.
 #[derive(Default)]
 struct Adapter {
     inbox: Inbox<Arc<()>>,
@@ -37,69 +37,73 @@ impl Adapter {
         self.ended.notify();
     }
 
-    fn put(&self, thing: &Arc<()>) {
-        self.inbox.put(Arc::clone(thing));
+    fn put(&self, message: &Arc<()>) {
+        self.inbox.put(Arc::clone(message));
         self.wake.notify();
     }
 }
 
-/// How a start gets its driver, if the system gives it this thread.
+/// Starts the driver, using `thread` to spawn it.
 type Begin = fn(&Arc<Adapter>, thread: &dyn Fn() -> io::Result<()>) -> io::Result<()>;
 
-/// Two who start, each with an informer. The system refuses the first thread that it is asked for.
+/// Two concurrent starts, each with an informer. The first attempt to spawn a thread fails.
 fn two_starts(begin: Begin) {
-    let (adapter, refused) = (Arc::new(Adapter::default()), Arc::new(AtomicBool::new(false)));
+    let adapter = Arc::new(Adapter::default());
+    let refused = Arc::new(AtomicBool::new(false));
     let starts = [(); 2].map(|()| {
-        let (adapter, refused) = (Arc::clone(&adapter), Arc::clone(&refused));
+        let adapter = Arc::clone(&adapter);
+        let refused = Arc::clone(&refused);
         spawn(move || {
             let thread = || match refused.swap(true, Ordering::AcqRel) {
                 true => adapter.thread(),
                 false => Err(io::ErrorKind::WouldBlock.into()),
             };
-            // Whose start is refused starts again.
+            // Retry a failed start.
             while begin(&adapter, &thread).is_err() {}
             adapter.put(&Arc::new(()));
         })
     });
     starts.into_iter().for_each(|start| start.join().unwrap());
-    // It has taken both then.
+    // The driver ends once it has taken both.
     adapter.ended.wait_past(0, None);
 }
 
 #[test]
-fn starts_beside_each_other_have_one_driver_though_the_system_refuses_one_of_them_a_thread() {
+fn concurrent_starts_share_one_driver_despite_a_failed_spawn() {
     often(|| two_starts(|adapter, thread| adapter.inbox.begin(thread)));
 }
 
 #[test]
-fn a_driver_that_counts_as_there_before_it_has_a_thread_leaves_informers_waiting() {
+fn detects_driver_marked_running_before_its_spawn() {
     finds(|| {
         two_starts(|adapter, thread| {
-            let before = std::mem::replace(&mut adapter.inbox.0.lock().driver, Driver::Runs);
+            let before = std::mem::replace(&mut adapter.inbox.0.lock().driver, Driver::Running);
             if before == Driver::None { thread() } else { Ok(()) }
         });
     });
 }
 
-/// A reader puts what came while the driver ends.
-fn an_end(end: fn(&Inbox<Arc<()>>)) {
-    let (adapter, part) = (Arc::new(Adapter::default()), Arc::new(()));
-    let (reads, came) = (Arc::clone(&adapter), Arc::clone(&part));
+/// A reader puts a message while the driver ends.
+fn race_end(end: fn(&Inbox<Arc<()>>)) {
+    let adapter = Arc::new(Adapter::default());
+    let part = Arc::new(());
+    let reads = Arc::clone(&adapter);
+    let came = Arc::clone(&part);
     let reader = spawn(move || reads.put(&came));
     end(&adapter.inbox);
     reader.join().unwrap();
-    assert_eq!(Arc::strong_count(&part), 1, "nobody will take it");
+    assert_eq!(Arc::strong_count(&part), 1, "the message was leaked");
 }
 
 #[test]
-fn what_is_left_beside_the_end_of_the_driver_is_dropped() {
-    always(|| an_end(Inbox::end));
+fn message_put_while_the_driver_ends_is_dropped() {
+    always(|| race_end(Inbox::end));
 }
 
 #[test]
-fn an_end_that_clears_before_it_closes_leaves_something_behind() {
+fn detects_queue_cleared_before_it_is_closed() {
     finds(|| {
-        an_end(|inbox| {
+        race_end(|inbox| {
             drop(inbox.take());
             inbox.0.lock().driver = Driver::Ended;
         });

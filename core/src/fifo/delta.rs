@@ -6,42 +6,28 @@
 //!            Updated             Replaced
 //! ```
 //!
-//! client-go's queue of the same name: a key keeps its place however often it changes, so the order across keys is lost
-//! and the order within a key is kept. For programs that want to look at several changes of one object at a time, or that
-//! are being moved from client-go. An informer that is to work like that is told so with
-//! [`QueueKind::DeltaFifo`](super::QueueKind).
+//! A key keeps its position however often it changes, so order is preserved within a key but not across keys. Use it to
+//! process several changes to one object together, or when porting from client-go.
+//! [`QueueKind::DeltaFifo`](super::QueueKind) gives an informer the same order.
 //!
-//! Invariants, asserted in debug builds, are those of the lines it is made of (`lines.rs`): no two deletions of a key are
-//! neighbours (trap 46), and beyond the exact part no line is longer than two.
+//! Invariants, asserted in debug builds by `keyed_deltas.rs`: two deletions of a key are never adjacent, and the queue
+//! holds at most [`exact`](DeltaFifo::exact) deltas plus two per key.
 //!
-//! The queue has to know what its consumer knows already ([`KnownObjects`]; a [`Store`] is the usual one), to tell which
-//! deletions mean something. What was popped last counts as known until [`done`](DeltaFifo::done) or the next
-//! [`pop`](DeltaFifo::pop): so a deletion that arrives while an addition is being applied is not lost (B077).
+//! To decide which deletions matter, the queue consults the consumer's [`KnownObjects`], usually a [`Store`]. The key
+//! that was popped last also counts as known until [`done`](DeltaFifo::done) or the next [`pop`](DeltaFifo::pop), so a
+//! deletion that arrives while an add is being applied is not lost.
 //!
-//! What is known to surprise users of client-go's queue, and the test in `delta/tests.rs` that says what holds here:
+//! Differences from client-go:
 //!
-//! | trap | test |
-//! |---|---|
-//! | 31 deletion of an unknown key | `a_deletion_of_what_nobody_knows_is_dropped_and_counts_as_the_first_word` |
-//! | 32 addition of a known key, change of an unknown one | `what_is_told_follows_from_the_store_and_not_from_the_kind_of_the_event` |
-//! | 33 final state | `a_deletion_carries_the_state_of_its_event_and_a_tombstone_the_cached_one` |
-//! | 34 made again unseen | `b081_…` in `mod.rs` |
-//! | 35, 36 order of a relist, object by object | `a_list_comes_first_then_tombstones_of_what_is_queued_then_of_what_is_known` |
-//! | 37 the old state of a second change | `the_second_change_of_a_key_is_told_with_the_first_as_its_old_state` |
-//! | 38 a list without a queued key | `a_list_without_a_queued_key_ends_it_with_a_tombstone_of_its_newest_state` |
-//! | 39, 40 when it is synced | `synced_means_the_first_list_is_applied_or_was_empty_or_something_else_came_first` |
-//! | 41 what is initial | `what_belongs_to_the_first_list_is_marked_and_nothing_else_is` |
-//! | 42 processing fails | `what_could_not_be_processed_is_queued_again_before_what_came_meanwhile` |
-//! | 43, 44 the transform refuses | `a_list_with_an_object_that_the_transform_refuses_is_refused_whole`, `a_deletion_is_queued_even_if_the_transform_refuses_its_final_state` |
-//! | 45 the transform renames | `the_transform_runs_once_per_object_and_never_for_tombstones_and_resyncs` |
-//! | 46 two deletions | `of_two_deletions_the_one_with_the_real_final_state_stays` |
-//! | 47 resync of what is queued | `a_resync_passes_over_what_has_something_queued` |
-//! | 48 what is queued at the end | `a_closed_queue_is_popped_to_its_end_and_refuses_nothing` |
+//! - Deltas that could not be processed are requeued. If they belong to the first list, the queue stays unsynced.
+//! - The queue is synced when the last initial object has been applied, not when it is popped.
+//! - If the transform rejects an object of a list, nothing of that list is queued. If it rejects the final state of a
+//!   deletion, the deletion is still queued.
+//! - A list of deltas is never empty, and the queue is bounded.
+//! - [`pop`](DeltaFifo::pop) does not block. It returns `None` if the queue is empty, so a caller that shares the queue
+//!   between threads must wake them.
 //!
-//! Otherwise than in client-go: what was popped and could not be processed is not lost (42) and keeps the queue from being
-//! synced; "synced" waits until the last object is applied, not until it is popped; a list that the transform refuses leaves
-//! nothing behind, and a deletion that it refuses deletes (44); a list of deltas is never empty; the queue is bounded. It waits
-//! for nobody: [`pop`](DeltaFifo::pop) of an empty queue is `None`, and who shares one between threads wakes them.
+//! `delta/tests.rs` has tests for the behaviours that are known to surprise users of client-go's queue.
 //!
 //! ```
 //! use informer_core::fifo::{DeltaFifo, DeltaKind};
@@ -49,15 +35,16 @@
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |name: &str, version: &str| Obj::new(Key::new("web", name), Uid::new("u"), Version::new(version), ());
-//! let (mut fifo, mut store) = (DeltaFifo::new(), Store::new(7));
+//! let mut fifo = DeltaFifo::new();
+//! let mut store = Store::new(7);
 //! fifo.replace([pod("a", "1"), pod("b", "2")], &store)?;
 //! fifo.update(pod("a", "3"))?;
 //! assert!(!fifo.has_synced());
 //!
 //! let deltas = fifo.pop().unwrap();
 //! assert_eq!(deltas.iter().map(|delta| delta.kind).collect::<Vec<_>>(), [DeltaKind::Replaced, DeltaKind::Updated]);
-//! let told = deltas.apply(&mut store);
-//! assert_eq!(format!("{told:?}"), "[added web/a@1 by List, updated web/a@3 (was 1) by Watch]");
+//! let notifications = deltas.apply(&mut store);
+//! assert_eq!(format!("{notifications:?}"), "[added web/a@1 by List, updated web/a@3 (was 1) by Watch]");
 //!
 //! assert_eq!(fifo.pop().unwrap().key().as_str(), "web/b");
 //! fifo.done();
@@ -65,7 +52,7 @@
 //! # Ok::<(), informer_core::decode::BadItem>(())
 //! ```
 
-use super::keyed_deltas::{End, Happened, Line, Lines};
+use super::keyed_deltas::{Coalesce, FinalState, KeyDeltas, KeyedDeltas};
 use crate::event::{Cause, Notification};
 use crate::object::{DecodeError, Key, KeyRef, Obj, same_incarnation};
 use crate::store::{BadItem, Store};
@@ -78,23 +65,23 @@ use core::fmt;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum DeltaKind {
-    /// The watch said that it is there now.
+    /// The watch reported a new object.
     Added,
-    /// The watch said that it changed.
+    /// The watch reported a change.
     Updated,
-    /// It is gone.
+    /// The object was deleted.
     Deleted,
-    /// A list has it.
+    /// A list returned the object.
     Replaced,
-    /// Nothing; a resync repeats it.
+    /// A resync repeats the unchanged object.
     Sync,
 }
 
-/// An object that is gone and whose end was missed: client-go's `DeletedFinalStateUnknown`.
+/// An object whose deletion event was missed: client-go's `DeletedFinalStateUnknown`.
 pub struct Tombstone<T> {
-    /// Which object.
+    /// The key of the deleted object.
     pub key: Key,
-    /// The last state that is known, if there is one. The object may have changed once more before its end.
+    /// The last known state, if any. The object may have changed again before it was deleted.
     pub last: Option<Obj<T>>,
 }
 
@@ -102,31 +89,31 @@ pub struct Tombstone<T> {
 pub enum DeltaObject<T> {
     /// The object, or its final state.
     Object(Obj<T>),
-    /// Its final state is not known.
+    /// A deleted object whose final state is unknown.
     Tombstone(Tombstone<T>),
 }
 
-/// One thing that happened to one object.
+/// One change to one object.
 pub struct Delta<T> {
-    /// What.
+    /// The kind of change.
     pub kind: DeltaKind,
-    /// To which object. A tombstone comes with `Deleted` only.
+    /// The changed object. Only `Deleted` can carry a tombstone.
     pub object: DeltaObject<T>,
 }
 
-/// Everything that happened to one key since it was popped last, the oldest first; at least one delta.
+/// The changes to one key since it was last popped, oldest first. Never empty.
 pub struct Deltas<T> {
     key: Key,
     list: Vec<Delta<T>>,
     initial: bool,
 }
 
-/// What the consumer of a queue has.
+/// The objects that the consumer of a queue already has.
 pub trait KnownObjects<T> {
-    /// The object of a key, `namespace/name` or `name`.
+    /// Returns the object with this key, which is `namespace/name` or `name`.
     fn get(&self, key: &str) -> Option<&Obj<T>>;
 
-    /// All objects, each key once.
+    /// Iterates over all objects, once per key.
     fn iter<'a>(&'a self) -> impl Iterator<Item = &'a Obj<T>>
     where
         T: 'a;
@@ -145,7 +132,7 @@ impl<T> KnownObjects<T> for Store<T> {
     }
 }
 
-/// For a consumer that keeps nothing: only what is queued is known.
+/// An empty [`KnownObjects`], for a consumer that keeps no objects.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NothingKnown;
 
@@ -162,7 +149,7 @@ impl<T> KnownObjects<T> for NothingKnown {
     }
 }
 
-/// Anything that says which object it is about: client-go's `KeyOf`.
+/// A value that identifies an object: client-go's `KeyOf`.
 pub trait KeyOf {
     /// `namespace/name` or `name`.
     fn key_of(&self) -> &str;
@@ -211,29 +198,29 @@ impl<T> KeyOf for Deltas<T> {
     }
 }
 
-/// How many deltas a queue keeps exactly beside one for each key; see [`DeltaFifo::exact`]. A consumer that is so many
-/// changes behind wants to know what is there now.
+/// The default for [`DeltaFifo::exact`]. A consumer that is this many changes behind needs the current state more than
+/// the history.
 pub const EXACT_DELTAS: usize = 64 * 1024;
 
 type Transform<T> = dyn Fn(&Obj<T>) -> Result<T, DecodeError> + Send + Sync;
 
-/// The queue. It holds one line of deltas per key. Beyond its [exact](Self::exact) part no line grows longer than two
-/// deltas: the memory is bounded by the keys.
+/// A queue with one list of deltas per key. It coalesces past its [exact](Self::exact) limit, so memory is bounded by
+/// the number of keys.
 pub struct DeltaFifo<T> {
-    lines: Lines<Delta<T>>,
-    /// What was popped last and may not be known yet.
-    in_hand: Option<InHand<T>>,
+    queued: KeyedDeltas<Delta<T>>,
+    /// The key that was popped last, which the consumer may not have stored yet.
+    in_flight: Option<InFlight<T>>,
     transform: Option<Arc<Transform<T>>>,
-    /// How an object of a list is queued.
-    listed: DeltaKind,
-    /// Something was put in.
+    /// The kind of delta that listed objects get: `Replaced` or `Sync`.
+    listed_kind: DeltaKind,
+    /// An add, update, delete or list has been received.
     populated: bool,
-    /// Lines of the first list that were not popped.
+    /// The number of queued keys that belong to the first list.
     initial: usize,
     closed: bool,
 }
 
-struct InHand<T> {
+struct InFlight<T> {
     key: Key,
     newest: Delta<T>,
     initial: bool,
@@ -242,10 +229,10 @@ struct InHand<T> {
 impl<T> Default for DeltaFifo<T> {
     fn default() -> Self {
         DeltaFifo {
-            lines: Lines::new(EXACT_DELTAS),
-            in_hand: None,
+            queued: KeyedDeltas::new(EXACT_DELTAS),
+            in_flight: None,
             transform: None,
-            listed: DeltaKind::Replaced,
+            listed_kind: DeltaKind::Replaced,
             populated: false,
             initial: 0,
             closed: false,
@@ -254,22 +241,24 @@ impl<T> Default for DeltaFifo<T> {
 }
 
 impl<T> DeltaFifo<T> {
-    /// An empty queue.
+    /// Creates an empty queue.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// An empty queue that keeps so many deltas as they came, beside one for each key. What comes while there are more is
-    /// merged with the newest delta of its key: a change takes the place of a change, and what came and went behind a
-    /// deletion is forgotten. So a consumer is still told added, updated, deleted in an order that makes sense.
-    /// [`EXACT_DELTAS`] by default; with `usize::MAX` it is as client-go's, without a bound.
+    /// Creates an empty queue that keeps up to `deltas` deltas uncoalesced, not counting the first of each key.
+    ///
+    /// Past that limit, a new delta is coalesced with the newest one of its key: a change replaces a change, and an
+    /// object that is added and deleted after a queued deletion is dropped. The consumer still sees a valid sequence of
+    /// add, update and delete. The default is [`EXACT_DELTAS`]; with `usize::MAX` the queue is unbounded, like
+    /// client-go's.
     pub fn exact(deltas: usize) -> Self {
-        DeltaFifo { lines: Lines::new(deltas), ..Self::default() }
+        DeltaFifo { queued: KeyedDeltas::new(deltas), ..Self::default() }
     }
 
-    /// Changes each object once, before it is queued: those of [`add`](Self::add), [`update`](Self::update),
-    /// [`delete`](Self::delete) and [`replace`](Self::replace), and never a tombstone or what a resync repeats, which
-    /// have been changed before. Identity and version stand beside the value, out of its reach (trap 45).
+    /// Sets a transform that runs once on each object passed to [`add`](Self::add), [`update`](Self::update),
+    /// [`delete`](Self::delete) or [`replace`](Self::replace). It does not run on tombstones or resynced objects, which
+    /// are already transformed. It returns only the value, so it cannot change the key, uid or version.
     pub fn transformed(
         mut self,
         transform: impl Fn(&Obj<T>) -> Result<T, DecodeError> + Send + Sync + 'static,
@@ -278,18 +267,18 @@ impl<T> DeltaFifo<T> {
         self
     }
 
-    /// Queues the objects of a list as `Sync` instead of `Replaced`, for consumers that know only that: client-go with
-    /// `EmitDeltaTypeReplaced` off. They are transformed all the same.
+    /// Queues listed objects as `Sync` instead of `Replaced`, like client-go with `EmitDeltaTypeReplaced` off. They are
+    /// still transformed.
     pub fn replaced_as_sync(mut self) -> Self {
-        self.listed = DeltaKind::Sync;
+        self.listed_kind = DeltaKind::Sync;
         self
     }
 
-    /// Queues an object that is there now.
+    /// Queues a new object.
     ///
     /// # Errors
     ///
-    /// If the transform refuses it; nothing is queued then.
+    /// If the transform rejects the object. Nothing is queued.
     pub fn add(&mut self, object: Obj<T>) -> Result<(), BadItem> {
         self.change(DeltaKind::Added, object)
     }
@@ -298,7 +287,7 @@ impl<T> DeltaFifo<T> {
     ///
     /// # Errors
     ///
-    /// If the transform refuses it; nothing is queued then.
+    /// If the transform rejects the object. Nothing is queued.
     pub fn update(&mut self, object: Obj<T>) -> Result<(), BadItem> {
         self.change(DeltaKind::Updated, object)
     }
@@ -310,17 +299,17 @@ impl<T> DeltaFifo<T> {
         Ok(())
     }
 
-    /// Queues a deletion. One of a key that is neither queued nor known is dropped (trap 31), but what comes first
-    /// makes the queue count as synced all the same.
+    /// Queues a deletion, or drops it if the key is neither queued nor known. Either way, a deletion that precedes the
+    /// first list makes the queue count as synced.
     ///
     /// # Errors
     ///
-    /// If the transform refuses the final state; the deletion is queued all the same, as a tombstone of the state that
-    /// is known: what is gone must not stay.
+    /// If the transform rejects the final state. The deletion is still queued, as a tombstone with the last known
+    /// state, so that the consumer does not keep a deleted object.
     pub fn delete(&mut self, object: DeltaObject<T>, known: &impl KnownObjects<T>) -> Result<(), BadItem> {
         self.populated = true;
         let key = object.key().as_str();
-        if self.lines.get(key).is_none() && !self.is_in_hand(key) && known.get(key).is_none() {
+        if self.queued.get(key).is_none() && !self.is_in_flight(key) && known.get(key).is_none() {
             return Ok(());
         }
         let (object, outcome) = match object {
@@ -340,13 +329,13 @@ impl<T> DeltaFifo<T> {
         outcome
     }
 
-    /// Queues a complete list: first a `Replaced` for each object of it, in its order; then a tombstone for each key
-    /// that is queued and not in the list, and for each that is known and not in the list. The first list, if nothing
-    /// came before it, is the initial population that [`has_synced`](Self::has_synced) waits for.
+    /// Queues a complete list: a `Replaced` for each object in list order, then a tombstone for each queued key that is
+    /// not in the list, then one for each known key that is not in the list. If nothing preceded it, this is the
+    /// initial list that [`has_synced`](Self::has_synced) waits for.
     ///
     /// # Errors
     ///
-    /// If the transform refuses an object; nothing of the list is queued then (trap 44).
+    /// If the transform rejects any object. Nothing of the list is queued.
     pub fn replace(
         &mut self,
         list: impl IntoIterator<Item = Obj<T>>,
@@ -356,22 +345,22 @@ impl<T> DeltaFifo<T> {
         let mut keys = BTreeSet::new();
         for object in list {
             keys.insert(object.key().to_key());
-            self.queue(Delta::of(self.listed, object));
+            self.queue(Delta::of(self.listed_kind, object));
         }
         let mut gone: Vec<Tombstone<T>> = Vec::new();
-        for key in self.lines.keys().filter(|key| !keys.contains(*key)) {
+        for key in self.queued.keys().filter(|key| !keys.contains(*key)) {
             gone.push(Tombstone { key: key.clone(), last: self.newest(key.as_str()).cloned() });
         }
-        let alive = self.in_hand.as_ref().filter(|in_hand| in_hand.newest.kind != DeltaKind::Deleted);
-        if let Some(InHand { key, newest, .. }) = alive {
-            if !keys.contains(key) && self.lines.get(key.as_str()).is_none() {
+        let alive = self.in_flight.as_ref().filter(|in_flight| in_flight.newest.kind != DeltaKind::Deleted);
+        if let Some(InFlight { key, newest, .. }) = alive {
+            if !keys.contains(key) && self.queued.get(key.as_str()).is_none() {
                 gone.push(Tombstone { key: key.clone(), last: newest.object.last().cloned() });
             }
         }
         for object in known.iter() {
             let key = object.key();
-            let queued = self.lines.get(key.as_str()).is_some() || self.is_in_hand(key.as_str());
-            if !queued && !keys.contains(key.as_str()) {
+            let is_pending = self.queued.get(key.as_str()).is_some() || self.is_in_flight(key.as_str());
+            if !is_pending && !keys.contains(key.as_str()) {
                 gone.push(Tombstone { key: key.to_key(), last: Some(object.clone()) });
             }
         }
@@ -386,59 +375,62 @@ impl<T> DeltaFifo<T> {
         if first {
             self.initial = keys.len();
             for key in &keys {
-                self.lines.get_mut(key.as_str()).expect("each key of the first list has a line").initial = true;
+                self.queued.get_mut(key.as_str()).expect("each key of the first list is queued").initial = true;
             }
         }
         Ok(())
     }
 
-    /// Queues a `Sync` for each known object that has nothing queued (trap 47): what is on its way is news enough, and
-    /// one whose deletion waits must not come back (B089).
+    /// Queues a `Sync` for each known object that is neither queued nor in flight. A pending change makes the repeat
+    /// unnecessary, and a `Sync` behind a pending deletion would revive the object.
     pub fn resync(&mut self, known: &impl KnownObjects<T>) {
-        let quiet = |object: &&Obj<T>| {
+        let idle = |object: &&Obj<T>| {
             let key = object.key().as_str();
-            self.lines.get(key).is_none() && !self.is_in_hand(key)
+            self.queued.get(key).is_none() && !self.is_in_flight(key)
         };
-        let quiet: Vec<_> = known.iter().filter(quiet).cloned().collect();
-        for object in quiet {
+        let idle: Vec<_> = known.iter().filter(idle).cloned().collect();
+        for object in idle {
             self.queue(Delta::of(DeltaKind::Sync, object));
         }
     }
 
-    /// Takes the key that waits longest, with all of its deltas. `None` if nothing is queued; for a queue that is
-    /// [closed](Self::is_closed) this is the end.
+    /// Removes the oldest key and returns all of its deltas. Returns `None` if the queue is empty, which for a
+    /// [closed](Self::is_closed) queue is the end.
     pub fn pop(&mut self) -> Option<Deltas<T>> {
         self.done();
-        let (key, Line { list, initial }) = self.lines.pop()?;
+        let (key, KeyDeltas { list, initial }) = self.queued.pop()?;
         self.initial -= usize::from(initial);
-        let newest = list.last().expect("a line is never empty").clone();
-        self.in_hand = Some(InHand { key: key.clone(), newest, initial });
+        let newest = list.last().expect("a queued key has at least one delta").clone();
+        self.in_flight = Some(InFlight { key: key.clone(), newest, initial });
         Some(Deltas { key, list, initial })
     }
 
-    /// What was popped last is applied. The next [`pop`](Self::pop) says so too.
+    /// Marks the last popped deltas as applied. The next [`pop`](Self::pop) does so implicitly.
     pub fn done(&mut self) {
-        self.in_hand = None;
+        self.in_flight = None;
     }
 
-    /// What was popped last could not be applied: it is queued again, at the end, and before what happened to its key
-    /// meanwhile. What belongs to the first list still does.
+    /// Requeues the last popped deltas because they could not be applied. They precede any newer deltas of their key;
+    /// if there are none, the key goes to the back of the queue. Deltas of the first list remain initial.
     ///
     /// # Panics
     ///
-    /// If it is not what was popped last, or is [done](Self::done): a list may have gone by that saw the key neither
-    /// queued nor known, and what it said would be undone.
+    /// If `deltas` were not popped last, or are already [done](Self::done). A list in between would have seen the key
+    /// as neither queued nor known, so requeueing could revive a deleted object.
     pub fn requeue(&mut self, deltas: Deltas<T>) {
         let Deltas { key, list, initial } = deltas;
-        assert!(self.is_in_hand(key.as_str()), "{key} is queued again before the next pop() or done(), or not at all");
-        self.in_hand = None;
-        let counted = self.lines.get(key.as_str()).is_some_and(|line| line.initial);
-        self.lines.put_back(&key, list, initial);
+        assert!(
+            self.is_in_flight(key.as_str()),
+            "cannot requeue {key}: call requeue() before the next pop() or done()"
+        );
+        self.in_flight = None;
+        let counted = self.queued.get(key.as_str()).is_some_and(|deltas| deltas.initial);
+        self.queued.put_back(&key, list, initial);
         self.initial += usize::from(initial && !counted);
     }
 
-    /// Takes the next key and has its deltas processed; queues them again after an error, as [`requeue`](Self::requeue)
-    /// does. `None` if nothing is queued. (client-go loses them: trap 42.)
+    /// Pops the next key and passes its deltas to `work`. On an error it [requeues](Self::requeue) them, whereas
+    /// client-go drops them. Returns `None` if the queue is empty.
     pub fn process<R, E>(&mut self, work: impl FnOnce(&Deltas<T>) -> Result<R, E>) -> Option<Result<R, E>> {
         let deltas = self.pop()?;
         let outcome = work(&deltas);
@@ -449,14 +441,14 @@ impl<T> DeltaFifo<T> {
         Some(outcome)
     }
 
-    /// True once the first list was popped to its end and is [done](Self::done), or at once if something else came first
-    /// (trap 40), or if that list was empty (trap 39).
+    /// Returns true once every key of the first list has been popped and is [done](Self::done). It is true immediately
+    /// if that list was empty, or if an add, update or delete preceded it.
     pub fn has_synced(&self) -> bool {
-        let in_hand = self.in_hand.as_ref().is_some_and(|in_hand| in_hand.initial);
-        self.populated && self.initial == 0 && !in_hand
+        let in_flight = self.in_flight.as_ref().is_some_and(|in_flight| in_flight.initial);
+        self.populated && self.initial == 0 && !in_flight
     }
 
-    /// No more is to come: what is queued can still be popped. What is put in all the same is accepted.
+    /// Marks the end of the input. Queued deltas can still be popped, and further input is still accepted.
     pub fn close(&mut self) {
         self.closed = true;
     }
@@ -468,7 +460,7 @@ impl<T> DeltaFifo<T> {
 
     /// How many keys are queued.
     pub fn len(&self) -> usize {
-        self.lines.len()
+        self.queued.len()
     }
 
     /// True if nothing is queued.
@@ -476,52 +468,55 @@ impl<T> DeltaFifo<T> {
         self.len() == 0
     }
 
-    /// The keys that are queued, that which waits longest first.
+    /// The queued keys, oldest first.
     pub fn keys(&self) -> impl Iterator<Item = &Key> {
-        self.lines.keys()
+        self.queued.keys()
     }
 
-    /// What is queued for the key of `of`, the oldest first; empty if nothing is.
+    /// Returns the queued deltas for the key of `of`, oldest first. Empty if the key is not queued.
     pub fn get(&self, of: &(impl KeyOf + ?Sized)) -> &[Delta<T>] {
-        self.lines.get(of.key_of()).map_or(&[], |line| line.list.as_slice())
+        self.queued.get(of.key_of()).map_or(&[], |deltas| deltas.list.as_slice())
     }
 
-    /// The newest state of a key that is queued or in hand.
+    /// The newest state of a key that is queued or in flight.
     fn newest(&self, key: &str) -> Option<&Obj<T>> {
-        let in_hand = || self.in_hand.as_ref().filter(|in_hand| in_hand.key.as_str() == key);
-        self.get(key).last().or_else(|| in_hand().map(|in_hand| &in_hand.newest))?.object.last()
+        let in_flight = || self.in_flight.as_ref().filter(|in_flight| in_flight.key.as_str() == key);
+        self.get(key).last().or_else(|| in_flight().map(|in_flight| &in_flight.newest))?.object.last()
     }
 
-    fn is_in_hand(&self, key: &str) -> bool {
-        self.in_hand.as_ref().is_some_and(|in_hand| in_hand.key.as_str() == key)
+    fn is_in_flight(&self, key: &str) -> bool {
+        self.in_flight.as_ref().is_some_and(|in_flight| in_flight.key.as_str() == key)
     }
 
     fn transform(&self, object: Obj<T>) -> Result<Obj<T>, BadItem> {
         let Some(transform) = &self.transform else { return Ok(object) };
-        let (key, uid, version) = (object.key().to_key(), object.uid().to_uid(), object.version().to_version());
+        let key = object.key().to_key();
+        let uid = object.uid().to_uid();
+        let version = object.version().to_version();
         match transform(&object) {
             Ok(value) => Ok(Obj::new(key, uid, version, value)),
-            Err(refused) => Err(BadItem::new(Some(key), version, refused)),
+            Err(error) => Err(BadItem::new(Some(key), version, error)),
         }
     }
 
     fn queue(&mut self, delta: Delta<T>) {
         let key = delta.object.key().to_key();
-        drop(self.lines.push(&key, delta));
+        drop(self.queued.push(&key, delta));
     }
 }
 
-impl<T> Happened for Delta<T> {
-    fn end(&self) -> Option<End> {
+impl<T> Coalesce for Delta<T> {
+    fn deletion(&self) -> Option<FinalState> {
         match (self.kind, &self.object) {
-            (DeltaKind::Deleted, DeltaObject::Object(_)) => Some(End::Seen),
-            (DeltaKind::Deleted, DeltaObject::Tombstone(_)) => Some(End::Inferred),
+            (DeltaKind::Deleted, DeltaObject::Object(_)) => Some(FinalState::Known),
+            (DeltaKind::Deleted, DeltaObject::Tombstone(_)) => Some(FinalState::Unknown),
             (DeltaKind::Added | DeltaKind::Updated | DeltaKind::Replaced | DeltaKind::Sync, _) => None,
         }
     }
 
-    fn absorbed(self, next: Self) -> (Self, Option<Self>) {
-        // What a consumer knows decides whether the outcome is an addition; a mere repetition is no longer one.
+    fn coalesce(self, next: Self) -> (Self, Option<Self>) {
+        // Keep the older kind, since the consumer's store decides between add and update. A `Sync` that absorbs a
+        // change is no longer a mere repeat.
         let kind = if self.kind == DeltaKind::Sync { next.kind } else { self.kind };
         (Delta { kind, object: next.object }, Some(self))
     }
@@ -534,7 +529,7 @@ impl<T> Delta<T> {
 }
 
 impl<T> DeltaObject<T> {
-    /// Which object.
+    /// The object's key.
     pub fn key(&self) -> KeyRef<'_> {
         match self {
             DeltaObject::Object(object) => object.key(),
@@ -542,7 +537,7 @@ impl<T> DeltaObject<T> {
         }
     }
 
-    /// The object, or the last state that is known of it.
+    /// The object, or the last known state if this is a tombstone.
     pub fn last(&self) -> Option<&Obj<T>> {
         match self {
             DeltaObject::Object(object) => Some(object),
@@ -558,7 +553,7 @@ impl<T> From<Obj<T>> for DeltaObject<T> {
 }
 
 impl<T> Deltas<T> {
-    /// Whose.
+    /// The key that all these deltas share.
     pub fn key(&self) -> &Key {
         &self.key
     }
@@ -578,12 +573,12 @@ impl<T> Deltas<T> {
         self.initial
     }
 
-    /// Carries the deltas out in a store that is kept by hand, and says what changed: client-go's `processDeltas`.
+    /// Applies the deltas to a manually populated store and returns the notifications: client-go's `processDeltas`.
     ///
-    /// An object of a list that the store has at this very version is no change, and one that was deleted and made
-    /// again unseen is deleted and added, as with [`Store::commit`]. The store's own version stays as it is.
+    /// As in [`Store::commit`], a listed object that the store has at the same version is skipped, and a missed
+    /// recreation becomes a delete and an add. The store's own version does not change.
     pub fn apply(&self, store: &mut Store<T>) -> Vec<Notification<T>> {
-        let mut told = Vec::with_capacity(self.list.len());
+        let mut notifications = Vec::with_capacity(self.list.len());
         for Delta { kind, object } in self.list.iter().cloned() {
             let cause = match kind {
                 DeltaKind::Added | DeltaKind::Updated => Cause::Watch,
@@ -600,11 +595,11 @@ impl<T> Deltas<T> {
                         DeltaObject::Object(last) => (last, true),
                         DeltaObject::Tombstone(_) => (old.clone(), false),
                     };
-                    told.push(Notification::Deleted { object, old, cause, final_state_known: known });
+                    notifications.push(Notification::Deleted { object, old, cause, final_state_known: known });
                     continue;
                 }
                 (_, DeltaObject::Object(new)) => new,
-                (_, DeltaObject::Tombstone(_)) => unreachable!("a tombstone comes with Deleted only"),
+                (_, DeltaObject::Tombstone(_)) => unreachable!("only a Deleted delta can carry a tombstone"),
             };
             let is_unchanged = |old: &Obj<T>| Obj::is_unchanged(old, &new);
             if kind == DeltaKind::Replaced && store.get(self.key.as_str()).is_some_and(is_unchanged) {
@@ -612,18 +607,18 @@ impl<T> Deltas<T> {
             }
             let initial = self.initial && matches!(kind, DeltaKind::Replaced | DeltaKind::Sync);
             match store.upsert(new.clone()) {
-                None => told.push(Notification::Added { object: new, initial, cause }),
+                None => notifications.push(Notification::Added { object: new, initial, cause }),
                 Some(old) if same_incarnation(old.uid(), new.uid()) => {
-                    told.push(Notification::Updated { old, new, cause });
+                    notifications.push(Notification::Updated { old, new, cause });
                 }
                 Some(old) => {
                     let object = old.clone();
-                    told.push(Notification::Deleted { object, old, cause, final_state_known: false });
-                    told.push(Notification::Added { object: new, initial, cause });
+                    notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });
+                    notifications.push(Notification::Added { object: new, initial, cause });
                 }
             }
         }
-        told
+        notifications
     }
 }
 
@@ -658,7 +653,7 @@ impl<T> Clone for Delta<T> {
 }
 
 impl<T> fmt::Debug for Tombstone<T> {
-    /// Identity only: a value may hold a Secret's data.
+    /// Prints only the identity, because the value may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.last {
             Some(last) => write!(f, "tombstone of {last:?}"),

@@ -1,9 +1,9 @@
 //! A queue that keeps changes in the order received and applies a list atomically.
 //!
-//! What client-go calls `RealFIFO` in its atomic mode, and what informers use: no change is merged with another, the
-//! order across keys is kept, and a list replaces the store in one commit.
+//! Informers use it by default. It corresponds to client-go's `RealFIFO` in atomic mode: changes are not coalesced, the
+//! order across keys is preserved, and a list replaces the store's contents in one commit.
 //!
-//! An informer fills it with decoded items. By hand:
+//! An informer fills it with decoded items. It can also be filled manually:
 //!
 //! ```
 //! use informer_core::fifo::InOrderQueue;
@@ -12,7 +12,8 @@
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |name: &str, version: &str| Obj::new(Key::new("web", name), Uid::new("u"), Version::new(version), ());
-//! let (mut queue, mut store) = (InOrderQueue::default(), Store::new(7));
+//! let mut queue = InOrderQueue::default();
+//! let mut store = Store::new(7);
 //! queue.push_list([pod("a", "1"), pod("b", "2")], Version::new("5"), &store);
 //! let _first_list = store.commit(queue.pop().unwrap());
 //!
@@ -28,20 +29,20 @@
 //! ```
 
 use crate::object::{Obj, Version};
-use crate::store::{COMMIT_EVENTS, Change, Commit, Fresh, Gone, Item, Moves, Spare, Staged, Store};
+use crate::store::{COMMIT_EVENTS, Change, Commit, Fresh, Gone, Item, Spare, Staged, Store, VersionUpdate};
 use crate::wire::ItemKind;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// The most items or notifications that memory is kept for between two commits: an event makes two notifications at most.
-const KEPT: usize = 2 * COMMIT_EVENTS;
+/// The largest buffer capacity that is retained between commits. An event produces at most two notifications.
+const MAX_SPARE_CAPACITY: usize = 2 * COMMIT_EVENTS;
 
 enum Delta<T> {
     Event(Item<T>),
-    /// Events that came together, no more than fit into one commit.
+    /// Events that arrived together, at most one commit's worth.
     Events(Vec<Item<T>>),
-    /// Boxed, so that an event takes no more room than it needs.
+    /// Boxed to keep the enum small.
     Replaced(Box<Staged<T>>, Version),
     Bookmark(Version),
 }
@@ -49,7 +50,7 @@ enum Delta<T> {
 /// Changes between the decoder and the store.
 pub struct InOrderQueue<T> {
     deltas: VecDeque<Delta<T>>,
-    /// Memory for the next commit.
+    /// Buffers to reuse for the next commit.
     spare: Spare<T>,
 }
 
@@ -60,18 +61,18 @@ impl<T> Default for InOrderQueue<T> {
 }
 
 impl<T> InOrderQueue<T> {
-    /// Queues one event of a watch by hand. A kind of `Listed` counts as `Added`.
+    /// Queues one watch event. `Listed` counts as `Added`.
     pub fn push_event(&mut self, kind: ItemKind, object: Obj<T>) {
         self.push(item_of(kind, object));
     }
 
-    /// Queues a complete list by hand, which stands for `version`; what `store` has at the same uid and version stays.
+    /// Queues a complete list at `version`. Objects that `store` has with the same uid and version are left unchanged.
     ///
     /// # Panics
     ///
-    /// If something is queued: the list is compared with the store as it is, so commit what came before it first.
+    /// If the queue is not empty. The list is compared with the current store, so commit earlier changes first.
     pub fn push_list(&mut self, list: impl IntoIterator<Item = Obj<T>>, version: Version, store: &Store<T>) {
-        assert!(self.is_empty(), "commit what is queued before a list: it is compared with the store");
+        assert!(self.is_empty(), "commit the queued changes before push_list(), which compares with the store");
         self.replace(staged(list, store), version);
     }
 
@@ -80,31 +81,33 @@ impl<T> InOrderQueue<T> {
         self.deltas.push_back(Delta::Event(item));
     }
 
-    /// Queues events that came together. As many as fit into one commit are one, and their memory is its memory.
+    /// Queues events that arrived together. If they fit in one commit, their vector becomes that commit without a copy.
     pub(crate) fn push_together(&mut self, items: Vec<Item<T>>) {
         if (1..=COMMIT_EVENTS).contains(&items.len()) {
             self.deltas.push_back(Delta::Events(items));
         } else {
-            items.into_iter().for_each(|item| self.push(item));
+            for item in items {
+                self.push(item);
+            }
         }
     }
 
-    /// Memory for events that are to be [pushed together](Self::push_together).
+    /// Takes a spare buffer to fill for [`push_together`](Self::push_together).
     pub(crate) fn take_memory(&mut self) -> Vec<Item<T>> {
         core::mem::take(&mut self.spare.items)
     }
 
-    /// Queues a complete list, which stands for `version`.
+    /// Queues a complete list at `version`.
     pub(crate) fn replace(&mut self, staged: Staged<T>, version: Version) {
         self.deltas.push_back(Delta::Replaced(Box::new(staged), version));
     }
 
-    /// Queues the word of the server that everything up to `version` was sent.
+    /// Queues a bookmark: the server has sent every change up to `version`.
     pub(crate) fn bookmark(&mut self, version: Version) {
         self.deltas.push_back(Delta::Bookmark(version));
     }
 
-    /// Forgets what waits, and gives the objects of it to `unwanted`.
+    /// Empties the queue and moves its objects to `unwanted`.
     pub(crate) fn clear(&mut self, unwanted: &mut Vec<Obj<T>>) {
         for delta in self.deltas.drain(..) {
             match delta {
@@ -116,30 +119,34 @@ impl<T> InOrderQueue<T> {
         }
     }
 
-    /// How many changes wait; a list counts as one.
+    /// The number of queued changes. A list counts as one.
     pub fn len(&self) -> usize {
         let changes = |delta: &Delta<T>| if let Delta::Events(items) = delta { items.len() } else { 1 };
         self.deltas.iter().map(changes).sum()
     }
 
-    /// True if nothing waits.
+    /// True if nothing is queued.
     pub fn is_empty(&self) -> bool {
         self.deltas.is_empty()
     }
 
-    /// The next commit: one list, one bookmark, or up to [`COMMIT_EVENTS`] events. `None` if nothing waits.
+    /// Returns the next commit: one list, one bookmark, or up to [`COMMIT_EVENTS`] events. `None` if the queue is
+    /// empty.
     pub fn pop(&mut self) -> Option<Commit<T>> {
         let first = self.deltas.pop_front()?;
-        let told = core::mem::take(&mut self.spare.told);
+        let notifications = core::mem::take(&mut self.spare.notifications);
         Some(match first {
-            Delta::Replaced(staged, version) => {
-                Commit { change: Change::Replace(*staged), version: Moves::To(version), told, scope: None }
-            }
+            Delta::Replaced(staged, version) => Commit {
+                change: Change::Replace(*staged),
+                version: VersionUpdate::To(version),
+                notifications,
+                scope: None,
+            },
             Delta::Bookmark(version) => {
-                Commit { change: Change::Nothing, version: Moves::To(version), told, scope: None }
+                Commit { change: Change::Nothing, version: VersionUpdate::To(version), notifications, scope: None }
             }
             Delta::Events(items) => {
-                Commit { change: Change::Events(items), version: Moves::WithEvents, told, scope: None }
+                Commit { change: Change::Events(items), version: VersionUpdate::WithEvents, notifications, scope: None }
             }
             Delta::Event(first) => {
                 let mut items = core::mem::take(&mut self.spare.items);
@@ -150,25 +157,26 @@ impl<T> InOrderQueue<T> {
                         items.push(item);
                     }
                 }
-                Commit { change: Change::Events(items), version: Moves::WithEvents, told, scope: None }
+                Commit { change: Change::Events(items), version: VersionUpdate::WithEvents, notifications, scope: None }
             }
         })
     }
 
-    /// Takes back the memory of a commit that is done, if it is more than there is: a bookmark brings none.
+    /// Keeps the buffers of a finished commit for reuse, unless they are too large or smaller than the current spares.
+    /// The latter is the case after a bookmark.
     pub(crate) fn give_back(&mut self, spare: Spare<T>) {
-        let Spare { items, told } = spare;
-        debug_assert!(items.is_empty() && told.is_empty(), "what is given back is memory, and no change");
-        if (self.spare.items.capacity()..=KEPT).contains(&items.capacity()) {
+        let Spare { items, notifications } = spare;
+        debug_assert!(items.is_empty() && notifications.is_empty(), "returned buffers must be empty");
+        if (self.spare.items.capacity()..=MAX_SPARE_CAPACITY).contains(&items.capacity()) {
             self.spare.items = items;
         }
-        if (self.spare.told.capacity()..=KEPT).contains(&told.capacity()) {
-            self.spare.told = told;
+        if (self.spare.notifications.capacity()..=MAX_SPARE_CAPACITY).contains(&notifications.capacity()) {
+            self.spare.notifications = notifications;
         }
     }
 }
 
-/// One event that was decoded elsewhere.
+/// Converts an already decoded event to an item.
 pub(super) fn item_of<T>(kind: ItemKind, object: Obj<T>) -> Item<T> {
     match kind {
         ItemKind::Listed | ItemKind::Added | ItemKind::Modified => {
@@ -178,7 +186,7 @@ pub(super) fn item_of<T>(kind: ItemKind, object: Obj<T>) -> Item<T> {
     }
 }
 
-/// A list that was decoded elsewhere, compared with what `store` has.
+/// Stages an already decoded list by comparing it with `store`.
 pub(super) fn staged<T>(list: impl IntoIterator<Item = Obj<T>>, store: &Store<T>) -> Staged<T> {
     let mut staged = Staged::default();
     for object in list {
@@ -205,7 +213,7 @@ mod tests {
         versions.map(item).collect()
     }
 
-    /// The versions of each commit.
+    /// Drains the queue and returns the versions in each commit.
     fn commits(queue: &mut InOrderQueue<()>) -> Vec<Vec<usize>> {
         let versions =
             |commit: Commit<()>| commit.objects().map(|object| object.version().as_str().parse().unwrap()).collect();
@@ -213,13 +221,15 @@ mod tests {
     }
 
     #[test]
-    fn events_that_come_together_keep_their_order_and_their_memory_and_no_commit_is_too_large() {
+    fn push_together_keeps_order_reuses_buffer_and_bounds_commits() {
         let mut queue = InOrderQueue::default();
         let together = events(1..4);
         let memory = together.as_ptr();
         queue.push_together(together);
-        let Some(Commit { change: Change::Events(items), .. }) = queue.pop() else { panic!("there are events") };
-        assert!(core::ptr::eq(items.as_ptr(), memory), "nothing was moved");
+        let Some(Commit { change: Change::Events(items), .. }) = queue.pop() else {
+            panic!("expected a commit of events")
+        };
+        assert!(core::ptr::eq(items.as_ptr(), memory), "the buffer is reused");
 
         events(1..3).into_iter().for_each(|item| queue.push(item));
         queue.push_together(events(3..5));
@@ -234,8 +244,9 @@ mod tests {
     }
 
     #[test]
-    fn what_came_together_and_is_forgotten_is_given_back() {
-        let (mut queue, mut unwanted) = (InOrderQueue::default(), Vec::new());
+    fn clear_returns_objects_pushed_together() {
+        let mut queue = InOrderQueue::default();
+        let mut unwanted = Vec::new();
         queue.push_together(events(1..4));
         queue.clear(&mut unwanted);
         assert_eq!((unwanted.len(), queue.len()), (3, 0));

@@ -1,120 +1,124 @@
 //! Per-key lists of changes, ordered by each key's first change. Shared by [`DeltaFifo`](super::DeltaFifo) and
 //! [`PerKeyQueue`](super::per_key::PerKeyQueue).
 //!
-//! Invariants, asserted in debug builds: a key stands in the order exactly if it has a line, once; no line is empty; no
-//! two deletions of a key are neighbours (trap 46); beyond the exact part a line holds at most two things.
+//! Invariants, asserted in debug builds:
+//!
+//! - `order` contains each key of `by_key` exactly once, and no other.
+//! - No list is empty, and no list has two adjacent deletions.
+//! - There are at most `exact` deltas plus two per key.
 
 use crate::object::Key;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
-/// How an object ended.
+/// Whether a deletion carries the object's final state.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
-    /// With this state.
-    Seen,
-    /// Nobody saw with which.
-    Inferred,
+pub(super) enum FinalState {
+    /// The deletion event was observed.
+    Known,
+    /// The deletion was inferred, or its state could not be read.
+    Unknown,
 }
 
-/// Something that happened to one object.
-pub(super) trait Happened: Sized {
-    /// How the object ended with it; `None` if it is there afterwards.
-    fn end(&self) -> Option<End>;
+/// A change to one object that can be coalesced with the next one.
+pub(super) trait Coalesce: Sized {
+    /// Returns `None` unless this change is a deletion.
+    fn deletion(&self) -> Option<FinalState>;
 
-    /// What is told in place of this and of what happened next, where both leave the object there and there is no room for
-    /// both; and what is left over.
-    fn absorbed(self, next: Self) -> (Self, Option<Self>);
+    /// Coalesces this change with `next`, where neither is a deletion. Returns the change to keep and the one to
+    /// discard.
+    fn coalesce(self, next: Self) -> (Self, Option<Self>);
 }
 
-/// What a line has no room or no use for.
-pub(super) type Joined<D> = SmallVec<[D; 2]>;
+/// Changes that coalescing removed.
+pub(super) type Discarded<D> = SmallVec<[D; 2]>;
 
-pub(super) struct Line<D> {
+pub(super) struct KeyDeltas<D> {
     pub(super) list: Vec<D>,
-    /// Of the first list, for who counts that.
+    /// The key belongs to the first list. Only `DeltaFifo` uses this.
     pub(super) initial: bool,
 }
 
-pub(super) struct Lines<D> {
-    lines: BTreeMap<Key, Line<D>>,
+pub(super) struct KeyedDeltas<D> {
+    by_key: BTreeMap<Key, KeyDeltas<D>>,
     order: VecDeque<Key>,
-    /// How many things, beside the first one of each key, are kept as they came.
+    /// The value of `extra` at which coalescing starts.
     exact: usize,
-    /// How many there are beside the first one of each key.
+    /// The number of queued deltas, not counting the first of each key.
     extra: usize,
 }
 
-impl<D: Happened> Lines<D> {
+impl<D: Coalesce> KeyedDeltas<D> {
     pub(super) fn new(exact: usize) -> Self {
-        Lines { lines: BTreeMap::new(), order: VecDeque::new(), exact, extra: 0 }
+        KeyedDeltas { by_key: BTreeMap::new(), order: VecDeque::new(), exact, extra: 0 }
     }
 
-    /// Adds what happened now to the line of its key. Gives back what need not be told any more, to be dropped elsewhere.
-    #[must_use = "it may hold objects, whose drop is code of the user's"]
-    pub(super) fn push(&mut self, key: &Key, next: D) -> Joined<D> {
+    /// Appends a change to its key's list. Returns the discarded changes, so that the caller controls where they are
+    /// dropped.
+    #[must_use = "it may hold objects, whose `Drop` is user code"]
+    pub(super) fn push(&mut self, key: &Key, next: D) -> Discarded<D> {
         let full = self.extra >= self.exact;
-        let line = self.line(key);
-        let before = line.list.len();
-        let joined = join(&mut line.list, next, full);
-        self.count(before, key);
-        joined
+        let deltas = self.entry(key);
+        let before = deltas.list.len();
+        let discarded = append(&mut deltas.list, next, full);
+        self.recount(before, key);
+        discarded
     }
 
-    /// Puts back what was popped: before all that happened since. A key that has no line stands at the end of the order.
+    /// Requeues popped deltas before any newer ones of their key. A key that is not queued goes to the back.
     pub(super) fn put_back(&mut self, key: &Key, list: Vec<D>, initial: bool) {
         let exact = self.exact;
-        let before = self.line(key).list.len();
+        let before = self.entry(key).list.len();
         let others = self.extra - before.saturating_sub(1);
-        let line = self.line(key);
-        line.initial |= initial;
-        let since = core::mem::take(&mut line.list);
-        for next in list.into_iter().chain(since) {
-            let full = others + line.list.len().saturating_sub(1) >= exact;
-            drop(join(&mut line.list, next, full));
+        let deltas = self.entry(key);
+        deltas.initial |= initial;
+        let newer = core::mem::take(&mut deltas.list);
+        for next in list.into_iter().chain(newer) {
+            let full = others + deltas.list.len().saturating_sub(1) >= exact;
+            drop(append(&mut deltas.list, next, full));
         }
-        self.count(before, key);
+        self.recount(before, key);
     }
 
-    fn line(&mut self, key: &Key) -> &mut Line<D> {
-        if !self.lines.contains_key(key) {
+    fn entry(&mut self, key: &Key) -> &mut KeyDeltas<D> {
+        if !self.by_key.contains_key(key) {
             self.order.push_back(key.clone());
-            self.lines.insert(key.clone(), Line { list: Vec::new(), initial: false });
+            self.by_key.insert(key.clone(), KeyDeltas { list: Vec::new(), initial: false });
         }
-        self.lines.get_mut(key).expect("it was just put there")
+        self.by_key.get_mut(key).expect("the key was just inserted")
     }
 
-    /// Counts a line anew that had `before` things.
-    fn count(&mut self, before: usize, key: &Key) {
-        let now = self.get(key.as_str()).map_or(0, |line| line.list.len());
+    /// Updates `extra` after the list of `key` changed from `before` deltas.
+    fn recount(&mut self, before: usize, key: &Key) {
+        let now = self.get(key.as_str()).map_or(0, |deltas| deltas.list.len());
         self.extra = self.extra + now.saturating_sub(1) - before.saturating_sub(1);
         self.check();
     }
 
-    /// Takes the line of the key that waits longest.
-    pub(super) fn pop(&mut self) -> Option<(Key, Line<D>)> {
+    /// Removes the oldest key and its deltas.
+    pub(super) fn pop(&mut self) -> Option<(Key, KeyDeltas<D>)> {
         let key = self.order.pop_front()?;
-        let line = self.lines.remove(&key).expect("a key in the order has a line");
-        self.extra -= line.list.len() - 1;
+        let deltas = self.by_key.remove(&key).expect("every key in the order has deltas");
+        self.extra -= deltas.list.len() - 1;
         self.check();
-        Some((key, line))
+        Some((key, deltas))
     }
 
-    /// Everything, in no order that matters.
+    /// All deltas, in unspecified order.
     pub(super) fn into_all(self) -> impl Iterator<Item = D> {
-        self.lines.into_values().flat_map(|line| line.list)
+        self.by_key.into_values().flat_map(|deltas| deltas.list)
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&Line<D>> {
-        self.lines.get(key)
+    pub(super) fn get(&self, key: &str) -> Option<&KeyDeltas<D>> {
+        self.by_key.get(key)
     }
 
-    pub(super) fn get_mut(&mut self, key: &str) -> Option<&mut Line<D>> {
-        self.lines.get_mut(key)
+    pub(super) fn get_mut(&mut self, key: &str) -> Option<&mut KeyDeltas<D>> {
+        self.by_key.get_mut(key)
     }
 
-    /// The keys, that which waits longest first.
+    /// The keys, oldest first.
     pub(super) fn keys(&self) -> impl Iterator<Item = &Key> {
         self.order.iter()
     }
@@ -126,52 +130,55 @@ impl<D: Happened> Lines<D> {
     #[cfg(not(debug_assertions))]
     fn check(&self) {}
 
-    /// Asserts the invariants of the module header, on few lines: the check costs the size of the queue.
+    /// Asserts the module's invariants. The full check takes linear time, so it runs only on short queues.
     #[cfg(debug_assertions)]
     fn check(&self) {
-        assert_eq!(self.order.len(), self.lines.len(), "a key is in the order exactly if it has a line");
+        assert_eq!(self.order.len(), self.by_key.len(), "order and by_key must have the same keys");
         if self.order.len() <= 64 {
             let mut extra = 0;
             for key in &self.order {
-                let list = &self.lines.get(key).expect("a key in the order has a line").list;
-                let two = list.windows(2).any(|pair| pair.iter().all(|it| it.end().is_some()));
-                assert!(!list.is_empty() && !two, "the line of {key} is empty or has two deletions side by side");
+                let list = &self.by_key.get(key).expect("every key in the order has deltas").list;
+                let adjacent_deletions = list.windows(2).any(|pair| pair.iter().all(|it| it.deletion().is_some()));
+                assert!(!list.is_empty() && !adjacent_deletions, "{key} has no deltas, or two adjacent deletions");
                 extra += list.len() - 1;
             }
-            assert_eq!(extra, self.extra, "what stands behind the first of each key is counted");
-            assert!(extra <= self.exact.saturating_add(self.order.len()), "beyond the exact part two of a key at most");
+            assert_eq!(extra, self.extra, "the count of extra deltas is wrong");
+            assert!(
+                extra <= self.exact.saturating_add(self.order.len()),
+                "more than two deltas per key past the limit"
+            );
         }
     }
 }
 
-/// Adds one thing to a line; one that is `full` gets no longer than two.
+/// Appends `next` to `list`, merging adjacent deletions.
 ///
-/// What is left of a full line is what a consumer must be told that is told nothing else: at most the end of the
-/// incarnation that it knows, and then what is there now.
-fn join<D: Happened>(list: &mut Vec<D>, next: D, full: bool) -> Joined<D> {
-    let mut left = Joined::new();
-    match (list.last_mut(), next.end()) {
-        (Some(last), Some(_)) if last.end().is_some() => {
-            // The first one is the one that happened, unless it was only inferred.
-            let inferred = last.end() == Some(End::Inferred);
-            left.push(if inferred { core::mem::replace(last, next) } else { next });
+/// If the queue is `full`, also coalesces so that the list grows only by what the consumer must see: the deletion of
+/// the object that it knows, followed by the current object.
+fn append<D: Coalesce>(list: &mut Vec<D>, next: D, full: bool) -> Discarded<D> {
+    let mut discarded = Discarded::new();
+    match (list.last_mut(), next.deletion()) {
+        (Some(last), Some(_)) if last.deletion().is_some() => {
+            // Keep the first deletion, unless its final state is unknown.
+            let inferred = last.deletion() == Some(FinalState::Unknown);
+            discarded.push(if inferred { core::mem::replace(last, next) } else { next });
         }
-        (Some(last), None) if full && last.end().is_none() => {
-            let last = list.pop().expect("there is a last one");
-            let (told, over) = last.absorbed(next);
-            list.push(told);
-            left.extend(over);
+        (Some(last), None) if full && last.deletion().is_none() => {
+            let last = list.pop().expect("the list is not empty");
+            let (kept, replaced) = last.coalesce(next);
+            list.push(kept);
+            discarded.extend(replaced);
         }
         (Some(_), Some(_)) if full => {
-            // What came and went behind a deletion need not be told at all.
-            left.extend(list.pop());
-            if list.last().is_none_or(|before| before.end().is_none()) {
+            // The deletion replaces the last change. If an earlier deletion precedes that, the consumer needs neither.
+            discarded.extend(list.pop());
+            if list.last().is_none_or(|before| before.deletion().is_none()) {
                 list.push(next);
             } else {
-                left.push(next);
+                discarded.push(next);
             }
         }
         (Some(_) | None, _) => list.push(next),
     }
-    left
+    discarded
 }

@@ -2,14 +2,14 @@
 //!
 //! | | [`InOrderQueue`] | [`DeltaFifo`] |
 //! |---|---|---|
-//! | used by | informers | programs that are moved from client-go, by hand; informers that ask for its order ([`QueueKind`]) |
-//! | order across keys | that of the wire | that of each key's first change |
-//! | a list | one commit, whole or not at all | one delta per object; in an informer as the other one |
-//! | a deletion of what nobody knows | queued, and dropped by the store | dropped |
-//! | a resync | not in the queue: each handler's ring walks a snapshot | `Sync` deltas |
-//! | memory, if nothing is popped | grows with the changes; an informer pauses the body | exact up to a bound, then two deltas per key |
+//! | used by | informers, by default | programs ported from client-go; informers can select its order with [`QueueKind`] |
+//! | order across keys | as received | by each key's first change |
+//! | a list | one atomic commit | one delta per object, but one atomic commit in an informer |
+//! | a deletion of an unknown key | queued, and dropped by the store | dropped |
+//! | a resync | not in the queue: each handler's ring iterates over a snapshot | `Sync` deltas |
+//! | memory, if nothing is popped | grows with the changes; an informer stops reading the response | uncoalesced up to a limit, then two deltas per key |
 //!
-//! Handlers end up with the same view through either. Each has an example in its own file:
+//! Handlers end up with the same view through either queue:
 //!
 //! ```
 //! use informer_core::fifo::{DeltaFifo, InOrderQueue};
@@ -18,14 +18,16 @@
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |version: &str| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), ());
-//! let (mut in_order, mut per_key) = (InOrderQueue::default(), DeltaFifo::new());
+//! let mut in_order = InOrderQueue::default();
+//! let mut per_key = DeltaFifo::new();
 //! for version in ["1", "2"] {
 //!     in_order.push_event(ItemKind::Modified, pod(version));
 //!     per_key.update(pod(version)).unwrap();
 //! }
-//! let (mut one, mut other) = (Store::new(1), Store::new(1));
-//! let told = one.commit(in_order.pop().unwrap()).notifications;
-//! assert_eq!(format!("{told:?}"), format!("{:?}", per_key.pop().unwrap().apply(&mut other)));
+//! let mut one = Store::new(1);
+//! let mut other = Store::new(1);
+//! let notifications = one.commit(in_order.pop().unwrap()).notifications;
+//! assert_eq!(format!("{notifications:?}"), format!("{:?}", per_key.pop().unwrap().apply(&mut other)));
 //! ```
 
 mod delta;

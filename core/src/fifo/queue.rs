@@ -32,10 +32,10 @@ impl fmt::Display for QueueKind {
     }
 }
 
-/// One of the two.
+/// The queue that a [`QueueKind`] selects.
 pub(crate) enum Queue<T> {
     InOrder(InOrderQueue<T>),
-    /// Apart, so that the other one costs no more memory for it.
+    /// Boxed, so that it does not enlarge the default variant.
     PerKey(Box<PerKeyQueue<T>>),
 }
 
@@ -47,7 +47,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Queues one event of a watch. An object that is not told because of it goes to `unwanted`.
+    /// Queues one watch event. Objects that coalescing discards go to `unwanted`.
     pub(crate) fn push(&mut self, item: Item<T>, unwanted: &mut Vec<Obj<T>>) {
         match self {
             Queue::InOrder(queue) => queue.push(item),
@@ -55,7 +55,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Queues changes that were fed together.
+    /// Queues changes that arrived together.
     pub(crate) fn push_together(&mut self, items: Vec<Item<T>>, unwanted: &mut Vec<Obj<T>>) {
         match self {
             Queue::InOrder(queue) => queue.push_together(items),
@@ -63,7 +63,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Memory for changes that are to be pushed together.
+    /// Takes a spare buffer to fill for `push_together`.
     pub(crate) fn take_memory(&mut self) -> Vec<Item<T>> {
         match self {
             Queue::InOrder(queue) => queue.take_memory(),
@@ -71,7 +71,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Forgets what waits, and gives the objects of it to `unwanted`.
+    /// Empties the queue and moves its objects to `unwanted`.
     pub(crate) fn clear(&mut self, unwanted: &mut Vec<Obj<T>>) {
         match self {
             Queue::InOrder(queue) => queue.clear(unwanted),
@@ -79,7 +79,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Queues a complete list, which stands for `version`.
+    /// Queues a complete list at `version`.
     pub(crate) fn replace(&mut self, staged: Staged<T>, version: Version) {
         match self {
             Queue::InOrder(queue) => queue.replace(staged, version),
@@ -87,7 +87,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Queues the word of the server that everything up to `version` was sent.
+    /// Queues a bookmark: the server has sent every change up to `version`.
     pub(crate) fn bookmark(&mut self, version: Version) {
         match self {
             Queue::InOrder(queue) => queue.bookmark(version),
@@ -95,7 +95,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Takes back the memory of a commit that is done, where the next one can use it.
+    /// Returns the buffers of a finished commit for reuse.
     pub(crate) fn give_back(&mut self, spare: Spare<T>) {
         match self {
             Queue::InOrder(queue) => queue.give_back(spare),
@@ -103,7 +103,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// The next commit. `None` if nothing waits.
+    /// Returns the next commit, or `None` if the queue is empty.
     pub(crate) fn pop(&mut self) -> Option<Commit<T>> {
         match self {
             Queue::InOrder(queue) => queue.pop(),

@@ -46,7 +46,7 @@ use crate::selector::LabelSelector;
 use crate::store::{IndexError, IndexValue, Lookup, Store, Undecodable};
 use core::fmt;
 
-/// Reads a store. Everything comes in no order that a user may rely on.
+/// Reads a store. Results come in unspecified order.
 pub struct Lister<'a, T> {
     store: &'a Store<T>,
 }
@@ -107,14 +107,15 @@ impl<'a, T> Lister<'a, T> {
         NamespaceLister { store: self.store, namespace }
     }
 
-    /// The objects of one namespace, or all for `""`, to be taken out of the store in two steps.
+    /// Selects the objects of one namespace, or all for `""`. See [`Selection::detach`] for reading them outside the
+    /// lock.
     pub fn select_namespace<'s>(self, namespace: &'s str) -> Selection<'a, 's, T> {
         Selection::namespace(self.store, namespace)
     }
 
-    /// The objects that have the value of this [text](IndexValue::to_text) in the index called `index`, whose values are of
-    /// type `V`, to be taken out of the store in two steps. The text, because making it may be a user's code, which must not
-    /// run where the store is locked.
+    /// Selects the objects whose value in `index` has this [text form](IndexValue::to_text). The index's values must be
+    /// of type `V`. The method takes the text because the conversion may be user code, which must not run under the
+    /// store's lock.
     ///
     /// # Errors
     ///
@@ -139,14 +140,15 @@ impl<'a, T> Lister<'a, T> {
 }
 
 impl<'a, T: Object> Lister<'a, T> {
-    /// The objects that `selector` selects. [`nothing`](LabelSelector::nothing) is answered without looking, and what
-    /// asks for a label with an [index](crate::store::IndexDef::label), or for a value of it, costs the size of the answer.
+    /// The objects that `selector` selects. [`nothing`](LabelSelector::nothing) reads no object. If the selector
+    /// requires a label that has an [index](crate::store::IndexDef::label), only the objects found in that index are
+    /// visited.
     pub fn matching(self, selector: &'a LabelSelector) -> impl Iterator<Item = &'a Obj<T>> {
         self.select("", selector).objects()
     }
 
-    /// The objects of one namespace, or of all for `""`, that `selector` selects, to be taken out of the store in two
-    /// steps.
+    /// Selects the objects of one namespace, or of all for `""`, that match `selector`. See [`Selection::detach`] for
+    /// reading them outside the lock.
     pub fn select<'s>(self, namespace: &'s str, selector: &'s LabelSelector) -> Selection<'a, 's, T> {
         Selection::labels(self.store, namespace, selector)
     }
@@ -170,8 +172,7 @@ impl<'a, T> NamespaceLister<'a, T> {
 }
 
 impl<'a, T: Object> NamespaceLister<'a, T> {
-    /// The objects of this namespace that `selector` selects. [`nothing`](LabelSelector::nothing) is answered without
-    /// looking.
+    /// The objects of this namespace that `selector` selects. [`nothing`](LabelSelector::nothing) reads no object.
     pub fn matching(self, selector: &'a LabelSelector) -> impl Iterator<Item = &'a Obj<T>> {
         Selection::labels(self.store, self.namespace, selector).objects()
     }
@@ -200,11 +201,11 @@ mod tests {
     use std::string::{String, ToString};
     use std::vec::Vec;
 
-    /// Counts how often its labels are looked at.
+    /// Counts how often its labels are read.
     #[derive(Deserialize)]
     struct Counted {
         #[serde(skip)]
-        looks: AtomicUsize,
+        reads: AtomicUsize,
         metadata: LossyObjectMeta,
     }
 
@@ -216,7 +217,7 @@ mod tests {
         }
 
         fn metadata(&self) -> &LossyObjectMeta {
-            self.looks.fetch_add(1, Ordering::Relaxed);
+            self.reads.fetch_add(1, Ordering::Relaxed);
             &self.metadata
         }
     }
@@ -248,7 +249,7 @@ mod tests {
             assert_eq!(keys(lister.namespace("web").all()), ["web/a", "web/b"]);
             assert_eq!(keys(lister.namespace("none").all()), [""; 0]);
             assert_eq!(keys(lister.namespace("").all()), ["db/a", "node", "web/a", "web/b"]);
-            assert_eq!(keys(lister.all()), keys(lister.all()), "each call looks anew (B099)");
+            assert_eq!(keys(lister.all()), keys(lister.all()), "each call reads the store again");
             assert_eq!(lister.namespace("db").get("a").unwrap().key().as_str(), "db/a");
             assert!(lister.namespace("db").get("b").is_none());
             assert_eq!(lister.namespace("").get("node").unwrap().key(), lister.get("node").unwrap().key());
@@ -269,23 +270,23 @@ mod tests {
     }
 
     #[test]
-    fn only_the_namespace_that_is_asked_for_is_looked_at_and_nothing_for_nothing() {
+    fn query_reads_only_its_namespace_and_nothing_selector_reads_none() {
         let store = store(true);
-        let looks = || store.iter().map(|object| object.looks.load(Ordering::Relaxed)).sum::<usize>();
+        let reads = || store.iter().map(|object| object.reads.load(Ordering::Relaxed)).sum::<usize>();
         let lister = Lister::new(&store);
         assert_eq!(lister.namespace("web").matching(&"app=x".parse().unwrap()).count(), 1);
-        assert_eq!(looks(), 2);
+        assert_eq!(reads(), 2);
         assert_eq!(lister.matching(&LabelSelector::nothing()).count(), 0);
         assert_eq!(lister.namespace("web").matching(&LabelSelector::nothing()).count(), 0);
-        assert_eq!(looks(), 2);
+        assert_eq!(reads(), 2);
     }
 
     #[test]
-    fn an_indexed_label_is_not_looked_at_again() {
+    fn indexed_label_is_not_read_from_objects() {
         let mut store = store(true);
         store.add_index(IndexDef::label("app")).unwrap();
-        let looks = || store.iter().map(|object| object.looks.load(Ordering::Relaxed)).sum::<usize>();
-        let indexed = looks();
+        let reads = || store.iter().map(|object| object.reads.load(Ordering::Relaxed)).sum::<usize>();
+        let indexed = reads();
         assert_eq!(indexed, 4, "once each, when the index was made");
         let lister = Lister::new(&store);
         for (selector, found) in [("app=x", 3), ("app in (x, z)", 3), ("app", 4), ("app=x,app!=y", 3), ("app=z", 0)] {
@@ -293,13 +294,13 @@ mod tests {
         }
         assert_eq!(lister.namespace("web").matching(&"app=x".parse().unwrap()).count(), 1);
         assert_eq!(lister.namespace("web").matching(&"app notin (x)".parse().unwrap()).count(), 1);
-        assert_eq!(looks(), indexed);
+        assert_eq!(reads(), indexed);
         assert_eq!(lister.matching(&"app=y,tier!=1".parse().unwrap()).count(), 1);
-        assert_eq!(looks(), indexed + 1, "only the other label of the only candidate");
+        assert_eq!(reads(), indexed + 1, "only the other label of the only candidate");
     }
 
     #[test]
-    fn an_index_of_that_name_with_other_values_misleads_no_lister() {
+    fn custom_index_with_builtin_name_is_ignored_by_listers() {
         let mut store = store(false);
         for name in [NAMESPACE, "label:app"] {
             store.add_index(IndexDef::new(name, |_: &Obj<Counted>| "x")).unwrap();
@@ -311,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_transform_made_needs_no_metadata_to_be_read() {
+    fn transformed_values_are_listed_without_metadata() {
         let mut store = Store::new(1);
         store.upsert(Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new("1"), 7));
         assert_eq!(Lister::new(&store).namespace("web").all().map(|n| **n).collect::<Vec<i32>>(), [7]);

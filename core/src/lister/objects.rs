@@ -1,13 +1,13 @@
 //! The result of a lister query.
 //!
 //! ```text
-//! strewn     a counted pointer to each object
-//! neighbours a counted pointer to each chunk of the store that they lie in, and a bit for each of its places
-//! all        a snapshot
+//! Handles   scattered objects: one handle each
+//! Part      adjacent objects: one `Arc` for each chunk of the store, and one bit for each of its slots
+//! All       a snapshot
 //! ```
 //!
-//! To read an answer touches no object that is not looked at. Objects lie in the store as the first list had them, so those
-//! of a namespace are neighbours, and a list of five hundred of them counts nine chunks.
+//! Building a `Part` touches no object. The store keeps objects in the order of the first list, so those of a namespace
+//! are adjacent, and a result of 500 of them shares nine chunks.
 
 use crate::object::Obj;
 use crate::store::{Part, PartIter, Snapshot};
@@ -16,9 +16,9 @@ use core::fmt;
 use core::ops::Index;
 use core::slice;
 
-/// From so many objects per chunk on, chunks are counted in their place: a list of neighbours then costs next to nothing,
-/// and a few strewn objects do not hold what lies beside them.
-pub(super) const TOGETHER: usize = 4;
+/// The average number of objects per chunk from which a result shares chunks instead of cloning handles. Adjacent
+/// objects then cost almost nothing, and a few scattered ones do not keep their neighbours alive.
+pub(super) const MIN_OBJECTS_PER_CHUNK: usize = 4;
 
 /// An immutable, unordered snapshot of the objects that a query returned. Holding it does not block the informer.
 ///
@@ -41,7 +41,7 @@ impl<T> Found<T> {
         }
     }
 
-    /// Those that are wanted.
+    /// Keeps only the objects for which `wanted` is true.
     pub(super) fn only(self, wanted: impl Fn(&Obj<T>) -> bool) -> Self {
         match self {
             Found::Handles(mut objects) => {
@@ -54,7 +54,7 @@ impl<T> Found<T> {
     }
 
     fn of(part: Part<T>) -> Self {
-        if part.len() >= TOGETHER * part.chunks() {
+        if part.len() >= MIN_OBJECTS_PER_CHUNK * part.chunks() {
             Found::Part(part)
         } else {
             Found::Handles(part.iter().cloned().collect())
@@ -90,12 +90,12 @@ impl<T> Objects<T> {
 
     /// Iterates over the objects.
     pub fn iter(&self) -> Iter<'_, T> {
-        let walk = match &self.0 {
-            Found::Handles(objects) => Walk::Handles(objects.iter()),
-            Found::Part(part) => Walk::Part(part.iter()),
-            Found::All(snapshot) => Walk::Snapshot { snapshot, at: 0 },
+        let cursor = match &self.0 {
+            Found::Handles(objects) => Cursor::Handles(objects.iter()),
+            Found::Part(part) => Cursor::Part(part.iter()),
+            Found::All(snapshot) => Cursor::Snapshot { snapshot, at: 0 },
         };
-        Iter { walk, left: self.len() }
+        Iter { cursor, remaining: self.len() }
     }
 
     /// Collects a handle to each object.
@@ -125,9 +125,9 @@ impl<T> Index<usize> for Objects<T> {
 
     /// # Panics
     ///
-    /// If there are not so many.
+    /// If the index is out of bounds.
     fn index(&self, number: usize) -> &Obj<T> {
-        self.get(number).unwrap_or_else(|| panic!("there are {} objects, and none of number {number}", self.len()))
+        self.get(number).unwrap_or_else(|| panic!("index {number} is out of bounds for {} objects", self.len()))
     }
 }
 
@@ -139,11 +139,11 @@ impl<T> fmt::Debug for Objects<T> {
 
 /// An iterator over [`Objects`].
 pub struct Iter<'a, T> {
-    walk: Walk<'a, T>,
-    left: usize,
+    cursor: Cursor<'a, T>,
+    remaining: usize,
 }
 
-enum Walk<'a, T> {
+enum Cursor<'a, T> {
     Handles(slice::Iter<'a, Obj<T>>),
     Part(PartIter<'a, T>),
     Snapshot { snapshot: &'a Snapshot<T>, at: usize },
@@ -153,25 +153,25 @@ impl<'a, T> Iterator for Iter<'a, T> {
     type Item = &'a Obj<T>;
 
     fn next(&mut self) -> Option<&'a Obj<T>> {
-        let next = match &mut self.walk {
-            Walk::Handles(objects) => objects.next(),
-            Walk::Part(part) => part.next(),
-            Walk::Snapshot { snapshot, at } => snapshot.next(at),
+        let next = match &mut self.cursor {
+            Cursor::Handles(objects) => objects.next(),
+            Cursor::Part(part) => part.next(),
+            Cursor::Snapshot { snapshot, at } => snapshot.next(at),
         };
-        self.left -= usize::from(next.is_some());
+        self.remaining -= usize::from(next.is_some());
         next
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left, Some(self.left))
+        (self.remaining, Some(self.remaining))
     }
 
-    /// What walks to the end does not ask at each object in which form the answer comes.
+    /// Matches on the representation once instead of for each object.
     fn fold<B, F: FnMut(B, &'a Obj<T>) -> B>(self, init: B, f: F) -> B {
-        match self.walk {
-            Walk::Handles(objects) => objects.fold(init, f),
-            Walk::Part(part) => part.fold(init, f),
-            Walk::Snapshot { snapshot, at } => snapshot.iter_from(at).fold(init, f),
+        match self.cursor {
+            Cursor::Handles(objects) => objects.fold(init, f),
+            Cursor::Part(part) => part.fold(init, f),
+            Cursor::Snapshot { snapshot, at } => snapshot.iter_from(at).fold(init, f),
         }
     }
 }
@@ -191,7 +191,7 @@ impl<T> IntoIterator for Objects<T> {
     type Item = Obj<T>;
     type IntoIter = vec::IntoIter<Obj<T>>;
 
-    /// A counted pointer to each.
+    /// Clones a handle to each object.
     fn into_iter(self) -> vec::IntoIter<Obj<T>> {
         self.into_vec().into_iter()
     }
@@ -201,7 +201,7 @@ impl<T> IntoIterator for Objects<T> {
 mod tests {
     use super::*;
     use crate::object::{Key, Uid, Version};
-    use crate::store::{Store, Word};
+    use crate::store::{Block, Store};
     use std::format;
 
     fn store(objects: usize) -> Store<usize> {
@@ -212,12 +212,12 @@ mod tests {
         store
     }
 
-    /// All of the first slots, up to a number of them.
+    /// A part with the first `slots` slots.
     fn part(store: &Store<usize>, slots: usize) -> Part<usize> {
-        let words = (0..).zip((0..slots).step_by(64));
-        let words =
-            words.map(|(number, from)| Word { number, bits: u64::MAX >> 64_usize.saturating_sub(slots - from) });
-        store.part(&words.collect::<Vec<_>>())
+        let blocks = (0..).zip((0..slots).step_by(64));
+        let blocks =
+            blocks.map(|(number, from)| Block { number, bits: u64::MAX >> 64_usize.saturating_sub(slots - from) });
+        store.part(&blocks.collect::<Vec<_>>())
     }
 
     /// The same objects in each of the three forms.
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn every_form_of_an_answer_reads_alike() {
+    fn all_representations_read_alike() {
         for count in [0, 1, 64, 150] {
             for objects in forms(count) {
                 assert_eq!((objects.len(), objects.is_empty()), (count, count == 0));
@@ -242,7 +242,8 @@ mod tests {
                 assert_eq!((objects.get(count).is_none(), (0..count).all(|n| *objects[n] == n)), (true, true));
                 assert_eq!(format!("{objects:?}"), format!("{:?}", objects.iter().collect::<Vec<_>>()));
                 for begun in [0, 1, 70] {
-                    let (mut rest, mut walked) = (objects.iter(), Vec::new());
+                    let mut rest = objects.iter();
+                    let mut walked = Vec::new();
                     rest.by_ref().take(begun).for_each(|_| {});
                     rest.for_each(|object| walked.push(**object));
                     assert!(walked.into_iter().eq(begun.min(count)..count), "from {begun} to the end");
@@ -253,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_wanted_is_left_out_in_every_form() {
+    fn filter_works_in_every_representation() {
         for objects in forms(150) {
             let odd = Objects(objects.0.only(|object| **object % 2 == 1));
             assert!(odd.iter().map(|object| **object).eq((1..150).step_by(2)));
@@ -261,24 +262,21 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_holds_nothing_that_lies_where_it_has_no_object() {
+    fn result_retains_no_chunk_without_a_match() {
         for (name, wanted, held) in [("few", 70..71, 70..71), ("neighbours", 64..100, 64..128)] {
             for form in 0..3 {
                 let objects = forms(200).into_iter().nth(form).unwrap();
                 let mut every = objects.iter().cloned().collect::<Vec<_>>();
-                let answer = Objects(objects.0.only(|object| wanted.contains(&**object)));
-                assert!(answer.iter().map(|object| **object).eq(wanted.clone()), "{name}");
+                let result = Objects(objects.0.only(|object| wanted.contains(&**object)));
+                assert!(result.iter().map(|object| **object).eq(wanted.clone()), "{name}");
                 every.retain(|object| !held.contains(&**object));
-                assert!(
-                    every.iter().all(Obj::is_last),
-                    "{name}, form {form}: the store is gone, and nobody else has them"
-                );
+                assert!(every.iter().all(Obj::is_last), "{name}, form {form}: the result retains unrelated objects");
             }
         }
     }
 
     #[test]
-    fn a_part_holds_what_it_saw_and_a_vector_nothing_else() {
+    fn part_retains_its_chunks_and_into_vec_releases_them() {
         let mut store = store(64);
         let part = Objects(Found::Part(part(&store, 10)));
         let beside = store.get("63").unwrap().clone();
@@ -290,8 +288,8 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "there are 2 objects, and none of number 2")]
-    fn what_is_beyond_the_end_cannot_be_indexed() {
+    #[should_panic(expected = "index 2 is out of bounds for 2 objects")]
+    fn index_out_of_bounds_panics() {
         _ = &forms(2)[1][2];
     }
 }

@@ -4,7 +4,7 @@
 //! second child or repeat a change. An overlay shows the response for exactly as long as the cache is older:
 //!
 //! ```text
-//!  answer to a write ── put, deleted ──► Overlay ─┐
+//!  write response ───── put, deleted ──► Overlay ─┐
 //!                                                 ├─ get, list, matching: the newer of both
 //!  list and watch ───── commit ────────► Store ───┘
 //! ```
@@ -29,12 +29,13 @@
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |version: &str| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), ());
-//! let (mut store, mut overlay) = (Store::new(7), Overlay::new());
+//! let mut store = Store::new(7);
+//! let mut overlay = Overlay::new();
 //! store.upsert(pod("5"));
 //! assert_eq!(overlay.put(&store, pod("8")), Ok(true));
 //! assert_eq!(overlay.get(&store, "web/a").unwrap().version(), *"8");
 //!
-//! store.upsert(pod("9")); // the watch told of our write, and of another one
+//! store.upsert(pod("9")); // the watch delivered our write and a later one
 //! assert_eq!(overlay.get(&store, "web/a").unwrap().version(), *"9");
 //! assert_eq!(overlay.settle(&store)[0].how, How::CaughtUp);
 //! assert!(overlay.is_empty());
@@ -50,20 +51,20 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
-/// The most own writes that an overlay holds at a time. An entry lives for the lag of a watch, so this many stand for
-/// thousands of writes in a second; more of them mean that the cache does not follow.
+/// The most writes that an overlay holds. An entry lives only as long as the watch lags, so this allows thousands of
+/// writes per second. Reaching it means that the cache is not keeping up.
 pub const MAX_ENTRIES: usize = 1_024;
 
-/// Own writes that a cache may not have yet.
+/// The program's own writes that a cache may not have yet.
 pub struct Overlay<T> {
     entries: BTreeMap<Key, Entry<T>>,
-    passed: Vec<Obj<T>>,
+    evicted: Vec<Obj<T>>,
 }
 
 struct Entry<T> {
     version: Version,
-    /// How often the store had been set back when the entry was made.
-    set_backs: u64,
+    /// The store's rollback count when the entry was made.
+    rollbacks: u64,
     write: Write<T>,
 }
 
@@ -138,12 +139,12 @@ impl core::error::Error for OverlayError {}
 
 impl<T> Default for Overlay<T> {
     fn default() -> Self {
-        Overlay { entries: BTreeMap::new(), passed: Vec::new() }
+        Overlay { entries: BTreeMap::new(), evicted: Vec::new() }
     }
 }
 
 impl<T> Overlay<T> {
-    /// Without own writes.
+    /// Creates an empty overlay.
     pub fn new() -> Self {
         Self::default()
     }
@@ -156,9 +157,10 @@ impl<T> Overlay<T> {
     ///
     /// # Errors
     ///
-    /// [`OverlayError`] says why it cannot be shown; nothing changes then.
+    /// An [`OverlayError`] if the write cannot be recorded. Reads are unaffected.
     pub fn put(&mut self, store: &Store<T>, object: Obj<T>) -> Result<bool, OverlayError> {
-        let (key, version) = (object.key().to_key(), object.version().to_version());
+        let key = object.key().to_key();
+        let version = object.version().to_version();
         if let Some(known) = self.entry(store, key.as_str()) {
             let newer = known.version.is_before(&version);
             let deleted = matches!(&known.write, Write::Deleted(uid) if *uid == object.uid());
@@ -166,19 +168,19 @@ impl<T> Overlay<T> {
                 return Ok(false);
             }
         }
-        self.insert(store, key, Entry { version, set_backs: store.set_backs(), write: Write::Put(object) })
+        self.insert(store, key, Entry { version, rollbacks: store.set_backs(), write: Write::Put(object) })
     }
 
     /// Hides a deleted object until the store no longer has its uid. `version` is that of the final object in the
     /// response, or else the last version seen; a newer object is still shown. Returns false if the store has already
     /// caught up.
     ///
-    /// For a deletion that waits (for finalizers, or for a grace period) [`put`](Self::put) the object of the answer
-    /// instead: it is still there.
+    /// If the deletion is waiting for finalizers or a grace period, the object still exists: [`put`](Self::put) the
+    /// response instead.
     ///
     /// # Errors
     ///
-    /// [`OverlayError`] says why it cannot be hidden; nothing changes then.
+    /// An [`OverlayError`] if the deletion cannot be recorded. Reads are unaffected.
     pub fn deleted(&mut self, store: &Store<T>, key: Key, uid: Uid, version: Version) -> Result<bool, OverlayError> {
         if let Some(known) = self.entry(store, key.as_str()) {
             let same = match &known.write {
@@ -186,7 +188,7 @@ impl<T> Overlay<T> {
                 Write::Deleted(deleted) => *deleted == uid,
             };
             let newer = version.is_before(&known.version);
-            // The final word about our incarnation hides also a version of it that is newer than the last one seen.
+            // The deletion also hides a recorded write of the same uid that is newer than `version`.
             let version = if same && newer { known.version.clone() } else { version };
             if newer && !same {
                 return Ok(false);
@@ -194,18 +196,18 @@ impl<T> Overlay<T> {
             return self.insert(
                 store,
                 key,
-                Entry { version, set_backs: store.set_backs(), write: Write::Deleted(uid) },
+                Entry { version, rollbacks: store.set_backs(), write: Write::Deleted(uid) },
             );
         }
-        self.insert(store, key, Entry { version, set_backs: store.set_backs(), write: Write::Deleted(uid) })
+        self.insert(store, key, Entry { version, rollbacks: store.set_backs(), write: Write::Deleted(uid) })
     }
 
     fn insert(&mut self, store: &Store<T>, key: Key, entry: Entry<T>) -> Result<bool, OverlayError> {
-        let Some(stands_for) = store.version_for(key.as_str()) else { return Ok(false) };
-        if !entry.version.is_decimal() || !stands_for.is_empty() && !stands_for.is_decimal() {
+        let Some(synced_to) = store.version_for(key.as_str()) else { return Ok(false) };
+        if !entry.version.is_decimal() || !synced_to.is_empty() && !synced_to.is_decimal() {
             return Err(OverlayError::Incomparable { key, version: entry.version });
         }
-        if !entry.stands(store, key.as_str()) {
+        if !entry.applies(store, key.as_str()) {
             return Ok(false);
         }
         if self.entries.len() >= MAX_ENTRIES && !self.entries.contains_key(&key) {
@@ -218,40 +220,40 @@ impl<T> Overlay<T> {
         Ok(true)
     }
 
-    /// Lets go of what the store has caught up with; there is nothing to tell of it. What vanished, or was set back, stays
-    /// until it is told, as long as it takes no more than half of the room.
+    /// Evicts the entries that the store has caught up with, which need no report. Vanished and rolled-back entries
+    /// stay for `settle` to report, unless the overlay is still more than half full.
     fn make_room(&mut self, store: &Store<T>) {
-        self.let_go(|key, entry| entry.over(store, key) == Some(How::CaughtUp));
+        self.evict(|key, entry| entry.outcome(store, key) == Some(How::CaughtUp));
         if self.entries.len() > MAX_ENTRIES / 2 {
-            self.let_go(|key, entry| !entry.stands(store, key));
+            self.evict(|key, entry| !entry.applies(store, key));
         }
     }
 
-    fn let_go(&mut self, is_over: impl Fn(&str, &Entry<T>) -> bool) {
+    fn evict(&mut self, is_over: impl Fn(&str, &Entry<T>) -> bool) {
         let over = self.entries.iter().filter(|(key, entry)| is_over(key.as_str(), entry));
         for key in over.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             let object = self.entries.remove(&key).and_then(Entry::into_object);
-            self.passed.extend(object);
+            self.evicted.extend(object);
         }
     }
 
-    /// Objects that were let go of to make room: what drops them may be user code, so they wait here for who holds no lock.
+    /// Takes the objects that were evicted to make room. Their `Drop` may be user code, so drop them outside any lock.
     pub fn take_passed(&mut self) -> Vec<Obj<T>> {
-        core::mem::take(&mut self.passed)
+        core::mem::take(&mut self.evicted)
     }
 
-    /// Takes out all objects that are held: for who drops what it has the last handle of one by one.
+    /// Removes and returns all objects, so that the caller can drop them one at a time.
     pub fn take_objects(&mut self) -> impl Iterator<Item = Obj<T>> + use<T> {
-        let Overlay { entries, passed } = core::mem::take(self);
-        passed.into_iter().chain(entries.into_values().filter_map(Entry::into_object))
+        let Overlay { entries, evicted } = core::mem::take(self);
+        evicted.into_iter().chain(entries.into_values().filter_map(Entry::into_object))
     }
 
-    /// Takes back what was said of a key: the store alone counts.
+    /// Removes the entry for `key`, so that reads use only the store.
     pub fn forget(&mut self, key: &str) {
         self.entries.remove(key);
     }
 
-    /// The object of a key: the own write while the store is older, else the store's.
+    /// Returns the recorded write for `key` while the store is older, and otherwise the store's object.
     pub fn get<'a>(&'a self, store: &'a Store<T>, key: &str) -> Option<&'a Obj<T>> {
         match self.entry(store, key) {
             Some(entry) => entry.object(),
@@ -259,13 +261,13 @@ impl<T> Overlay<T> {
         }
     }
 
-    /// All objects, own writes in the place of older ones, in no fixed order.
+    /// Returns all objects in unspecified order, with recorded writes replacing older cached ones.
     pub fn list(&self, store: &Store<T>) -> Vec<Obj<T>> {
         self.standing(store).over(store.iter().cloned(), |_| true)
     }
 
-    /// The objects of a namespace (`""`: of all) that `selector` selects, own writes in the place of older ones, in no fixed
-    /// order. What does not match as we wrote it is not shown as it was.
+    /// Like [`list`](Self::list), for the objects of a namespace (all for `""`) that match `selector`. If a recorded
+    /// write does not match, the older cached object is omitted too.
     pub fn matching(&self, store: &Store<T>, namespace: &str, selector: &LabelSelector) -> Vec<Obj<T>>
     where
         T: Object,
@@ -274,25 +276,26 @@ impl<T> Overlay<T> {
         self.standing(store).matching(selected, namespace, selector)
     }
 
-    /// What counts at this instant, for who combines it with objects of the same instant later, under no lock.
+    /// Copies the writes that currently apply. Combine them outside the lock with objects read at the same instant.
     pub fn standing(&self, store: &Store<T>) -> Standing<T> {
-        let counts = self.entries.iter().filter(|(key, entry)| entry.stands(store, key.as_str()));
-        Standing(counts.map(|(key, entry)| (key.clone(), entry.object().cloned())).collect())
+        let applying = self.entries.iter().filter(|(key, entry)| entry.applies(store, key.as_str()));
+        Standing(applying.map(|(key, entry)| (key.clone(), entry.object().cloned())).collect())
     }
 
-    /// The own object that is held of a key, whether it still counts or not.
+    /// Returns the recorded object for `key`, even if the store has caught up with it.
     pub fn held(&self, key: &str) -> Option<&Obj<T>> {
         self.entries.get(key).and_then(Entry::object)
     }
 
-    /// Lets go of the own writes that the store has come past, and tells each of them, once, in the order of their keys; but
-    /// not those that a put has let go of to make room.
-    /// Reads are right without it, and puts make room where there is none left; it gives the memory back sooner, and is
-    /// the only way to hear of what vanished.
+    /// Removes the writes that no longer apply and reports each once, in key order. Writes that were evicted to make
+    /// room are not reported.
+    ///
+    /// Reads are correct without this call, and a full overlay evicts by itself. Calling it frees memory sooner, and is
+    /// the only way to learn that an object vanished.
     pub fn settle(&mut self, store: &Store<T>) -> Vec<Settled<T>> {
         let mut settled = Vec::new();
         self.entries.retain(|key, entry| {
-            let how = entry.over(store, key.as_str());
+            let how = entry.outcome(store, key.as_str());
             if let Some(how) = how {
                 settled.push(Settled { key: key.clone(), object: entry.object().cloned(), how });
             }
@@ -301,34 +304,35 @@ impl<T> Overlay<T> {
         settled
     }
 
-    /// Own writes that are held; some may be over, as [`settle`](Self::settle) would tell.
+    /// The number of recorded writes, including those that [`settle`](Self::settle) would remove.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// True if none is held.
+    /// True if no write is recorded.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
     fn entry(&self, store: &Store<T>, key: &str) -> Option<&Entry<T>> {
-        self.entries.get(key).filter(|entry| entry.stands(store, key))
+        self.entries.get(key).filter(|entry| entry.applies(store, key))
     }
 }
 
-/// The own writes that count at one instant; see [`Overlay::standing`].
+/// The recorded writes that applied at one instant; see [`Overlay::standing`].
 #[derive(Debug)]
 pub struct Standing<T>(BTreeMap<Key, Option<Obj<T>>>);
 
 impl<T> Standing<T> {
-    /// Puts them in the place of the store's objects of the same instant, if they are `selected` as those were.
+    /// Overlays the writes on `objects`, which must have been read at the same instant. `selected` must be the filter
+    /// that chose `objects`.
     pub fn over(&self, objects: impl IntoIterator<Item = Obj<T>>, selected: impl Fn(&Obj<T>) -> bool) -> Vec<Obj<T>> {
         let older = |object: &Obj<T>| self.0.contains_key(object.key().as_str());
         let own = self.0.values().flatten().filter(|object| selected(object)).cloned();
         objects.into_iter().filter(|object| !older(object)).chain(own).collect()
     }
 
-    /// The same, for objects that were chosen by a namespace (`""`: of all) and a selector.
+    /// Like [`over`](Self::over), for objects chosen by a namespace (all for `""`) and a selector.
     pub fn matching(
         &self,
         objects: impl IntoIterator<Item = Obj<T>>,
@@ -359,26 +363,26 @@ impl<T> Entry<T> {
         }
     }
 
-    /// How it ended, if it did.
-    fn over(&self, store: &Store<T>, key: &str) -> Option<How> {
-        if self.stands(store, key) {
+    /// Returns why the entry no longer applies, or `None` if it still does.
+    fn outcome(&self, store: &Store<T>, key: &str) -> Option<How> {
+        if self.applies(store, key) {
             return None;
         }
         Some(match &self.write {
-            _ if self.set_backs != store.set_backs() => How::SetBack,
+            _ if self.rollbacks != store.set_backs() => How::SetBack,
             Write::Put(_) if store.get(key).is_none() => How::Vanished,
             Write::Put(_) | Write::Deleted(_) => How::CaughtUp,
         })
     }
 
     /// True while the store is older than this write.
-    fn stands(&self, store: &Store<T>, key: &str) -> bool {
-        if self.set_backs != store.set_backs() {
+    fn applies(&self, store: &Store<T>, key: &str) -> bool {
+        if self.rollbacks != store.set_backs() {
             return false;
         }
         let Some(synced_to) = store.version_for(key) else { return false };
         let is_older = |version: VersionRef<'_>| version.is_before(&self.version);
-        // What cannot be compared is the store's to say.
+        // If the versions cannot be compared, the store wins.
         let store_is_older = synced_to.is_empty() || is_older(synced_to);
         match (&self.write, store.get(key)) {
             (Write::Put(_), Some(object)) if !is_older(object.version()) => false,
@@ -388,7 +392,7 @@ impl<T> Entry<T> {
             (Write::Deleted(uid), Some(object)) if object.uid() == *uid => {
                 matches!(object.version().compare(&self.version), Some(Ordering::Less | Ordering::Equal))
             }
-            // Another incarnation: one from before ours, or one that came after it.
+            // Another uid. Hide it only if it predates the deleted object.
             (Write::Deleted(_), Some(object)) => store_is_older && is_older(object.version()),
             (Write::Deleted(_), None) => store_is_older,
         }

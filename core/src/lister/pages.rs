@@ -43,8 +43,7 @@ use crate::object::{Obj, Version};
 use alloc::vec::Vec;
 use core::fmt;
 
-/// The objects of a list at one instant, sorted by the text of their keys: namespace by namespace, as the server lists
-/// them.
+/// The objects of a list at one instant, sorted by key string as the server lists them.
 pub struct View<T> {
     list: ListId,
     id: u64,
@@ -68,14 +67,14 @@ pub struct Page<T> {
 }
 
 impl<T> View<T> {
-    /// Sorts `objects`: costs n log n, and belongs under no lock. `id` tells this snapshot from all others of this list;
-    /// `version` is what the store stood for.
+    /// Sorts `objects`, which takes O(n log n), so do not call it under a lock. `id` must be unique among the snapshots
+    /// of this list. `version` is the version that the store was synced to.
     pub fn new(list: ListId, id: u64, version: Version, mut objects: Vec<Obj<T>>) -> Self {
         objects.sort_unstable_by(|a, b| Obj::key_bytes(a).cmp(Obj::key_bytes(b)));
         View { list, id, version, objects }
     }
 
-    /// What tells this snapshot from others.
+    /// The id that distinguishes this snapshot from others of the same list.
     pub fn id(&self) -> u64 {
         self.id
     }
@@ -95,35 +94,36 @@ impl<T> View<T> {
         &self.objects
     }
 
-    /// At most `limit` objects (0: all) that follow what a token stands for, or the first ones.
+    /// Returns up to `limit` objects (all for 0) after the token's key, or from the start if there is no token.
     ///
     /// # Errors
     ///
-    /// If the token is of another list.
+    /// If the token belongs to another list.
     pub fn page(&self, limit: usize, after: Option<&PageToken>) -> Result<Page<T>, TokenError> {
-        let Some(token) = after else { return Ok(self.cut(limit, 0)) };
+        let Some(token) = after else { return Ok(self.page_from(limit, 0)) };
         if token.list() != self.list {
             return Err(TokenError::OtherList);
         }
         let from = self.objects.partition_point(|object| Obj::key_bytes(object) <= token.after().as_bytes());
-        Ok(Page { moved: token.snapshot() != self.id, ..self.cut(limit, from) })
+        Ok(Page { moved: token.snapshot() != self.id, ..self.page_from(limit, from) })
     }
 
-    /// All pages of at most `limit` objects (0: one page with all). There is one at least.
+    /// Iterates over pages of up to `limit` objects (all for 0). There is always at least one page.
     pub fn pages(&self, limit: usize) -> impl Iterator<Item = Page<T>> {
         let mut next = Some(0);
         core::iter::from_fn(move || {
             let from = next.take()?;
-            let page = self.cut(limit, from);
+            let page = self.page_from(limit, from);
             next = page.next.is_some().then(|| from + page.objects.len());
             Some(page)
         })
     }
 
-    fn cut(&self, limit: usize, from: usize) -> Page<T> {
+    fn page_from(&self, limit: usize, from: usize) -> Page<T> {
         let rest = &self.objects[from..];
         let len = if limit == 0 { rest.len() } else { limit.min(rest.len()) };
-        let (objects, remaining) = (rest[..len].to_vec(), rest.len() - len);
+        let objects = rest[..len].to_vec();
+        let remaining = rest.len() - len;
         let last = objects.last().filter(|_| remaining > 0);
         let next = last.map(|last| PageToken::new(self.list, self.id, last.key().as_str()));
         Page { objects, next, remaining, version: self.version.clone(), moved: false }
@@ -153,7 +153,7 @@ mod tests {
 
     fn view(id: u64, keys: &BTreeSet<String>) -> View<()> {
         let list = ListId::new("things", "", &LabelSelector::everything());
-        // In an order that is not that of the keys.
+        // Reversed, so that the view has to sort them.
         let object = |key: &String| Obj::new(key.parse::<Key>().unwrap(), Uid::new("u"), Version::new("1"), ());
         View::new(list, id, Version::new("9"), keys.iter().rev().map(object).collect())
     }
@@ -170,37 +170,41 @@ mod tests {
         #[test]
         fn pages_are_the_sorted_list_cut_in_pieces(all in some_keys(), limit in 0usize..8) {
             let view = view(1, &all);
-            let (mut walked, mut token, mut pages) = (Vec::new(), None::<String>, 0);
+            let mut seen = Vec::new();
+            let mut token = None::<String>;
+            let mut pages = 0;
             loop {
                 let after = token.as_ref().map(|text| text.parse::<PageToken>().unwrap());
                 let page = view.page(limit, after.as_ref()).unwrap();
                 prop_assert!(!page.moved && (limit == 0 || page.objects.len() <= limit));
-                walked.extend(keys(&page.objects));
+                seen.extend(keys(&page.objects));
                 pages += 1;
-                prop_assert_eq!(page.remaining, all.len() - walked.len());
+                prop_assert_eq!(page.remaining, all.len() - seen.len());
                 let Some(next) = page.next else { break };
                 token = Some(next.to_string());
             }
-            prop_assert_eq!(&walked, &all.iter().cloned().collect::<Vec<_>>());
+            prop_assert_eq!(&seen, &all.iter().cloned().collect::<Vec<_>>());
             let iterated: Vec<_> = view.pages(limit).collect();
             prop_assert_eq!(iterated.len(), pages);
-            prop_assert_eq!(iterated.iter().flat_map(|page| keys(&page.objects)).collect::<Vec<_>>(), walked);
+            prop_assert_eq!(iterated.iter().flat_map(|page| keys(&page.objects)).collect::<Vec<_>>(), seen);
         }
 
         #[test]
-        fn a_walk_that_goes_on_in_another_snapshot_gives_nothing_twice_and_misses_nothing_that_stayed(
+        fn paging_across_snapshots_repeats_no_key_and_misses_no_surviving_key(
             before in some_keys(), after in some_keys(), limit in 1usize..8,
         ) {
-            let (old, new) = (view(1, &before), view(2, &after));
+            let old = view(1, &before);
+            let new = view(2, &after);
             let first = old.page(limit, None).unwrap();
             let Some(token) = first.next else { return Ok(()) };
             let second = new.page(0, Some(&token)).unwrap();
             prop_assert!(second.moved && second.next.is_none());
-            let (first, second) = (keys(&first.objects), keys(&second.objects));
+            let first = keys(&first.objects);
+            let second = keys(&second.objects);
             prop_assert!(second.iter().all(|key| *key > first[first.len() - 1]));
-            let walked: BTreeSet<String> = first.iter().chain(&second).cloned().collect();
-            prop_assert_eq!(walked.len(), first.len() + second.len());
-            prop_assert!(before.intersection(&after).all(|key| walked.contains(key)));
+            let seen: BTreeSet<String> = first.iter().chain(&second).cloned().collect();
+            prop_assert_eq!(seen.len(), first.len() + second.len());
+            prop_assert!(before.intersection(&after).all(|key| seen.contains(key)));
         }
     }
 
@@ -215,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_view_of_nothing_has_one_page_of_nothing() {
+    fn empty_view_has_one_empty_page() {
         let view = view(1, &BTreeSet::new());
         assert!(view.is_empty() && view.pages(5).count() == 1);
         assert_eq!(view.page(5, None).unwrap().version, Version::new("9"));

@@ -3,37 +3,38 @@
 //!
 //! ```text
 //! namespace, requirements ──► those with an index ──► the smallest set: candidates (slots)
-//!                      │                        └──► the others: asked of each slot, by its index
-//!                      └────► those without ───────► asked of each object, by its labels: code of the user's type
+//!                      │                        └──► the others: tested per slot, in their index
+//!                      └────► those without ───────► tested per object, on its labels (user code)
 //! ```
 //!
-//! An index answers what asks for a label that is there (`k=v`, `k in (a,b)`, `k`, `k>5`, `k<5`). What asks for one that
-//! is not, or for another value (`k!=v`, `k notin (a,b)`, `!k`), is true of objects that the index does not hold: it can
-//! be asked of a candidate, and never gives candidates.
+//! An index can supply the candidates for a requirement that needs the label to exist (`k=v`, `k in (a,b)`, `k`, `k>5`,
+//! `k<5`). A negative requirement (`k!=v`, `k notin (a,b)`, `!k`) also matches objects that are not in the index, so it
+//! can only filter candidates.
 //!
-//! Whoever shares a store [detaches](Selection::detach) what it needs of it, so that the store is held no longer than for a
-//! snapshot: of more candidates or values than [`HANDLES_AT_ONCE`], chunks are taken, and the rest is asked without the store.
+//! With a shared store, [detach](Selection::detach) the selection, which holds the lock about as long as a snapshot
+//! does. Beyond [`HANDLES_AT_ONCE`] candidates or index values, it shares whole chunks and leaves the filtering for
+//! later.
 
-use super::objects::{Found, Objects, TOGETHER};
+use super::objects::{Found, MIN_OBJECTS_PER_CHUNK, Objects};
 use crate::object::{Meta, Obj, Object};
 use crate::selector::{LabelSelector, LabelTest, Requirement};
-use crate::store::{Index, Slot, Source, Span, Store, Word, Words, merge};
+use crate::store::{Block, Blocks, Index, Slot, Source, Span, Store, merge};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 use smallvec::SmallVec;
 
-/// So many handles are cloned at most, candidates asked, and values looked at, while the store is held: about a tenth of a
-/// millisecond. Of more, the chunks that they lie in are counted.
+/// The most handles cloned, candidates tested or index values visited under the store's lock, which takes about 0.1 ms.
+/// Larger results share the store's chunks instead.
 pub const HANDLES_AT_ONCE: usize = 4_096;
 
-/// The objects of one namespace that one selector selects, in a store that is borrowed.
+/// A query by namespace and selector on a borrowed store.
 pub struct Selection<'a, 's, T> {
     store: &'a Store<T>,
     origin: Origin<'a, 's>,
-    /// What is asked of each candidate by another index.
+    /// The conditions that other indexes test for each candidate.
     clauses: SmallVec<[Clause<'a, 's>; 2]>,
-    rest: Rest<'s, T>,
+    object_tests: ObjectTests<'s, T>,
 }
 
 /// Where the candidates come from.
@@ -42,43 +43,43 @@ enum Origin<'a, 's> {
     Everything,
     /// These buckets, which share no slot.
     Buckets(&'a Index, SmallVec<[u32; 2]>),
-    /// All buckets of a label with such a value, which this asks for.
+    /// The buckets of a label index whose values are in the span, and the requirement that the span came from.
     Holders(&'a Index, Span, &'s Requirement),
 }
 
-/// One condition that an index knows about.
+/// A condition that an index can evaluate.
 #[derive(Clone, Copy)]
 struct Clause<'a, 's> {
     index: &'a Index,
-    asks: Asks<'s>,
+    condition: Condition<'s>,
 }
 
 #[derive(Clone, Copy)]
-enum Asks<'s> {
+enum Condition<'s> {
     Namespace(&'s str),
     Label(&'s Requirement),
 }
 
-/// What must be asked of the objects themselves.
-struct Rest<'s, T> {
+/// The conditions that must be tested on the objects themselves.
+struct ObjectTests<'s, T> {
     namespace: Option<&'s str>,
     requirements: SmallVec<[&'s Requirement; 4]>,
-    /// Asks one requirement of an object's labels.
+    /// Tests one requirement against an object's labels.
     holds: fn(&Requirement, &Obj<T>) -> bool,
 }
 
-impl<'s, T> Rest<'s, T> {
-    /// Asks the objects for what an index could say.
+impl<'s, T> ObjectTests<'s, T> {
+    /// Takes over indexed clauses, to test them on the objects instead.
     fn take_over<'a>(&mut self, clauses: impl IntoIterator<Item = Clause<'a, 's>>) {
         for clause in clauses {
-            match clause.asks {
-                Asks::Namespace(namespace) => self.namespace = Some(namespace),
-                Asks::Label(requirement) => self.requirements.push(requirement),
+            match clause.condition {
+                Condition::Namespace(namespace) => self.namespace = Some(namespace),
+                Condition::Label(requirement) => self.requirements.push(requirement),
             }
         }
     }
 
-    fn is_nothing(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.namespace.is_none() && self.requirements.is_empty()
     }
 
@@ -89,15 +90,16 @@ impl<'s, T> Rest<'s, T> {
 }
 
 impl<'a, 's> Clause<'a, 's> {
-    /// The slots that pass, and a bound of how many; `None` if the index does not hold all that pass.
+    /// Returns an upper bound on the matching slots and where to find them, or `None` if objects outside the index can
+    /// match.
     fn origin(self) -> Option<(usize, Origin<'a, 's>)> {
         let buckets = |found: SmallVec<[u32; 2]>| {
             let len = found.iter().map(|bucket| self.index.slots_in(*bucket).len()).sum();
             Some((len, Origin::Buckets(self.index, found)))
         };
-        match self.asks {
-            Asks::Namespace(namespace) => buckets(self.index.find(namespace).into_iter().collect()),
-            Asks::Label(requirement) => match requirement.test() {
+        match self.condition {
+            Condition::Namespace(namespace) => buckets(self.index.find(namespace).into_iter().collect()),
+            Condition::Label(requirement) => match requirement.test() {
                 LabelTest::Equals(value) => buckets(self.index.find(value).into_iter().collect()),
                 LabelTest::In(values) => buckets(values.iter().filter_map(|value| self.index.find(value)).collect()),
                 LabelTest::Exists => self.holders(Span::All, requirement),
@@ -114,9 +116,9 @@ impl<'a, 's> Clause<'a, 's> {
 
     fn holds(&self, slot: Slot) -> bool {
         let value = self.index.value(slot);
-        match self.asks {
-            Asks::Namespace(namespace) => value == Some(namespace),
-            Asks::Label(requirement) => requirement.matches(value),
+        match self.condition {
+            Condition::Namespace(namespace) => value == Some(namespace),
+            Condition::Label(requirement) => requirement.matches(value),
         }
     }
 }
@@ -139,36 +141,36 @@ impl<'a, 's, T> Selection<'a, 's, T> {
         requirements: impl IntoIterator<Item = &'s Requirement>,
         holds: fn(&Requirement, &Obj<T>) -> bool,
     ) -> Self {
-        let mut rest = Rest { namespace: None, requirements: SmallVec::new(), holds };
+        let mut object_tests = ObjectTests { namespace: None, requirements: SmallVec::new(), holds };
         let mut clauses = SmallVec::<[Clause<'a, 's>; 2]>::new();
         if !namespace.is_empty() {
             match store.index_from(|source| *source == Source::Namespace) {
-                Some(index) => clauses.push(Clause { index, asks: Asks::Namespace(namespace) }),
-                None => rest.namespace = Some(namespace),
+                Some(index) => clauses.push(Clause { index, condition: Condition::Namespace(namespace) }),
+                None => object_tests.namespace = Some(namespace),
             }
         }
         for requirement in requirements {
             let known = |source: &Source| matches!(source, Source::Label(label) if **label == *requirement.key());
             match store.index_from(known) {
-                Some(index) => clauses.push(Clause { index, asks: Asks::Label(requirement) }),
-                None => rest.requirements.push(requirement),
+                Some(index) => clauses.push(Clause { index, condition: Condition::Label(requirement) }),
+                None => object_tests.requirements.push(requirement),
             }
         }
         let origins = clauses.iter().enumerate().filter_map(|(at, clause)| Some((at, clause.origin()?)));
         match origins.min_by_key(|(_, (len, _))| *len) {
             Some((at, (_, origin))) => {
                 clauses.remove(at);
-                Selection { store, origin, clauses, rest }
+                Selection { store, origin, clauses, object_tests }
             }
             None => {
-                // Everything is looked at: then it is the labels that are looked at.
-                rest.take_over(clauses);
-                Selection { store, origin: Origin::Everything, clauses: SmallVec::new(), rest }
+                // No index narrows the search, so every object is visited. Test all conditions on the objects.
+                object_tests.take_over(clauses);
+                Selection { store, origin: Origin::Everything, clauses: SmallVec::new(), object_tests }
             }
         }
     }
 
-    /// How many objects are looked at, at most: the size of the smallest set that an index knows, or all.
+    /// An upper bound on the objects to visit: the size of the smallest indexed set, or of the store.
     pub fn candidates(&self) -> usize {
         match &self.origin {
             Origin::Nothing => 0,
@@ -178,18 +180,20 @@ impl<'a, 's, T> Selection<'a, 's, T> {
         }
     }
 
-    /// How many objects there are: without a look at them if an index has no more to say than that.
+    /// Counts the matching objects, without visiting them if one index lookup decides the query.
     pub fn count(self) -> usize {
-        if self.clauses.is_empty() && self.rest.is_nothing() && !matches!(self.origin, Origin::Holders(..)) {
+        if self.clauses.is_empty() && self.object_tests.is_empty() && !matches!(self.origin, Origin::Holders(..)) {
             return self.candidates();
         }
         self.objects().count()
     }
 
-    /// The objects, in no order that a user may rely on. Labels without an index are looked at as they come by.
+    /// Iterates over the matching objects in unspecified order. Labels without an index are tested lazily.
     pub fn objects(self) -> impl Iterator<Item = &'a Obj<T>> + use<'a, 's, T> {
-        let Selection { store, origin, clauses, rest } = self;
-        let (mut everything, mut buckets, mut holders) = (None, None, None);
+        let Selection { store, origin, clauses, object_tests } = self;
+        let mut everything = None;
+        let mut buckets = None;
+        let mut holders = None;
         match origin {
             Origin::Nothing => {}
             Origin::Everything => everything = Some(store.slots()),
@@ -203,11 +207,11 @@ impl<'a, 's, T> Selection<'a, 's, T> {
         let found = buckets.into_iter().flatten().chain(holders.into_iter().flatten());
         let found = found.chain(everything.into_iter().flatten());
         let found = found.filter(move |slot| clauses.iter().all(|clause| clause.holds(*slot)));
-        found.map(|slot| store.at(slot)).filter(move |object| rest.matches(object))
+        found.map(|slot| store.at(slot)).filter(move |object| object_tests.matches(object))
     }
 
-    /// Takes what is needed of the store, without running code of the user's type: call it under the read lock, and
-    /// [`Detached::into_objects`] without.
+    /// Copies what the query needs out of the store, without running user code. Call it under the read lock, and
+    /// [`Detached::into_objects`] after releasing the lock.
     #[must_use = "the objects come from `into_objects`"]
     pub fn detach(self) -> Detached<'s, T> {
         self.detach_at_most(HANDLES_AT_ONCE)
@@ -215,64 +219,66 @@ impl<'a, 's, T> Selection<'a, 's, T> {
 
     fn detach_at_most(self, handles: usize) -> Detached<'s, T> {
         let mut candidates = self.candidates();
-        let Selection { store, origin, clauses, mut rest } = self;
-        let mut noted = match origin {
-            Origin::Nothing => Words::new(),
-            Origin::Everything => return Detached { found: Found::All(store.snapshot()), rest },
-            Origin::Buckets(index, found) => note(index, found, candidates, store.chunks()),
+        let Selection { store, origin, clauses, mut object_tests } = self;
+        let mut blocks = match origin {
+            Origin::Nothing => Blocks::new(),
+            Origin::Everything => return Detached { found: Found::All(store.snapshot()), object_tests },
+            Origin::Buckets(index, found) => slot_blocks(index, found, candidates, store.chunks()),
             Origin::Holders(index, span, requirement) => match index.few_buckets_in(span, handles) {
                 Some(found) => {
                     candidates = found.iter().map(|bucket| index.slots_in(*bucket).len()).sum();
-                    note(index, found, candidates, store.chunks())
+                    slot_blocks(index, found, candidates, store.chunks())
                 }
                 None => {
-                    // As many values as objects, perhaps.
-                    let mut noted = Words::new();
-                    index.holders(|word| noted.push(word));
-                    rest.requirements.extend(Some(requirement).filter(|_| !matches!(span, Span::All)));
-                    noted
+                    // Too many distinct values to visit. Take every object that has the label, and test the value
+                    // later.
+                    let mut blocks = Blocks::new();
+                    index.holders(|block| blocks.push(block));
+                    object_tests.requirements.extend(Some(requirement).filter(|_| !matches!(span, Span::All)));
+                    blocks
                 }
             },
         };
         if candidates > handles {
-            rest.take_over(clauses);
+            object_tests.take_over(clauses);
         } else if !clauses.is_empty() {
             let holds = |slot: Slot| clauses.iter().all(|clause| clause.holds(slot));
-            noted.iter_mut().for_each(|word| *word = word.only(holds));
-            noted.retain(|word| word.bits != 0);
+            blocks.iter_mut().for_each(|block| *block = block.only(holds));
+            blocks.retain(|block| block.bits != 0);
         }
-        let len = noted.iter().map(|word| word.len()).sum::<usize>();
-        let found = if len >= TOGETHER * noted.len() || len > handles {
-            Found::Part(store.part(&noted))
+        let len = blocks.iter().map(|block| block.len()).sum::<usize>();
+        let found = if len >= MIN_OBJECTS_PER_CHUNK * blocks.len() || len > handles {
+            Found::Part(store.part(&blocks))
         } else {
             let mut found = Vec::with_capacity(len);
-            let slots = noted.into_iter().flat_map(Word::slots);
+            let slots = blocks.into_iter().flat_map(Block::slots);
             slots.for_each(|slot| found.push(store.at(slot).clone()));
             Found::Handles(found)
         };
-        Detached { found, rest }
+        Detached { found, object_tests }
     }
 }
 
-/// Notes what is in these buckets, of a store of so many chunks: each chunk once, in rising order. The store is held
-/// meanwhile, so nothing is sorted that a bit for each slot of the store takes less time for.
-fn note(index: &Index, buckets: impl IntoIterator<Item = u32>, candidates: usize, chunks: usize) -> Words {
+/// Returns the slots in `buckets` as one bitset block per chunk, in ascending order. This runs under the store's lock,
+/// so with more candidates than chunks it fills a dense bitset instead of sorting.
+fn slot_blocks(index: &Index, buckets: impl IntoIterator<Item = u32>, candidates: usize, chunks: usize) -> Blocks {
     let mut buckets = buckets.into_iter();
-    let (first, second) = (buckets.next(), buckets.next());
+    let first = buckets.next();
+    let second = buckets.next();
     let several = second.is_some();
     let buckets = first.into_iter().chain(second).chain(buckets);
     if several && candidates > chunks {
         let mut bits = vec![0; chunks];
-        buckets.for_each(|bucket| index.words_in(bucket, |word| bits[word.number as usize] |= word.bits));
-        let words = (0..).zip(bits).map(|(number, bits)| Word { number, bits });
-        return words.filter(|word| word.bits != 0).collect();
+        buckets.for_each(|bucket| index.blocks_in(bucket, |block| bits[block.number as usize] |= block.bits));
+        let blocks = (0..).zip(bits).map(|(number, bits)| Block { number, bits });
+        return blocks.filter(|block| block.bits != 0).collect();
     }
-    let mut noted = Words::new();
-    buckets.for_each(|bucket| index.words_in(bucket, |word| noted.push(word)));
+    let mut blocks = Blocks::new();
+    buckets.for_each(|bucket| index.blocks_in(bucket, |block| blocks.push(block)));
     if several {
-        merge(&mut noted);
+        merge(&mut blocks);
     }
-    noted
+    blocks
 }
 
 impl<'a, 's, T: Object> Selection<'a, 's, T> {
@@ -292,18 +298,18 @@ impl<T> fmt::Debug for Selection<'_, '_, T> {
     }
 }
 
-/// What was taken of a store to answer a [`Selection`] without it.
+/// The part of a store that is needed to finish a [`Selection`] outside the lock.
 pub struct Detached<'s, T> {
     found: Found<T>,
-    rest: Rest<'s, T>,
+    object_tests: ObjectTests<'s, T>,
 }
 
 impl<T> Detached<'_, T> {
-    /// The objects, as they were when the store was read, in no order that a user may rely on. Looks at labels: code of
-    /// the user's type.
+    /// Returns the matching objects as of the time of detaching, in unspecified order. It reads labels, which runs user
+    /// code.
     pub fn into_objects(self) -> Objects<T> {
-        let Detached { found, rest } = self;
-        Objects(if rest.is_nothing() { found } else { found.only(|object| rest.matches(object)) })
+        let Detached { found, object_tests } = self;
+        Objects(if object_tests.is_empty() { found } else { found.only(|object| object_tests.matches(object)) })
     }
 }
 
@@ -358,11 +364,12 @@ mod tests {
         prop::array::uniform3(prop::option::weighted(0.7, 0u8..4))
     }
 
-    /// One requirement of any kind; some want what no object has.
+    /// A requirement of any kind. Some name a label or value that no object has.
     fn requirement() -> impl Strategy<Value = LabelSelector> {
         let label = prop::sample::select(&["app", "tier", "size", "none"][..]);
         (label, 0u8..8, prop::collection::btree_set(0u8..6, 1..3)).prop_map(|(label, kind, values)| {
-            let (some, first) = (values.iter().map(u8::to_string), *values.first().unwrap());
+            let some = values.iter().map(u8::to_string);
+            let first = *values.first().unwrap();
             let made = match kind {
                 0 => LabelSelector::eq(label, &first.to_string()),
                 1 => LabelSelector::ne(label, &first.to_string()),
@@ -390,13 +397,13 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever is indexed, a selection is what a look at every object finds.
+        /// With any set of indexes, a selection equals a full scan.
         #[test]
-        fn an_index_never_changes_an_answer(
+        fn indexes_never_change_results(
             changes in prop::collection::vec((0u8..3, 0u8..20, prop::option::weighted(0.8, labels())), 0..60),
             indexed in prop::collection::btree_set(0usize..4, 0..=4),
             (namespace, selector) in (0u8..4, selector()),
-            // Before these: objects of several chunks, whose labels are those of their neighbours or not.
+            // Several chunks of initial objects, in runs of `together` equal labels.
             (before, together) in (prop_oneof![Just(0u32), 0u32..700], prop::sample::select(&[1u32, 10, 64, 100][..])),
         ) {
             let mut store = Store::new(1);
@@ -430,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn the_smallest_set_is_looked_at() {
+    fn smallest_indexed_set_supplies_candidates() {
         let mut store = Store::new(1);
         for def in [IndexDef::namespace(), IndexDef::label("app"), IndexDef::label("tier")] {
             store.add_index(def).unwrap();
@@ -438,25 +445,29 @@ mod tests {
         for n in 0..200 {
             store.upsert(object(1 + n % 2, n, [Some(n % 10), (n < 5).then_some(0), None]));
         }
-        let looked_at =
+        let candidates =
             |namespace, selector: &str| Lister::new(&store).select(namespace, &selector.parse().unwrap()).candidates();
-        assert_eq!(looked_at("", ""), 200);
-        assert_eq!(looked_at("n1", ""), 100);
-        assert_eq!(looked_at("n1", "app=3"), 20);
-        assert_eq!(looked_at("n3", "app=3"), 0);
-        assert_eq!(looked_at("", "app in (3,4,none)"), 40);
-        assert_eq!(looked_at("n1", "app in (3,4),tier"), 5);
-        assert_eq!(looked_at("", "tier>0"), 5);
-        assert_eq!(looked_at("n1", "app!=3,app notin (4),!tier,size!=1"), 100, "only the namespace says who is there");
-        assert_eq!(looked_at("", "app!=3"), 200);
-        assert_eq!(looked_at("", "app=3,app=4"), 20);
+        assert_eq!(candidates("", ""), 200);
+        assert_eq!(candidates("n1", ""), 100);
+        assert_eq!(candidates("n1", "app=3"), 20);
+        assert_eq!(candidates("n3", "app=3"), 0);
+        assert_eq!(candidates("", "app in (3,4,none)"), 40);
+        assert_eq!(candidates("n1", "app in (3,4),tier"), 5);
+        assert_eq!(candidates("", "tier>0"), 5);
+        assert_eq!(
+            candidates("n1", "app!=3,app notin (4),!tier,size!=1"),
+            100,
+            "only the namespace supplies candidates"
+        );
+        assert_eq!(candidates("", "app!=3"), 200);
+        assert_eq!(candidates("", "app=3,app=4"), 20);
         assert_eq!(Lister::new(&store).matching(&"app=3,app=4".parse().unwrap()).count(), 0);
     }
 
-    /// Whoever lists everything takes a count of each chunk, and asks no object while the store is held: so a writer waits as
-    /// long for a list of a hundred thousand as for a snapshot.
+    /// An unindexed query shares the chunks and tests no object under the lock, so it blocks the writer no longer than
+    /// a snapshot does.
     #[test]
-    fn a_list_of_everything_takes_a_snapshot_whatever_it_is_asked_for_without_an_index() {
+    fn unindexed_query_detaches_a_snapshot() {
         let mut store = Store::new(1);
         (0..100).for_each(|n| _ = store.upsert(object(1, n, [Some(n), None, None])));
         for (namespace, selector) in [("", ""), ("n1", ""), ("", "app=3"), ("n1", "app>3,!tier")] {
@@ -467,24 +478,25 @@ mod tests {
     }
 
     #[test]
-    fn what_was_detached_stays_as_it_was() {
+    fn detached_result_ignores_later_changes() {
         let mut store = Store::new(1);
         store.add_index(IndexDef::label("app")).unwrap();
         (0..100).for_each(|n| _ = store.upsert(object(0, n, [Some(n % 10), None, None])));
         let [few, many, all] =
             ["app=1", "app in (1,2,3,4,5)", ""].map(|selector| selector.parse::<LabelSelector>().unwrap());
         let few = Lister::new(&store).select("", &few);
-        let strewn = Lister::new(&store).select("", &many).detach_at_most(49);
-        let (few, many) = (few.detach(), Lister::new(&store).select("", &many).detach());
+        let scattered = Lister::new(&store).select("", &many).detach_at_most(49);
+        let few = few.detach();
+        let many = Lister::new(&store).select("", &many).detach();
         let all = Lister::new(&store).select("", &all).detach();
         assert!(matches!((&few.found, &many.found), (Found::Part(_), Found::Part(_))), "{few:?} {many:?}");
         (0..100).for_each(|n| _ = store.remove(&format!("o{n}")));
-        assert_eq!([few, many, strewn, all].map(|found| found.into_objects().len()), [10, 50, 50, 100]);
+        assert_eq!([few, many, scattered, all].map(|found| found.into_objects().len()), [10, 50, 50, 100]);
         assert_eq!(Lister::new(&store).matching(&"app".parse().unwrap()).count(), 0);
     }
 
     #[test]
-    fn neighbours_are_held_by_their_chunk_and_strewn_objects_one_by_one_unless_they_are_many() {
+    fn adjacent_or_many_objects_share_chunks_and_few_scattered_ones_use_handles() {
         let mut store = Store::new(1);
         store.add_index(IndexDef::label("app")).unwrap();
         (0..200).for_each(|n| _ = store.upsert(object(0, n, [Some(u8::from(n < 8 || n % 100 == 0)), None, None])));

@@ -1,7 +1,7 @@
 //! Continuation tokens for paging through a cache.
 //!
 //! ```text
-//! base64url of:  form (1)  check (4)  list (8)  snapshot (8)  last key (the rest)
+//! base64url of:  format (1)  checksum (4)  list (8)  snapshot (8)  last key (the rest)
 //! ```
 //!
 //! Tokens are untrusted input: whatever one contains, the page comes from the requested list. The checksum detects
@@ -17,13 +17,14 @@ use base64::{DecodeError, Engine};
 use core::fmt;
 use core::str::FromStr;
 
-/// The first byte. Another layout gets another number.
-const FORM: u8 = 1;
+/// The format version, stored in the first byte.
+const FORMAT_VERSION: u8 = 1;
 
 /// Bytes before the key.
 const HEAD: usize = 1 + 4 + 8 + 8;
 
-/// Characters of a token at most: a key has at most 507, and some room is left. More is refused unread.
+/// The longest accepted token, in characters. A key has at most 507 bytes, so this leaves room. Longer input is
+/// rejected without decoding.
 const MAX_TEXT: usize = 2_048;
 
 /// Identifies a list by its collection, namespace and selector. It is the same in every process.
@@ -42,12 +43,12 @@ pub struct ListId(u64);
 impl ListId {
     /// Identifies the objects of `collection` that match `selector` in a namespace (`""` for all).
     pub fn new(collection: &str, namespace: &str, selector: &LabelSelector) -> Self {
-        // A byte that no name and no selector has ends each part.
+        // NUL separates the parts, because no name or selector contains it.
         ListId(fnv(format!("{collection}\0{namespace}\0{selector}").as_bytes()))
     }
 }
 
-/// FNV-1a. A hash that is the same in every version of every build: a token may outlive the program.
+/// FNV-1a. A token may outlive the process, so the hash must be the same in every build and release.
 fn fnv(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
@@ -82,7 +83,7 @@ impl PageToken {
         self.list
     }
 
-    /// What follows the check.
+    /// The bytes that the checksum covers.
     fn body(&self) -> Vec<u8> {
         let mut body = Vec::with_capacity(HEAD + self.after.len());
         body.extend(self.list.0.to_be_bytes());
@@ -96,7 +97,7 @@ impl fmt::Display for PageToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let body = self.body();
         let mut bytes = Vec::with_capacity(HEAD + self.after.len());
-        bytes.push(FORM);
+        bytes.push(FORMAT_VERSION);
         bytes.extend((fnv(&body) as u32).to_be_bytes());
         bytes.extend(body);
         f.write_str(&URL_SAFE_NO_PAD.encode(&bytes))
@@ -112,19 +113,20 @@ impl FromStr for PageToken {
             return Err(broken(&format!("it has {} characters, and a token has at most {MAX_TEXT}", text.len())));
         }
         let bytes = decode(text).map_err(|reason| broken(&reason))?;
-        let Some((form, rest)) = bytes.split_first() else { return Err(broken("it is empty")) };
-        if *form != FORM {
-            return Err(broken(&format!("unsupported format version {form}, expected {FORM}")));
+        let Some((format, rest)) = bytes.split_first() else { return Err(broken("it is empty")) };
+        if *format != FORMAT_VERSION {
+            return Err(broken(&format!("unsupported format version {format}, expected {FORMAT_VERSION}")));
         }
-        let cut = || broken("it is cut off");
-        let (check, body) = rest.split_first_chunk().ok_or_else(cut)?;
-        if u32::from_be_bytes(*check) != fnv(body) as u32 {
+        let truncated = || broken("it is truncated");
+        let (checksum, body) = rest.split_first_chunk().ok_or_else(truncated)?;
+        if u32::from_be_bytes(*checksum) != fnv(body) as u32 {
             return Err(broken("a part of it is missing or was changed"));
         }
-        let (list, rest) = body.split_first_chunk().ok_or_else(cut)?;
-        let (snapshot, after) = rest.split_first_chunk().ok_or_else(cut)?;
+        let (list, rest) = body.split_first_chunk().ok_or_else(truncated)?;
+        let (snapshot, after) = rest.split_first_chunk().ok_or_else(truncated)?;
         let after = core::str::from_utf8(after).map_err(|_| broken("its key is not valid UTF-8"))?;
-        let (list, snapshot) = (ListId(u64::from_be_bytes(*list)), u64::from_be_bytes(*snapshot));
+        let list = ListId(u64::from_be_bytes(*list));
+        let snapshot = u64::from_be_bytes(*snapshot);
         Ok(PageToken { list, snapshot, after: after.into() })
     }
 }
@@ -161,7 +163,7 @@ crate::debug_is_display!(TokenError);
 
 impl core::error::Error for TokenError {}
 
-/// What an error quotes: it may be of any length.
+/// Truncates untrusted input for quoting in an error.
 fn shortened(text: &str) -> String {
     const QUOTED: usize = 40;
     match text.char_indices().nth(QUOTED) {
@@ -174,7 +176,7 @@ fn decode(text: &str) -> Result<Vec<u8>, String> {
     URL_SAFE_NO_PAD.decode(text).map_err(|error| match error {
         DecodeError::InvalidByte(at, _) => format!("invalid character at byte {at}"),
         DecodeError::InvalidPadding => String::from("unexpected padding"),
-        DecodeError::InvalidLength(_) | DecodeError::InvalidLastSymbol { .. } => String::from("it is cut off"),
+        DecodeError::InvalidLength(_) | DecodeError::InvalidLastSymbol { .. } => String::from("it is truncated"),
     })
 }
 
@@ -193,7 +195,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_token_comes_back_from_its_text(snapshot in any::<u64>(), key in ".{0,40}") {
+        fn token_round_trips_through_its_string(snapshot in any::<u64>(), key in ".{0,40}") {
             let token = PageToken::new(list("app=shop"), snapshot, &key);
             let text = token.to_string();
             prop_assert!(text.bytes().all(|byte| DIGITS.contains(&byte)), "{}", text);
@@ -201,7 +203,7 @@ mod tests {
         }
 
         #[test]
-        fn a_text_that_was_cut_or_changed_is_no_token(
+        fn truncated_or_changed_token_is_rejected(
             key in "[a-z]{1,9}/[a-z]{1,20}", at in any::<prop::sample::Index>(), digit in 0usize..64,
         ) {
             let text = PageToken::new(list(""), 7, &key).to_string();
@@ -214,15 +216,15 @@ mod tests {
         }
 
         #[test]
-        fn no_text_makes_it_panic(text in ".*") {
+        fn parsing_never_panics(text in ".*") {
             let parsed = text.parse::<PageToken>();
             prop_assert!(parsed.is_err() || parsed.unwrap().to_string() == text);
         }
     }
 
     #[test]
-    fn the_digits_are_those_of_the_standard() {
-        // RFC 4648, section 10, and a byte pair that needs both digits of its own.
+    fn encoding_is_standard_base64url() {
+        // The vectors of RFC 4648, section 10, and a byte pair that needs both URL-safe digits.
         for (bytes, text) in [
             (&b""[..], ""),
             (b"f", "Zg"),
@@ -238,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_says_what_is_wrong_and_what_to_do() {
+    fn token_error_gives_cause_and_remedy() {
         let error = |text: &str| text.parse::<PageToken>().unwrap_err().to_string();
         assert_eq!(
             error(""),
@@ -246,13 +248,13 @@ mod tests {
         );
         assert!(error("a b").contains("invalid page token \"a b\": invalid character at byte 1"));
         assert!(error("Zg").contains("unsupported format version"));
-        assert!(error("A").contains("it is cut off"));
+        assert!(error("A").contains("it is truncated"));
         let long = error(&"A".repeat(5_000));
         assert!(long.contains("AAA…") && long.contains("5000 characters") && long.len() < 300, "{long}");
     }
 
     #[test]
-    fn every_part_of_a_list_counts() {
+    fn list_id_depends_on_every_part() {
         let lists =
             [("pods", "web", "a"), ("pods", "we", "a"), ("nodes", "web", "a"), ("pods", "web", "b"), ("pods", "", "a")];
         let ids: std::collections::BTreeSet<u64> = lists
@@ -261,6 +263,6 @@ mod tests {
             .collect();
         assert_eq!(ids.len(), lists.len());
         assert_eq!(fnv(b"a"), 0xaf63_dc4c_8601_ec8c, "as published");
-        assert_eq!(list("a,b").0, 0xa6b8_9ff6_06c7_4846, "a token that was given out stays good");
+        assert_eq!(list("a,b").0, 0xa6b8_9ff6_06c7_4846, "issued tokens must stay valid");
     }
 }

@@ -1,87 +1,88 @@
 //! Bitset blocks of 64 slots, one per chunk of the store.
 //!
-//! What an index answers lies together more often than not. A word is a chunk's number and a bit for each slot in it, so a
-//! namespace of five hundred objects is nine words, and a chunk that belongs to it as a whole is one step.
+//! The objects of an index bucket are often adjacent. A [`Block`] is a chunk's number and one bit per slot, so a
+//! namespace of 500 objects takes nine blocks, and a fully selected chunk is handled in one step.
 
 use super::slot::{CHUNK, Slot};
 use smallvec::SmallVec;
 
-const _: () = assert!(CHUNK == u64::BITS as usize, "a word has a bit for each slot of a chunk");
+const _: () = assert!(CHUNK == u64::BITS as usize, "a block has a bit for each slot of a chunk");
 
-/// Words that are noted without an allocation.
-pub(crate) type Words = SmallVec<[Word; 32]>;
+/// A list of blocks. Up to 32 need no allocation.
+pub(crate) type Blocks = SmallVec<[Block; 32]>;
 
 /// Some slots of one chunk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Word {
-    /// Which chunk.
+pub(crate) struct Block {
+    /// The chunk's number.
     pub(crate) number: u32,
-    /// Which of its slots.
+    /// One bit for each slot of the chunk.
     pub(crate) bits: u64,
 }
 
-impl Word {
+impl Block {
     pub(crate) fn len(self) -> usize {
         self.bits.count_ones() as usize
     }
 
-    /// The slots, in rising order.
+    /// The slots, in ascending order.
     pub(crate) fn slots(self) -> impl Iterator<Item = Slot> {
         Bits(self.bits).map(move |bit| Slot(self.number << 6 | bit))
     }
 
-    /// Without the slots that are not wanted.
-    pub(crate) fn only(self, mut wanted: impl FnMut(Slot) -> bool) -> Word {
+    /// Keeps only the slots for which `wanted` is true.
+    pub(crate) fn only(self, mut wanted: impl FnMut(Slot) -> bool) -> Block {
         let unwanted = self.slots().filter(|slot| !wanted(*slot)).map(|slot| 1 << (slot.0 % 64));
-        Word { bits: unwanted.fold(self.bits, |bits, bit: u64| bits & !bit), ..self }
+        Block { bits: unwanted.fold(self.bits, |bits, bit: u64| bits & !bit), ..self }
     }
 }
 
-/// The words of slots that rise.
-pub(super) fn gather(slots: impl Iterator<Item = u32>, each: &mut impl FnMut(Word)) {
-    let last = slots.fold(Word { number: 0, bits: 0 }, |mut word, slot| {
-        if slot >> 6 != word.number {
-            give(word, each);
-            word = Word { number: slot >> 6, bits: 0 };
+/// Groups ascending slots into blocks.
+pub(super) fn gather(slots: impl Iterator<Item = u32>, each: &mut impl FnMut(Block)) {
+    let last = slots.fold(Block { number: 0, bits: 0 }, |mut block, slot| {
+        if slot >> 6 != block.number {
+            emit(block, each);
+            block = Block { number: slot >> 6, bits: 0 };
         }
-        word.bits |= 1 << (slot % 64);
-        word
+        block.bits |= 1 << (slot % 64);
+        block
     });
-    give(last, each);
+    emit(last, each);
 }
 
-/// The same for the lower halves of slots whose upper half is `high`. Where a whole chunk is there, its first and its last
-/// slot say so: what rises by 63 in 63 steps leaves nothing out.
-pub(super) fn gather_lows(high: u16, lows: &[u16], each: &mut impl FnMut(Word)) {
+/// Like [`gather`], for the low 16 bits of slots that share the upper bits `high`. A full chunk is recognized from its
+/// first and last slot: 64 strictly ascending values that span 63 have no gap.
+pub(super) fn gather_lows(high: u16, lows: &[u16], each: &mut impl FnMut(Block)) {
     let number = |low: u16| u32::from(high) << 10 | u32::from(low >> 6);
-    let (mut rest, mut word) = (lows, Word { number: 0, bits: 0 });
+    let mut rest = lows;
+    let mut block = Block { number: 0, bits: 0 };
     while let Some((&low, after)) = rest.split_first() {
-        if number(low) != word.number {
-            give(word, each);
-            word = Word { number: number(low), bits: 0 };
+        if number(low) != block.number {
+            emit(block, each);
+            block = Block { number: number(low), bits: 0 };
         }
         if low % 64 == 0 && rest.get(63) == Some(&(low | 63)) {
-            word.bits = !0;
+            block.bits = !0;
             rest = &rest[64..];
         } else {
-            word.bits |= 1 << (low % 64);
+            block.bits |= 1 << (low % 64);
             rest = after;
         }
     }
-    give(word, each);
+    emit(block, each);
 }
 
-/// A word, if it has a slot.
-pub(super) fn give(word: Word, each: &mut impl FnMut(Word)) {
-    if word.bits != 0 {
-        each(word);
+/// Passes a block to `each` unless it is empty.
+pub(super) fn emit(block: Block, each: &mut impl FnMut(Block)) {
+    if block.bits != 0 {
+        each(block);
     }
 }
 
-/// Each chunk once, in rising order.
-pub(crate) fn merge(words: &mut Words) {
-    words.sort_unstable_by_key(|word| word.number);
-    words.dedup_by(|next, kept| {
+/// Sorts the blocks and merges those of the same chunk.
+pub(crate) fn merge(blocks: &mut Blocks) {
+    blocks.sort_unstable_by_key(|block| block.number);
+    blocks.dedup_by(|next, kept| {
         let same = next.number == kept.number;
         if same {
             kept.bits |= next.bits;
@@ -90,7 +91,7 @@ pub(crate) fn merge(words: &mut Words) {
     });
 }
 
-/// The numbers of the bits that are set, in rising order.
+/// Iterates over the indexes of the set bits, in ascending order.
 #[derive(Clone)]
 pub(super) struct Bits(pub(super) u64);
 
@@ -120,15 +121,15 @@ mod tests {
     use std::collections::BTreeSet;
     use std::vec::Vec;
 
-    fn slots(words: &[Word]) -> Vec<u32> {
-        words.iter().flat_map(|word| word.slots()).map(|slot| slot.0).collect()
+    fn slots(blocks: &[Block]) -> Vec<u32> {
+        blocks.iter().flat_map(|block| block.slots()).map(|slot| slot.0).collect()
     }
 
-    fn are_whole(words: &[Word]) -> bool {
-        words.is_sorted_by(|a, b| a.number < b.number) && words.iter().all(|word| word.bits != 0)
+    fn are_sorted_and_nonempty(blocks: &[Block]) -> bool {
+        blocks.is_sorted_by(|a, b| a.number < b.number) && blocks.iter().all(|block| block.bits != 0)
     }
 
-    /// Runs of neighbours, some of which are whole chunks.
+    /// Runs of adjacent slots, some of which cover whole chunks.
     fn runs() -> impl Strategy<Value = BTreeSet<u16>> {
         prop::collection::vec((any::<u16>(), 1u16..200), 0..8).prop_map(|runs| {
             let slots = runs.into_iter().flat_map(|(from, len)| from..from.saturating_add(len));
@@ -138,30 +139,31 @@ mod tests {
 
     proptest! {
         #[test]
-        fn words_have_the_slots_that_they_were_gathered_from(lows in runs(), high in 0u16..3) {
+        fn gathered_blocks_contain_exactly_their_slots(lows in runs(), high in 0u16..3) {
             let lows: Vec<u16> = lows.into_iter().collect();
             let all: Vec<u32> = lows.iter().map(|low| u32::from(high) << 16 | u32::from(*low)).collect();
-            let (mut plain, mut quick) = (Words::new(), Words::new());
-            gather(all.iter().copied(), &mut |word| plain.push(word));
-            gather_lows(high, &lows, &mut |word| quick.push(word));
+            let mut plain = Blocks::new();
+            let mut quick = Blocks::new();
+            gather(all.iter().copied(), &mut |block| plain.push(block));
+            gather_lows(high, &lows, &mut |block| quick.push(block));
             prop_assert_eq!(&plain, &quick);
-            prop_assert!(are_whole(&plain));
-            prop_assert_eq!(plain.iter().map(|word| word.len()).sum::<usize>(), all.len());
-            let odd: Words = plain.iter().map(|word| word.only(|slot| slot.0 % 2 == 1)).collect();
+            prop_assert!(are_sorted_and_nonempty(&plain));
+            prop_assert_eq!(plain.iter().map(|block| block.len()).sum::<usize>(), all.len());
+            let odd: Blocks = plain.iter().map(|block| block.only(|slot| slot.0 % 2 == 1)).collect();
             prop_assert!(slots(&odd).into_iter().eq(all.iter().copied().filter(|slot| slot % 2 == 1)));
             prop_assert_eq!(slots(&plain), all);
         }
 
         #[test]
-        fn what_comes_from_several_is_merged(several in prop::collection::vec(runs(), 0..4)) {
-            let mut words = Words::new();
+        fn merge_yields_the_union(several in prop::collection::vec(runs(), 0..4)) {
+            let mut blocks = Blocks::new();
             for lows in &several {
-                gather(lows.iter().copied().map(u32::from), &mut |word| words.push(word));
+                gather(lows.iter().copied().map(u32::from), &mut |block| blocks.push(block));
             }
-            merge(&mut words);
+            merge(&mut blocks);
             let all: BTreeSet<u32> = several.iter().flatten().copied().map(u32::from).collect();
-            prop_assert!(are_whole(&words));
-            prop_assert!(slots(&words).into_iter().eq(all));
+            prop_assert!(are_sorted_and_nonempty(&blocks));
+            prop_assert!(slots(&blocks).into_iter().eq(all));
         }
     }
 }

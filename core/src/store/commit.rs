@@ -14,26 +14,26 @@ use crate::object::{Key, Obj, Version, same_incarnation};
 use alloc::vec::Vec;
 use core::hint;
 
-/// The most events that one commit applies: the writer holds its lock for a few microseconds and no longer.
+/// The most events in one commit, so that the writer holds its lock for only a few microseconds.
 pub const COMMIT_EVENTS: usize = 64;
 
-/// A change that the machine decided on. Carried out by [`Store::commit`].
+/// A change that the informer requests. [`Store::commit`] applies it.
 pub struct Commit<T> {
     pub(crate) change: Change<T>,
-    /// The version that the store stands for afterwards.
-    pub(crate) version: Moves,
-    /// Where notifications are to go.
-    pub(crate) told: Vec<Notification<T>>,
+    /// How the commit changes the store's version.
+    pub(crate) version: VersionUpdate,
+    /// The buffer that receives the notifications.
+    pub(crate) notifications: Vec<Notification<T>>,
     pub(crate) scope: Option<CommitScope>,
 }
 
-/// Where the version of the store moves to with a commit.
-pub(crate) enum Moves {
-    /// To that of the last event that has one: all that came before it is applied.
+/// How a commit changes the store's version.
+pub(crate) enum VersionUpdate {
+    /// Advances to the version of the last event that has one. All earlier changes are applied.
     WithEvents,
     To(Version),
-    /// It stays: an older change waits.
-    No,
+    /// Keeps the version, because an older change is still queued.
+    Keep,
 }
 
 pub(crate) enum Change<T> {
@@ -46,12 +46,12 @@ pub(crate) enum Change<T> {
 }
 
 impl<T> Commit<T> {
-    /// True for a list: a driver may then build the result aside and swap it in.
+    /// True for a list. A driver may then apply it to a clone of the store and swap that in.
     pub fn is_list(&self) -> bool {
         matches!(self.change, Change::Replace(_))
     }
 
-    /// The objects that it brings in, in order, before anybody can see them.
+    /// The new and changed objects in order, before the commit makes them visible.
     pub fn objects(&self) -> impl Iterator<Item = &Obj<T>> {
         let (items, listed) = match &self.change {
             Change::Events(items) => (items.as_slice(), &[][..]),
@@ -65,7 +65,7 @@ impl<T> Commit<T> {
         events.chain(listed.iter().flatten().map(|fresh| &fresh.object))
     }
 
-    /// All objects that were built for it: for a change that is given up, whose objects are dropped one by one.
+    /// Returns all decoded objects of an aborted commit, so that the caller can drop them one at a time.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         let (items, listed) = match self.change {
             Change::Events(items) => (items, None),
@@ -83,23 +83,25 @@ impl<T> Commit<T> {
         }
     }
 
-    /// Drops from a list what the store turns out to have already, although the content hash did not show it. May
-    /// compare contents, which is user code: call it under no lock that a reader takes, with what gives the store's object
-    /// of a key and its place; then [`Store::commit`] compares none. A comparison that panics counts as a difference.
+    /// Removes from a list the objects that are unchanged although their content hash differs. `known` returns the
+    /// store's slot and object for a key.
+    ///
+    /// Comparing objects runs user code, so call this under no lock that a reader takes; [`Store::commit`] then
+    /// compares nothing. A comparison that panics counts as a difference.
     pub fn settle(&mut self, guard: &dyn Guard, known: impl Fn(&str) -> Option<(Slot, Obj<T>)>) {
         if let Change::Replace(staged) = &mut self.change {
             staged.settle(guard, known);
         }
     }
 
-    /// Computes the index values of objects that were decoded before `indexers` were in force. User code: call it under
-    /// no lock that a reader takes, then [`Store::commit`] runs none. An object on which an index function panics is
-    /// quarantined.
+    /// Computes the index values of objects that were decoded with other index functions than `indexers`. This runs
+    /// user code, so call it under no lock that a reader takes; [`Store::commit`] then runs no index function. An
+    /// object on which an index function panics is quarantined.
     pub fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) {
         match &mut self.change {
             Change::Events(items) => {
                 // Not under the write lock: after many frees, one allocation can take milliseconds while glibc merges them.
-                self.told.reserve_exact(items.len().next_power_of_two());
+                self.notifications.reserve_exact(items.len().next_power_of_two());
                 for item in items {
                     let Item::Fresh { known, fresh } = item else { continue };
                     if let Err(bad) = fresh.reindex(indexers, guard) {
@@ -114,28 +116,28 @@ impl<T> Commit<T> {
     }
 }
 
-/// The memory of a commit, which goes around: out of the machine with a [`Commit`], and back with its [`Receipt`].
+/// Reusable buffers. They leave the informer in a [`Commit`] and return in its [`Receipt`].
 pub(crate) struct Spare<T> {
     pub(crate) items: Vec<Item<T>>,
-    pub(crate) told: Vec<Notification<T>>,
+    pub(crate) notifications: Vec<Notification<T>>,
 }
 
 impl<T> Default for Spare<T> {
     fn default() -> Self {
-        Spare { items: Vec::new(), told: Vec::new() }
+        Spare { items: Vec::new(), notifications: Vec::new() }
     }
 }
 
-/// What a commit did.
-#[must_use = "handlers must be told"]
+/// The result of a commit.
+#[must_use = "the notifications must be delivered"]
 pub struct Committed<T> {
-    /// What changed, in the order in which handlers are told. If it is drained rather than consumed, its memory serves
-    /// the next commit: see [`into_receipt`](Self::into_receipt).
+    /// The changes, in delivery order. Drain the vector instead of consuming it, so that
+    /// [`into_receipt`](Self::into_receipt) can reuse its memory.
     pub notifications: Vec<Notification<T>>,
-    /// Last states of objects that the store did not have, and objects of a list that had a later word about their key.
-    /// Nobody is told of them; they are here so that they are dropped behind the lock of the store and not under it.
+    /// Objects that produce no notification: final states of unknown keys, and listed objects that were superseded or
+    /// unchanged. They are returned so that the caller can drop them after releasing the store's lock.
     pub dropped: Vec<Obj<T>>,
-    /// What the machine must hear.
+    /// The receipt to pass back to the informer.
     pub receipt: Receipt<T>,
 }
 
@@ -147,22 +149,22 @@ impl<T> Committed<T> {
         &self.receipt.quarantine_changes
     }
 
-    /// What the machine must hear, and with it the memory of the notifications, so that the next commit needs none.
-    /// Notifications that are still there are dropped.
+    /// Returns the receipt, including the notification buffer so that the next commit need not allocate. Remaining
+    /// notifications are dropped.
     pub fn into_receipt(mut self) -> Receipt<T> {
         self.notifications.clear();
-        self.receipt.spare.told = self.notifications;
+        self.receipt.spare.notifications = self.notifications;
         self.receipt
     }
 }
 
-/// The machine's part of a [`Committed`].
-#[must_use = "the machine waits for it"]
+/// The part of a [`Committed`] that goes back to the informer.
+#[must_use = "pass it back to the informer, which waits for it"]
 pub struct Receipt<T> {
     /// True if this was the first complete list of an empty store: handlers get the whole store as their initial
     /// state, and there are no notifications.
     pub(crate) first_list: bool,
-    /// Items that could not be built, each reported once per version.
+    /// Items that could not be decoded, each reported once per version.
     pub(crate) quarantined: Vec<BadItem>,
     quarantine_changes: Vec<QuarantineChange>,
     pub(crate) spare: Spare<T>,
@@ -206,11 +208,12 @@ impl<T> Store<T> {
             return self.commit_in(scope, commit);
         }
         commit.settle(&NoGuard, |key| self.fresh_slot(key));
-        let mut done = Committed { notifications: commit.told, dropped: Vec::new(), receipt: Receipt::default() };
+        let mut done =
+            Committed { notifications: commit.notifications, dropped: Vec::new(), receipt: Receipt::default() };
         match commit.change {
             Change::Nothing => {}
             Change::Events(mut items) => {
-                if let Moves::WithEvents = commit.version {
+                if let VersionUpdate::WithEvents = commit.version {
                     let newest = items.iter().rev().filter_map(Item::version).find(|version| !version.is_empty());
                     if let Some(newest) = newest {
                         self.version.set(newest);
@@ -223,12 +226,13 @@ impl<T> Store<T> {
                 done.receipt.spare.items = items;
             }
             Change::Replace(staged) => {
-                let set_back = matches!(&commit.version, Moves::To(version) if version.is_before(&self.version));
+                let set_back =
+                    matches!(&commit.version, VersionUpdate::To(version) if version.is_before(&self.version));
                 self.set_backs += u64::from(set_back || staged.set_back);
                 self.replace(staged, &mut done);
             }
         }
-        if let Moves::To(version) = commit.version {
+        if let VersionUpdate::To(version) = commit.version {
             self.version.set(version.borrowed());
         }
         self.check();
@@ -244,7 +248,7 @@ impl<T> Store<T> {
                 if !self.quarantine.is_empty() {
                     self.release(fresh.object.key().as_str(), done);
                 }
-                self.upsert_and_tell(known, fresh, Cause::Watch, done);
+                self.upsert_and_notify(known, fresh, Cause::Watch, done);
             }
             Item::Gone { known, gone } => {
                 if !self.quarantine.is_empty() {
@@ -257,7 +261,7 @@ impl<T> Store<T> {
                     return;
                 };
                 let old = self.take(slot);
-                // Also of another incarnation than ours: the server said how the key ended, and nothing was missed.
+                // Even if the uid differs from the cached one, the server has reported the key's final state.
                 let (object, final_state_known) = match gone {
                     Gone::Last(last) => (last, true),
                     Gone::Named { .. } => (old.clone(), false),
@@ -268,14 +272,15 @@ impl<T> Store<T> {
         }
     }
 
-    /// Deletions first, then what is new or changed in the list's order, as client-go does it today.
+    /// Applies a list: deletions first, then new and changed objects in list order, as client-go does.
     fn replace(&mut self, mut staged: Staged<T>, done: &mut Committed<T>) {
         staged.probe(|key| self.find_bytes(key));
         done.receipt.first_list = !self.populated && !self.preloaded && self.is_empty();
         self.populated = true;
         for slot in self.missing_from(&staged) {
             let old = self.take(slot);
-            let (object, cause) = (old.clone(), Cause::Relist);
+            let object = old.clone();
+            let cause = Cause::Relist;
             done.notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });
         }
         let released: Vec<Key> = self
@@ -284,26 +289,29 @@ impl<T> Store<T> {
             .filter(|key| staged.covers(key.namespace()) && !staged.bad_keys.contains(*key))
             .cloned()
             .collect();
-        released.iter().for_each(|key| self.release(key.as_str(), done));
-        done.dropped.extend(staged.passed_over);
-        // Growing step by step would look at every key again and again.
-        let (slots, hasher) = (&self.slots, &self.hasher);
+        for key in &released {
+            self.release(key.as_str(), done);
+        }
+        done.dropped.extend(staged.discarded);
+        // Reserve once, because each growth of the table rehashes every key.
+        let slots = &self.slots;
+        let hasher = &self.hasher;
         self.by_key.reserve(staged.fresh.len().saturating_sub(self.by_key.len()), |slot| hash_of(slots, hasher, *slot));
         for fresh in staged.fresh.into_iter().flatten() {
             let known = self.find_bytes(Obj::key_bytes(&fresh.object));
             if done.receipt.first_list {
                 self.put(known, fresh);
             } else {
-                self.upsert_and_tell(known, fresh, Cause::Relist, done);
+                self.upsert_and_notify(known, fresh, Cause::Relist, done);
             }
         }
-        // After the good ones: what is bad here is the last word of the list about its key.
+        // These come last, because a bad item here is the list's latest entry for its key.
         for bad in staged.bad {
             self.quarantine(bad, done);
         }
     }
 
-    fn upsert_and_tell(&mut self, known: Option<Slot>, fresh: Fresh<T>, cause: Cause, done: &mut Committed<T>) {
+    fn upsert_and_notify(&mut self, known: Option<Slot>, fresh: Fresh<T>, cause: Cause, done: &mut Committed<T>) {
         let new = fresh.object.clone();
         let added = |object| Notification::Added { object, initial: false, cause };
         match self.put(known, fresh) {
@@ -311,7 +319,7 @@ impl<T> Store<T> {
             Some(old) if same_incarnation(old.uid(), new.uid()) => {
                 done.notifications.push(Notification::Updated { old, new, cause });
             }
-            // Deleted and made again, unseen (I17).
+            // The informer missed a deletion and recreation. A new uid is never an ordinary update.
             Some(old) => {
                 let object = old.clone();
                 done.notifications.push(Notification::Deleted { object, old, cause, final_state_known: false });

@@ -4,9 +4,9 @@
 //! version of the response. Check it after each commit to learn when the cache has caught up, or that it never will:
 //!
 //! ```text
-//!                  ┌─ the store stands for the version, or a later one ─► reached
-//! Goal ── look ────┼─ it does not yet ──────────────────────────────────► look again after the next change
-//!                  └─ no comparison, or the server was set back ────────► Unreachable
+//!                  ┌─ the store is synced to the version or later ─► reached
+//! Goal ── check ───┼─ not yet ─────────────────────────────────────► check again after the next commit
+//!                  └─ incomparable, or the server was rolled back ─► Unreachable
 //! ```
 //!
 //! Only decimal resource versions are compared. A goal never blocks; the runtimes do the waiting, with a timeout.
@@ -18,7 +18,8 @@
 //! let mut store = Store::new(7);
 //! let pod = |version: &str| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), ());
 //! store.upsert(pod("9"));
-//! let (key, mut written) = (Key::new("web", "a"), Goal::new(Version::new("10")));
+//! let key = Key::new("web", "a");
+//! let mut written = Goal::new(Version::new("10"));
 //! assert!(matches!(written.seen(&store, &key), Ok(None)));
 //! store.upsert(pod("11"));
 //! assert!(matches!(written.seen(&store, &key), Ok(Some(Seen::Present(object))) if object.version() == *"11"));
@@ -34,8 +35,8 @@ use core::fmt;
 #[derive(Clone, Debug)]
 pub struct Goal {
     version: Version,
-    /// How often the store had been set back when it was looked at first.
-    set_backs: Option<u64>,
+    /// The store's rollback count at the first check.
+    rollbacks: Option<u64>,
 }
 
 /// What the cache holds for a key once it has reached a resource version.
@@ -114,9 +115,9 @@ crate::debug_is_display!(Unreachable);
 impl core::error::Error for Unreachable {}
 
 impl Goal {
-    /// The version that the server gave to a write, or that a list or another cache stood for.
+    /// Creates a goal from the version of a write response, a list or another cache.
     pub fn new(version: Version) -> Self {
-        Goal { version, set_backs: None }
+        Goal { version, rollbacks: None }
     }
 
     /// The version asked for.
@@ -124,12 +125,12 @@ impl Goal {
         &self.version
     }
 
-    /// Whether the store stands for the version or a later one: every change up to it is in the store. A store that was
-    /// [preloaded](Store::preload) stands for the version that it was given.
+    /// Returns whether the store is synced to this version or a later one, and so has every change up to it. A
+    /// [preloaded](Store::preload) store is synced to its saved version.
     ///
     /// # Errors
     ///
-    /// If it cannot be known, or is never to be expected.
+    /// If the versions cannot be compared, or the server was rolled back since the first check.
     pub fn reached<T>(&mut self, store: &Store<T>) -> Result<bool, Unreachable> {
         self.reached_at(store, store.version())
     }
@@ -137,7 +138,7 @@ impl Goal {
     fn reached_at<T>(&mut self, store: &Store<T>, stands_for: VersionRef<'_>) -> Result<bool, Unreachable> {
         let asked = &self.version;
         let unreachable = |why: fn(Version, Version) -> Unreachable| why(asked.clone(), stands_for.to_version());
-        if *self.set_backs.get_or_insert(store.set_backs()) != store.set_backs() {
+        if *self.rollbacks.get_or_insert(store.set_backs()) != store.set_backs() {
             return Err(unreachable(|asked, stands_for| Unreachable::SetBack { asked, stands_for }));
         }
         if stands_for == *asked && !asked.is_unset() {
@@ -150,7 +151,7 @@ impl Goal {
         }
     }
 
-    /// What the store has under `key`, once it has that object at the version or a later one, or stands for one.
+    /// Returns the state of `key` once its object or the store has reached this version, and `None` until then.
     ///
     /// # Errors
     ///
@@ -189,13 +190,13 @@ mod tests {
     fn list(store: &mut Store<()>, objects: &[Obj<()>], version: &str) {
         let mut queue = InOrderQueue::default();
         queue.push_list(objects.iter().cloned(), Version::new(version), store);
-        let _told = store.commit(queue.pop().unwrap());
+        let _committed = store.commit(queue.pop().unwrap());
     }
 
     fn event(store: &mut Store<()>, kind: ItemKind, object: Obj<()>) {
         let mut queue = InOrderQueue::default();
         queue.push_event(kind, object);
-        let _told = store.commit(queue.pop().unwrap());
+        let _committed = store.commit(queue.pop().unwrap());
     }
 
     fn goal(version: &str) -> Goal {
@@ -203,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_is_reached_by_a_list_or_by_an_event_of_any_object() {
+    fn goal_is_reached_by_list_or_any_event() {
         let mut store = Store::new(1);
         let mut ten = goal("10");
         assert_eq!(ten.reached(&store), Ok(false), "nothing is listed yet");
@@ -216,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_written_object_is_present_gone_or_as_it_was() {
+    fn seen_reports_present_absent_or_older() {
         let mut store = Store::new(1);
         list(&mut store, &[pod("a", "3"), pod("b", "4")], "9");
         let [a, b] = ["a", "b"].map(|name| Key::new("web", name));
@@ -228,7 +229,7 @@ mod tests {
         assert_eq!(version(seen).as_deref(), Some("10"));
         event(&mut store, ItemKind::Deleted, pod("a", "12"));
         assert!(matches!(written.seen(&store, &a), Ok(Some(Seen::Absent))));
-        let Ok(Some(seen @ Seen::Older(_))) = written.seen(&store, &b) else { panic!("nobody wrote b at 10") };
+        let Ok(Some(seen @ Seen::Older(_))) = written.seen(&store, &b) else { panic!("b was not written at 10") };
         assert_eq!(version(seen).as_deref(), Some("4"));
     }
 
@@ -251,14 +252,14 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_while_the_server_is_set_back_is_told_even_if_the_version_comes_again() {
+    fn rollback_fails_existing_goals_even_if_version_recurs() {
         let mut store = Store::new(1);
         list(&mut store, &[pod("a", "3")], "100");
         let mut before = goal("105");
         assert_eq!(before.reached(&store), Ok(false));
         list(&mut store, &[pod("a", "3")], "50");
         let mut after = goal("105");
-        assert_eq!(after.reached(&store), Ok(false), "who asks now waits for the new history");
+        assert_eq!(after.reached(&store), Ok(false), "a new goal waits for the new history");
         for version in ["50", "105"] {
             list(&mut store, &[pod("a", "3")], version);
             let error = before.reached(&store).unwrap_err();

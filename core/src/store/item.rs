@@ -10,22 +10,22 @@ use smallvec::SmallVec;
 
 /// One raw item after decoding.
 pub(crate) enum Item<T> {
-    /// The store has this very version of this incarnation: nothing was built.
+    /// The store already has this uid, version and content, so the item was not decoded.
     Unchanged(Slot),
     /// An object that was added or changed.
     Fresh {
-        /// What the store had under its key when the batch was probed.
+        /// The slot that held this key when the batch was probed.
         known: Option<Slot>,
         fresh: Fresh<T>,
     },
     /// An object that was deleted.
     Gone { known: Option<Slot>, gone: Gone<T> },
-    /// An object that could not be built. It counts as present.
+    /// An object that could not be decoded. It counts as present.
     Bad { known: Option<Slot>, bad: Rejected },
 }
 
 impl<T> Item<T> {
-    /// The object, if one was built: for who drops it elsewhere.
+    /// Returns the decoded object, if any, so that the caller controls where it is dropped.
     pub(crate) fn into_object(self) -> Option<Obj<T>> {
         match self {
             Item::Fresh { fresh, .. } => Some(fresh.object),
@@ -37,9 +37,9 @@ impl<T> Item<T> {
 
 /// A deletion.
 pub(crate) enum Gone<T> {
-    /// With what the server sent of the object.
+    /// The final state that the server sent.
     Last(Obj<T>),
-    /// What the server sent could not be decoded.
+    /// The final state could not be decoded.
     Named { key: Key, version: Version },
 }
 
@@ -60,7 +60,7 @@ impl<T> Gone<T> {
 }
 
 impl<T> Item<T> {
-    /// The version that the event stood for, where it carried one.
+    /// The item's resource version, which may be empty. `None` for an unchanged item.
     pub(crate) fn version(&self) -> Option<VersionRef<'_>> {
         match self {
             Item::Unchanged(_) => None,
@@ -74,11 +74,11 @@ impl<T> Item<T> {
 /// An object on its way into the store, with its index values.
 pub struct Fresh<T> {
     pub(crate) object: Obj<T>,
-    /// Of each index but those of namespaces, in the order of the indexes.
+    /// The values for each index except the namespace index, in index order.
     pub(crate) values: AllValues,
-    /// Which set of index functions made `values`.
+    /// The generation of the index functions that computed `values`.
     pub(crate) generation: u64,
-    /// Where the version alone may not say that the store has this object already: what compares contents.
+    /// Compares contents. Set if the store may have this object although the content hash differs.
     pub(crate) same: Option<fn(&T, &T) -> bool>,
 }
 
@@ -88,7 +88,7 @@ impl<T> Fresh<T> {
         Fresh { object, values: SmallVec::new(), generation: u64::MAX, same: None }
     }
 
-    /// Computes the values anew if other index functions made them.
+    /// Recomputes the values if they came from another generation of index functions.
     pub(crate) fn reindex(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) -> Result<(), Rejected> {
         if self.generation == indexers.generation {
             return Ok(());
@@ -98,18 +98,20 @@ impl<T> Fresh<T> {
             self.generation = indexers.generation;
             return Ok(());
         }
-        let (mut values, mut has_run) = (AllValues::new(), false);
+        let mut values = AllValues::new();
+        let mut has_run = false;
         let ran = guard.run(&mut || {
             indexers.values(&self.object, &mut values);
             has_run = true;
         });
         match (ran, has_run) {
             (Ok(()), true) => {
-                (self.values, self.generation) = (values, indexers.generation);
+                self.values = values;
+                self.generation = indexers.generation;
                 Ok(())
             }
             (ran, _) => {
-                let panic = ran.err().unwrap_or_else(|| String::from("it did not run"));
+                let panic = ran.err().unwrap_or_else(|| String::from("the guard did not run the function"));
                 let reason = indexers.panicked(&values, &panic);
                 Err(Rejected::of_object(&self.object, &reason))
             }
@@ -118,7 +120,7 @@ impl<T> Fresh<T> {
 }
 
 impl<T> Indexers<T> {
-    /// Computes the values of one object: user code. Those of namespaces stand in the key.
+    /// Runs the index functions, which are user code, on one object.
     pub(crate) fn fresh(&self, object: Obj<T>) -> Fresh<T> {
         let mut values = AllValues::new();
         self.values(&object, &mut values);

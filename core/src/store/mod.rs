@@ -55,9 +55,9 @@ pub use slot::Slot;
 pub use slots::Snapshot;
 pub use staged::Staged;
 
-pub(crate) use bitset::{Word, Words, merge};
-pub(crate) use commit::{Change, Moves, Spare};
-pub(crate) use index::{AllValues, Index, Lent, Source, Span};
+pub(crate) use bitset::{Block, Blocks, merge};
+pub(crate) use commit::{Change, Spare, VersionUpdate};
+pub(crate) use index::{AllValues, Index, Source, Span, ValuesRef};
 pub(crate) use item::{Gone, Item};
 pub(crate) use quarantine::Rejected;
 pub(crate) use slots::{Part, PartIter};
@@ -84,24 +84,24 @@ pub struct Store<T> {
     hasher: SeedableRandomState,
     indexes: Vec<Index>,
     indexers: Indexers<T>,
-    /// Objects whose newest version could not be decoded: what the store has is older.
+    /// The slots whose cached object is outdated, because a newer version could not be decoded.
     stale: SlotSet,
     quarantine: BTreeMap<Key, Rejected>,
-    /// Written in place.
+    /// A `String`, so that updates reuse its buffer.
     version: Version<String>,
     /// Replaces `version` if each namespace has its own watch.
     namespaces: Option<NamespaceVersions>,
-    /// Moves with every object that comes, changes or goes.
+    /// Increases whenever an object is added, replaced or removed.
     revision: u64,
     populated: bool,
-    /// It had a state before the first list of this run.
+    /// The store was filled from saved state before the first list.
     preloaded: bool,
-    /// Moves with every list that is older than the one before.
+    /// The number of server rollbacks that lists have revealed.
     set_backs: u64,
 }
 
 impl<T> Clone for Store<T> {
-    /// Shares the objects; tables are copied. Meant for building a large relist aside.
+    /// Shares the objects and copies the tables. A driver uses this to apply a large relist outside the lock.
     fn clone(&self) -> Self {
         Store {
             slots: self.slots.clone(),
@@ -237,7 +237,8 @@ impl<T> Store<T> {
     ///
     /// As [`by_value`](Self::by_value).
     pub fn check_value_type<V: IndexValue>(&self, index: &str) -> Result<(), IndexError> {
-        let (holds, asked) = (self.index(index)?.value_type(), ValueType::of::<V>());
+        let holds = self.index(index)?.value_type();
+        let asked = ValueType::of::<V>();
         if holds.reads_as(asked) {
             return Ok(());
         }
@@ -286,7 +287,7 @@ impl<T> Store<T> {
 
     /// Inserts or replaces an object in a store that has no informer. Returns the replaced object.
     pub fn upsert(&mut self, object: Obj<T>) -> Option<Obj<T>> {
-        // Looked up first: what that reads of memory is on its way while values are computed.
+        // Look up first, so that its memory reads overlap with computing the index values.
         let Some(slot) = self.find_bytes(Obj::key_bytes(&object)) else {
             let fresh = self.indexers.fresh(object);
             self.supersede(&fresh.object);
@@ -294,9 +295,12 @@ impl<T> Store<T> {
             self.check();
             return None;
         };
-        // Index functions may panic: all of them have run before anything changes.
-        let values: SmallVec<[Lent<'_>; 3]> = self.indexers.list.iter().map(|index| index.lend(&object)).collect();
-        self.indexes.iter_mut().zip(&values).for_each(|(index, values)| index.change_to(slot, values));
+        // Run all index functions before changing anything, because they may panic.
+        let values: SmallVec<[ValuesRef<'_>; 3]> =
+            self.indexers.list.iter().map(|index| index.borrow_values(&object)).collect();
+        for (index, values) in self.indexes.iter_mut().zip(&values) {
+            index.change_to(slot, values);
+        }
         drop(values);
         self.supersede(&object);
         self.stale.remove(slot);
@@ -330,17 +334,18 @@ impl<T> Store<T> {
             if batch.is_empty() {
                 break;
             }
-            let mut places = SmallVec::<[Option<Slot>; COMMIT_EVENTS]>::new();
-            self.find_each(batch.iter().map(Obj::key_bytes), |place| places.push(place));
-            let (mut known, mut new) = (SmallVec::new(), SmallVec::<[Obj<T>; COMMIT_EVENTS]>::new());
-            for (object, place) in batch.into_iter().zip(places) {
-                match place {
+            let mut slots = SmallVec::<[Option<Slot>; COMMIT_EVENTS]>::new();
+            self.find_each(batch.iter().map(Obj::key_bytes), |slot| slots.push(slot));
+            let mut known = SmallVec::new();
+            let mut new = SmallVec::<[Obj<T>; COMMIT_EVENTS]>::new();
+            for (object, slot) in batch.into_iter().zip(slots) {
+                match slot {
                     Some(slot) => known.push((slot, object)),
                     None => new.push(object),
                 }
             }
             self.replace_each(known, &mut replaced);
-            // One after the other: a new key may stand among them twice.
+            // Insert these one at a time, because a new key may occur twice in the batch.
             replaced.extend(new.into_iter().filter_map(|object| self.upsert(object)));
         }
         self.check();
@@ -354,17 +359,21 @@ impl<T> Store<T> {
         }
     }
 
-    /// Other versions of objects that are there.
+    /// Replaces objects whose slots are already known.
     fn replace_each(&mut self, known: SmallVec<[(Slot, Obj<T>); COMMIT_EVENTS]>, replaced: &mut Vec<Obj<T>>) {
-        // Index functions may panic: all of them have run before anything changes.
+        // Run all index functions before changing anything, because they may panic.
         let mut values = Vec::with_capacity(self.indexers.list.len() * known.len());
         for index in self.indexers.list.iter() {
-            known.iter().for_each(|(_, object)| index.warm(object));
-            values.extend(known.iter().map(|(_, object)| index.lend(object)));
+            for (_, object) in &known {
+                index.warm(object);
+            }
+            values.extend(known.iter().map(|(_, object)| index.borrow_values(object)));
         }
-        let mut lent = values.iter();
+        let mut remaining = values.iter();
         for index in &mut self.indexes {
-            known.iter().zip(&mut lent).for_each(|((slot, _), values)| index.change_to(*slot, values));
+            for ((slot, _), values) in known.iter().zip(&mut remaining) {
+                index.change_to(*slot, values);
+            }
         }
         drop(values);
         replaced.reserve(known.len());
@@ -423,22 +432,22 @@ impl<T> Store<T> {
         self.slots.iter().map(|(slot, _)| slot)
     }
 
-    /// How many chunks its slots lie in.
+    /// The number of chunks.
     pub(crate) fn chunks(&self) -> usize {
         self.slots.chunks()
     }
 
-    /// The objects of slots that are in use.
-    pub(crate) fn part(&self, words: &[Word]) -> Part<T> {
-        self.slots.part(words)
+    /// Shares the chunks of these slots, which must be in use.
+    pub(crate) fn part(&self, blocks: &[Block]) -> Part<T> {
+        self.slots.part(blocks)
     }
 
     /// The object of a slot that an index holds.
     pub(crate) fn at(&self, slot: Slot) -> &Obj<T> {
-        self.slots.get(slot).expect("an index holds slots in use only (I7)")
+        self.slots.get(slot).expect("an index refers to a vacant slot")
     }
 
-    /// The index that has its values from `source`, whatever its name.
+    /// Finds an index by its source, whatever its name.
     pub(crate) fn index_from(&self, source: impl Fn(&Source) -> bool) -> Option<&Index> {
         self.indexes.iter().find(|index| source(index.source()))
     }
@@ -462,8 +471,8 @@ impl<T> Store<T> {
         self.by_key.find(hash, |slot| Obj::key_bytes(self.object(*slot)) == key).map(|slot| Slot(*slot))
     }
 
-    /// The same for many: `found` is told of each key in turn. Objects lie anywhere in memory, so they are waited for
-    /// together, one step of the way to all of them after the other: a loop that does no more has many reads under way.
+    /// Looks up many keys and calls `found` for each, in order. Objects are scattered in memory, so each stage of the
+    /// lookup runs for all keys before the next. These short loops let the CPU overlap the cache misses.
     pub(crate) fn find_each<'k>(
         &self,
         keys: impl Iterator<Item = &'k [u8]> + Clone,
@@ -473,7 +482,7 @@ impl<T> Store<T> {
         let candidates: SmallVec<[Option<u32>; COMMIT_EVENTS]> =
             hashes.iter().map(|hash| self.by_key.iter_hash(*hash).next().copied()).collect();
         for slot in candidates.into_iter().flatten() {
-            // Its count, too: it lies before the value, and the key behind it.
+            // Prefetch both ends of the allocation: the reference count precedes the value, and the key follows it.
             let object = self.object(slot);
             hint::black_box((Obj::key_bytes(object).last().copied(), Obj::is_last(object)));
         }
@@ -482,7 +491,7 @@ impl<T> Store<T> {
         }
     }
 
-    /// The same, if it may well lie in `known`: it did when its batch was probed.
+    /// Looks up a key, first trying the slot that held it when its batch was probed.
     fn find_near(&self, known: Option<Slot>, key: &[u8]) -> Option<Slot> {
         let still = |slot: &Slot| self.slots.get(*slot).is_some_and(|object| Obj::key_bytes(object) == key);
         known.filter(still).or_else(|| self.find_bytes(key))
@@ -499,7 +508,7 @@ impl<T> Store<T> {
 
     fn put(&mut self, known: Option<Slot>, mut fresh: Fresh<T>) -> Option<Obj<T>> {
         if fresh.generation != self.indexers.generation {
-            // An index came or went while the object was being decoded.
+            // An index was added or removed while the object was being decoded.
             fresh = self.indexers.fresh(fresh.object);
         }
         let (slot, old) = match known {
@@ -510,17 +519,18 @@ impl<T> Store<T> {
             None => {
                 let hash = self.hasher.hash_one(Obj::key_bytes(&fresh.object));
                 let slot = self.slots.insert(fresh.object);
-                let (slots, hasher) = (&self.slots, &self.hasher);
+                let slots = &self.slots;
+                let hasher = &self.hasher;
                 self.by_key.insert_unique(hash, slot.0, |slot| hash_of(slots, hasher, *slot));
                 (slot, None)
             }
         };
-        let object = self.slots.get(slot).expect("it was just put there");
+        let object = self.slots.get(slot).expect("the slot was just filled");
         let mut computed = fresh.values.iter();
         for index in &mut self.indexes {
             let values = match index.source() {
                 Source::Namespace => &[][..],
-                Source::Function | Source::Label(_) => computed.next().expect("values of the functions in force"),
+                Source::Function | Source::Label(_) => computed.next().expect("each computed index has values"),
             };
             match old {
                 Some(_) => index.change(slot, values),
@@ -544,7 +554,7 @@ impl<T> Store<T> {
         self.slots.remove(slot)
     }
 
-    /// Asserts the invariants of the module header, on small stores: the check costs the size of the store.
+    /// Asserts the module's invariants. This takes linear time, so it runs only on small stores in debug builds.
     #[cfg(not(debug_assertions))]
     fn check(&self) {}
 
@@ -556,7 +566,7 @@ impl<T> Store<T> {
                 assert_eq!(self.find(object.key().as_str()), Some(slot), "{object:?} is found under its key");
             }
             for (index, def) in self.indexes.iter().zip(self.indexers.list.iter()) {
-                assert_eq!(index.name(), def.name(), "index functions stand in the order of their indexes");
+                assert_eq!(index.name(), def.name(), "index functions and indexes must be in the same order");
                 index.check();
             }
         }
@@ -564,7 +574,7 @@ impl<T> Store<T> {
 }
 
 fn in_use<T>(slots: &Slots<T>, slot: u32) -> &Obj<T> {
-    slots.get(Slot(slot)).expect("the table of keys holds slots in use only (I6)")
+    slots.get(Slot(slot)).expect("the key table refers to a vacant slot")
 }
 
 fn hash_of<T>(slots: &Slots<T>, hasher: &SeedableRandomState, slot: u32) -> u64 {
@@ -586,39 +596,39 @@ mod tests {
     fn commit(store: &mut Store<()>, items: Vec<Item<()>>) -> Vec<String> {
         let done = store.commit(Commit {
             change: Change::Events(items),
-            version: Moves::WithEvents,
-            told: Vec::new(),
+            version: VersionUpdate::WithEvents,
+            notifications: Vec::new(),
             scope: None,
         });
-        done.notifications.iter().map(|told| format!("{told}")).collect()
+        done.notifications.iter().map(|notification| format!("{notification}")).collect()
     }
 
     #[test]
-    fn where_an_object_lay_when_it_was_probed_is_a_hint_and_no_more() {
+    fn probed_slot_is_only_a_hint() {
         let mut store = Store::new(7);
         store.upsert(object("a", "1"));
         let known = store.slot_of("web", "a").map(|(slot, _)| slot);
         let fresh = |name: &str, version: &str, known| Item::Fresh { known, fresh: Fresh::bare(object(name, version)) };
-        let told = commit(
+        let notifications = commit(
             &mut store,
             vec![
                 fresh("a", "2", known),
                 Item::Gone { known, gone: Gone::Last(object("a", "3")) },
-                fresh("b", "4", None), // where a lay
+                fresh("b", "4", None), // reuses the slot of a
                 fresh("a", "5", known),
                 fresh("b", "6", None),
             ],
         );
         assert_eq!(
-            told,
+            notifications,
             ["updated web/a@2 (was 1)", "deleted web/a@3", "added web/b@4", "added web/a@5", "updated web/b@6 (was 4)"]
         );
-        assert_eq!(store.slot_of("web", "b").map(|(slot, _)| slot), known, "the place was used again");
+        assert_eq!(store.slot_of("web", "b").map(|(slot, _)| slot), known, "the slot was reused");
         assert_eq!((store.len(), store.version().as_str()), (2, "6"));
     }
 
     #[test]
-    fn many_keys_are_found_as_each_alone_is() {
+    fn find_each_agrees_with_find() {
         let mut store = Store::new(7);
         (0..500).filter(|n| n % 3 != 0).for_each(|n| _ = store.upsert(object(&format!("n{n}"), "1")));
         let keys: Vec<String> = (0..500).rev().map(|n| format!("web/n{n}")).chain([String::new()]).collect();
@@ -634,7 +644,7 @@ mod tests {
     }
 
     #[test]
-    fn an_index_function_that_panics_in_an_upsert_leaves_all_as_it_was() {
+    fn index_panic_in_upsert_leaves_store_unchanged() {
         let mut store = Store::<u32>::new(7);
         store.add_index(IndexDef::new("parity", |n| if **n % 2 == 0 { "even" } else { "odd" })).unwrap();
         store.add_index(IndexDef::new("small", |n| if **n < 9 { "yes" } else { panic!("{} is large", **n) })).unwrap();
@@ -650,9 +660,9 @@ mod tests {
         assert_eq!((holds(&store, "parity", "odd"), holds(&store, "small", "yes")), (vec![3], vec![3]));
     }
 
-    /// Trap 49: only a list passes over what is cached at the same version.
+    /// Only a list skips objects that are cached at the same version.
     #[test]
-    fn an_event_of_the_version_that_is_cached_is_told_all_the_same() {
+    fn event_at_cached_version_still_notifies() {
         let mut store = Store::new(7);
         store.upsert(object("a", "1"));
         let again = Item::Fresh { known: None, fresh: Fresh::bare(object("a", "1")) };
@@ -660,7 +670,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_stands_for_the_newest_version_that_events_carry() {
+    fn store_version_follows_last_event_with_a_version() {
         let mut store = Store::new(7);
         store.version.set(VersionRef::of("8"));
         let nameless = Rejected::from(BadItem::new(None, Version::default(), "no name"));
@@ -670,7 +680,7 @@ mod tests {
             Item::Bad { known: None, bad: nameless.clone() },
         ];
         assert_eq!(commit(&mut store, items), ["added web/a@9"]);
-        assert_eq!(store.version().as_str(), "10", "an event without one moves nothing");
+        assert_eq!(store.version().as_str(), "10", "an event without a version changes nothing");
         assert!(commit(&mut store, vec![Item::Bad { known: None, bad: nameless }]).is_empty());
         assert_eq!(store.version().as_str(), "10");
     }

@@ -1,7 +1,7 @@
 //! A store that is filled by one list and watch per namespace, each at its own resource version.
 
 use super::Store;
-use super::commit::{Change, Commit, Committed, Moves};
+use super::commit::{Change, Commit, Committed, VersionUpdate};
 use super::index::Source;
 use super::slot::Slot;
 use super::staged::Staged;
@@ -47,7 +47,7 @@ impl<T> Commit<T> {
         let mut empty = Staged::default();
         empty.namespace = Some(Arc::clone(&namespace));
         let scope = Some(CommitScope { namespace, removed: true });
-        Commit { change: Change::Replace(empty), version: Moves::No, told: Vec::new(), scope }
+        Commit { change: Change::Replace(empty), version: VersionUpdate::Keep, notifications: Vec::new(), scope }
     }
 }
 

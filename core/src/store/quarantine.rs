@@ -181,13 +181,13 @@ impl Deref for Rejected {
     }
 }
 
-/// The longest reason that is kept, in bytes. A decoder may quote the object, which is megabytes at worst, and each
-/// quarantined object keeps its reason for as long as it stays.
+/// The longest stored reason, in bytes. A decoder's error may quote megabytes of the object, and the reason is kept for
+/// as long as the object is quarantined.
 const REASON_BYTES: usize = 1024;
 
-/// An item that could not become an object.
+/// An item that could not be turned into an object.
 ///
-/// Its `Display` is a sentence for a log, on one line: `web/a at version 7 cannot be used: …`.
+/// `Display` prints one line for a log: `web/a at version 7 cannot be used: …`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BadItem {
     /// Its key, if the metadata could be read that far.

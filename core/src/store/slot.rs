@@ -1,10 +1,10 @@
 //! The position of an object in the store.
 
-/// Objects per chunk. 64 pointers are 512 bytes: a copy is cheaper than the clone of a small object, and 100,000
-/// objects make 1,600 counts per snapshot.
+/// Objects per chunk. Copying 64 pointers (512 bytes) is cheaper than cloning a small object, and a snapshot of 100,000
+/// objects clones only 1,600 `Arc`s.
 pub(super) const CHUNK: usize = 64;
 
-/// Where an object lies in its store; stable while it lives there, used again afterwards.
+/// An object's position in its store. It is stable while the object is cached, and is reused afterwards.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Slot(pub(crate) u32);
 

@@ -1,9 +1,9 @@
-//! A chunked copy-on-write slab: slot numbers are stable, a snapshot costs one count per chunk.
+//! A chunked copy-on-write slab. Slot numbers are stable, and a snapshot clones one `Arc` per chunk.
 //!
-//! A chunk is written in place unless a snapshot holds it; then it is copied once (64 counted pointers). So a reader
-//! that walks 100,000 objects holds up nobody, and a writer without readers pays nothing for the possibility.
+//! A chunk is written in place unless a snapshot shares it, in which case its 64 handles are copied once. A reader that
+//! iterates over 100,000 objects therefore blocks no one, and a writer without readers copies nothing.
 
-use super::bitset::{Bits, Word};
+use super::bitset::{Bits, Block};
 use super::slot::{CHUNK, Slot};
 use crate::object::Obj;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ impl<T> Clone for Chunk<T> {
 }
 
 impl<T> Chunk<T> {
-    /// Those of these places that have an object which is wanted.
+    /// Returns the subset of `bits` whose slots hold an object for which `wanted` is true.
     fn wanted(&self, bits: u64, wanted: impl Fn(&Obj<T>) -> bool) -> u64 {
         let wanted = |bit: &u32| self.0[*bit as usize].as_ref().is_some_and(&wanted);
         Bits(bits).filter(wanted).fold(0, |wanted, bit| wanted | 1 << bit)
@@ -61,8 +61,8 @@ impl<T> Slots<T> {
         self.chunks.get(slot.index() / CHUNK)?.0[slot.index() % CHUNK].as_ref()
     }
 
-    /// Puts an object into a free slot; slots are handed out in rising order while none was freed, so that a snapshot
-    /// after the first list has the list's order.
+    /// Puts an object into a free slot. Until one is freed, slots are assigned in ascending order, so a snapshot after
+    /// the first list has the list's order.
     ///
     /// # Panics
     ///
@@ -79,7 +79,7 @@ impl<T> Slots<T> {
         slot
     }
 
-    /// Puts another object into a slot in use and gives back the one that was there.
+    /// Replaces the object in a used slot and returns the old one.
     pub(crate) fn replace(&mut self, slot: Slot, object: Obj<T>) -> Obj<T> {
         self.place(slot).replace(object).expect("the slot is in use")
     }
@@ -99,8 +99,8 @@ impl<T> Slots<T> {
         iter(&self.chunks)
     }
 
-    /// The slots whose object is not the one that it was, with what is there now. Chunks that the snapshot still shares
-    /// are passed over.
+    /// The slots that differ from the snapshot, with their current objects. Skips chunks that the snapshot still
+    /// shares.
     pub(crate) fn changed_since(&self, before: &Snapshot<T>) -> impl Iterator<Item = (Slot, Option<&Obj<T>>)> {
         let chunks = self.chunks.iter().enumerate();
         let chunks =
@@ -148,7 +148,7 @@ impl<T> Snapshot<T> {
     /// Yields the objects in chunks that are not shared with the store or another snapshot, so that they can be dropped
     /// separately. If several snapshots share a chunk, the last one yields it.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
-        // Never to be the last that drops a chunk: its objects would go in one.
+        // `into_unique` never drops a chunk itself, which would drop all of its objects at once.
         let chunks = self.chunks.into_iter().filter_map(Arc::into_unique);
         chunks.flat_map(|chunk| UniqueArc::into_inner(chunk).0.into_iter().flatten())
     }
@@ -163,7 +163,7 @@ impl<T> Snapshot<T> {
         self.len == 0
     }
 
-    /// The object that lay in `slot` of the store.
+    /// The object in `slot` when the snapshot was taken.
     pub(crate) fn get(&self, slot: Slot) -> Option<&Obj<T>> {
         self.chunks.get(slot.index() / CHUNK)?.0[slot.index() % CHUNK].as_ref()
     }
@@ -172,7 +172,7 @@ impl<T> Snapshot<T> {
         iter(&self.chunks)
     }
 
-    /// The objects that are wanted.
+    /// Keeps the objects for which `wanted` is true.
     pub(crate) fn into_part(self, wanted: impl Fn(&Obj<T>) -> bool) -> Part<T> {
         let only = |chunk: Arc<Chunk<T>>| {
             let bits = chunk.wanted(u64::MAX, &wanted);
@@ -186,7 +186,7 @@ impl<T> Snapshot<T> {
         self.chunks.iter().flat_map(|chunk| chunk.0.iter().flatten())
     }
 
-    /// The objects at or after the place `at`.
+    /// The objects at or after position `at`.
     pub(crate) fn iter_from(&self, at: usize) -> impl Iterator<Item = &Obj<T>> {
         let first = self.chunks.get(at / CHUNK).map_or(&[][..], |chunk| &chunk.0[at % CHUNK..]);
         let others = self.chunks.get(at / CHUNK + 1..).unwrap_or_default();
@@ -213,23 +213,23 @@ impl<T> core::fmt::Debug for Snapshot<T> {
     }
 }
 
-/// Some objects of a store at one instant, held by the chunks that they lie in: objects that lie together cost one count.
-/// While it is held, what lay beside them in the store is, too.
+/// A snapshot of some objects of a store. It shares their chunks, so adjacent objects cost one `Arc`, but it keeps the
+/// other objects of those chunks alive too.
 pub(crate) struct Part<T> {
-    /// Each has one object at least.
-    held: Vec<Held<T>>,
+    /// Each entry has at least one object.
+    shared: Vec<SharedChunk<T>>,
     len: usize,
 }
 
-struct Held<T> {
+struct SharedChunk<T> {
     chunk: Arc<Chunk<T>>,
     /// Which objects of the chunk belong to the part.
     bits: u64,
-    /// How many come before it.
+    /// The number of the part's objects in earlier chunks.
     before: usize,
 }
 
-impl<T> Held<T> {
+impl<T> SharedChunk<T> {
     fn iter(&self) -> PartOfChunk<'_, T> {
         match self.bits {
             u64::MAX => PartOfChunk::Whole(self.chunk.0.iter()),
@@ -240,21 +240,21 @@ impl<T> Held<T> {
 
 impl<T> Slots<T> {
     /// The objects of these slots, which must be in use.
-    pub(crate) fn part(&self, words: &[Word]) -> Part<T> {
-        Part::new(words.iter().map(|word| (self.chunks[word.number as usize].clone(), word.bits)), words.len())
+    pub(crate) fn part(&self, blocks: &[Block]) -> Part<T> {
+        Part::new(blocks.iter().map(|block| (self.chunks[block.number as usize].clone(), block.bits)), blocks.len())
     }
 }
 
 impl<T> Part<T> {
     fn new(chunks: impl Iterator<Item = (Arc<Chunk<T>>, u64)>, most: usize) -> Self {
-        let mut part = Part { held: Vec::with_capacity(most), len: 0 };
+        let mut part = Part { shared: Vec::with_capacity(most), len: 0 };
         for (chunk, bits) in chunks {
             if bits != 0 {
-                part.held.push(Held { chunk, bits, before: part.len });
+                part.shared.push(SharedChunk { chunk, bits, before: part.len });
                 part.len += bits.count_ones() as usize;
             }
         }
-        part.held.shrink_to_fit(); // it may be kept
+        part.shared.shrink_to_fit(); // the caller may keep the result for long
         part
     }
 
@@ -262,33 +262,33 @@ impl<T> Part<T> {
         self.len
     }
 
-    /// One of them, by its number in the order of [`iter`](Self::iter).
+    /// The object at index `number` in the order of [`iter`](Self::iter).
     pub(crate) fn get(&self, number: usize) -> Option<&Obj<T>> {
-        let at = self.held.partition_point(|held| held.before <= number).checked_sub(1)?;
-        let held = &self.held[at];
-        held.iter().nth(number - held.before)
+        let at = self.shared.partition_point(|shared| shared.before <= number).checked_sub(1)?;
+        let shared = &self.shared[at];
+        shared.iter().nth(number - shared.before)
     }
 
     pub(crate) fn iter(&self) -> PartIter<'_, T> {
-        PartIter { chunk: PartOfChunk::Some(&[const { None }; CHUNK], Bits(0)), held: self.held.iter() }
+        PartIter { chunk: PartOfChunk::Some(&[const { None }; CHUNK], Bits(0)), shared: self.shared.iter() }
     }
 
     /// How many chunks are held.
     pub(crate) fn chunks(&self) -> usize {
-        self.held.len()
+        self.shared.len()
     }
 
-    /// Without what is not wanted, and the chunks that have nothing else.
+    /// Keeps the objects for which `wanted` is true, and releases chunks that have none.
     pub(crate) fn only(self, wanted: impl Fn(&Obj<T>) -> bool) -> Self {
-        let only = |held: Held<T>| {
-            let bits = held.chunk.wanted(held.bits, &wanted);
-            (held.chunk, bits)
+        let only = |shared: SharedChunk<T>| {
+            let bits = shared.chunk.wanted(shared.bits, &wanted);
+            (shared.chunk, bits)
         };
-        Part::new(self.held.into_iter().map(only), 0)
+        Part::new(self.shared.into_iter().map(only), 0)
     }
 }
 
-/// What lies in a place of a part. To pass over one that is empty would lose an object without a word.
+/// Unwraps a slot of a part. Skipping an empty one would silently lose an object.
 fn in_use<T>(place: &Option<Obj<T>>) -> &Obj<T> {
     place.as_ref().expect("the slot was in use")
 }
@@ -296,7 +296,7 @@ fn in_use<T>(place: &Option<Obj<T>>) -> &Obj<T> {
 /// The objects of a [`Part`].
 pub(crate) struct PartIter<'a, T> {
     chunk: PartOfChunk<'a, T>,
-    held: core::slice::Iter<'a, Held<T>>,
+    shared: core::slice::Iter<'a, SharedChunk<T>>,
 }
 
 enum PartOfChunk<'a, T> {
@@ -324,14 +324,14 @@ impl<'a, T> Iterator for PartIter<'a, T> {
             if let Some(object) = self.chunk.next() {
                 return Some(object);
             }
-            self.chunk = self.held.next()?.iter();
+            self.chunk = self.shared.next()?.iter();
         }
     }
 
-    /// What walks to the end does not ask at each object in which form its chunk comes.
+    /// Matches on the form once per chunk instead of for each object.
     fn fold<B, F: FnMut(B, &'a Obj<T>) -> B>(self, init: B, mut f: F) -> B {
-        let PartIter { chunk, held } = self;
-        core::iter::once(chunk).chain(held.map(Held::iter)).fold(init, |folded, chunk| match chunk {
+        let PartIter { chunk, shared } = self;
+        core::iter::once(chunk).chain(shared.map(SharedChunk::iter)).fold(init, |folded, chunk| match chunk {
             PartOfChunk::Whole(objects) => objects.map(in_use).fold(folded, &mut f),
             PartOfChunk::Some(objects, bits) => bits.map(|bit| in_use(&objects[bit as usize])).fold(folded, &mut f),
         })
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_keeps_what_it_saw() {
+    fn snapshot_ignores_later_changes() {
         let mut slots = Slots::new();
         let at: Vec<_> = (0..100).map(|n| slots.insert(object(n))).collect();
         let before = slots.snapshot();
@@ -387,7 +387,8 @@ mod tests {
         let changed: Vec<_> = slots.changed_since(&before).map(|(slot, now)| (slot, now.map(|now| **now))).collect();
         assert_eq!(changed, [(at[3], Some(101)), (at[70], Some(700))]);
         assert_eq!(slots.changed_since(&slots.snapshot()).count(), 0);
-        let (mut at, mut walked) = (0, 0);
+        let mut at = 0;
+        let mut walked = 0;
         while before.next(&mut at).is_some() {
             walked += 1;
         }
@@ -395,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_of_slots_grows_and_forgets() {
+    fn slot_set_grows_and_removes() {
         let mut set = SlotSet::default();
         set.insert(Slot(130));
         set.insert(Slot(2));

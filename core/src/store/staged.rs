@@ -1,7 +1,7 @@
 //! Collects a list outside the store until it is complete.
 //!
-//! Nothing of it shows before the commit (I5). It holds the slots of the store's objects that the list still has, and
-//! the objects that are new or changed; what stands in neither is gone.
+//! Nothing is visible before the commit, so a failed list changes nothing. A staged list holds the slots of the cached
+//! objects that are still listed, and the new or changed objects. Any other cached object has been deleted.
 
 use super::Store;
 use super::index::Indexers;
@@ -23,21 +23,21 @@ pub struct Staged<T> {
     pub(super) survivors: SlotSet,
     /// Set if the list replaces only one namespace of the store.
     pub(super) namespace: Option<Arc<str>>,
-    /// Nobody has looked yet which of its objects the store has.
+    /// `survivors` has not been filled from the store yet.
     unprobed: bool,
-    /// The server was set back to this list: versions that the store knows may stand for other contents now.
+    /// This list follows a server rollback, so a cached version may now denote different content.
     pub(super) set_back: bool,
     /// An object in `fresh` has no resource version.
     has_unversioned: bool,
-    /// In the list's order; `None` where a streaming list took an object back.
+    /// In list order. `None` where an object was later deleted, rejected or found unchanged.
     pub(super) fresh: Vec<Option<Fresh<T>>>,
     pub(super) bad: Vec<Rejected>,
     /// The keys in `bad`.
     pub(super) bad_keys: BTreeSet<Key>,
-    /// Places in `fresh` by key: the last word of a list about a key wins, and there is one word.
+    /// Indexes into `fresh` by key, so that a later entry for a key replaces the earlier one.
     by_key: HashTable<u32>,
-    /// Objects of which the list had a later word, to be dropped where the list is done with.
-    pub(super) passed_over: Vec<Obj<T>>,
+    /// Objects that will not be stored. The caller drops them outside the store's lock.
+    pub(super) discarded: Vec<Obj<T>>,
     hasher: FixedState,
 }
 
@@ -53,14 +53,14 @@ impl<T> Default for Staged<T> {
             bad: Vec::new(),
             bad_keys: BTreeSet::new(),
             by_key: HashTable::new(),
-            passed_over: Vec::new(),
+            discarded: Vec::new(),
             hasher: FixedState::default(),
         }
     }
 }
 
 impl<T> Staged<T> {
-    /// For objects of which nobody has looked whether the store has them: the commit does.
+    /// Creates a list whose items have not been looked up in the store. The commit does that.
     pub(crate) fn unprobed() -> Self {
         Staged { unprobed: true, ..Staged::default() }
     }
@@ -70,20 +70,20 @@ impl<T> Staged<T> {
             Item::Unchanged(slot) => self.survivors.insert(slot),
             Item::Fresh { known, fresh } => {
                 self.survive(known);
-                self.forgive(fresh.object.key().as_str());
+                self.clear_bad(fresh.object.key().as_str());
                 self.has_unversioned |= fresh.object.version().is_empty();
                 self.put(fresh);
             }
             Item::Gone { known, gone } => {
-                self.forgive(gone.key().as_str());
+                self.clear_bad(gone.key().as_str());
                 if let Some(slot) = known {
                     self.survivors.remove(slot);
                 }
-                if let Some(place) = self.place(gone.key().as_str().as_bytes()) {
-                    self.passed_over.extend(self.fresh[place].take().map(|fresh| fresh.object));
+                if let Some(place) = self.position(gone.key().as_str().as_bytes()) {
+                    self.discarded.extend(self.fresh[place].take().map(|fresh| fresh.object));
                 }
                 if let Gone::Last(last) = gone {
-                    self.passed_over.push(last);
+                    self.discarded.push(last);
                 }
             }
             Item::Bad { known, bad } => {
@@ -94,17 +94,17 @@ impl<T> Staged<T> {
         }
     }
 
-    /// Objects of which the list had a later word, to be taken out and dropped.
+    /// The objects that will not be stored, for the caller to drain and drop.
     pub(crate) fn passed_over(&mut self) -> &mut Vec<Obj<T>> {
-        &mut self.passed_over
+        &mut self.discarded
     }
 
-    /// All objects that were built for it: for a list that is given up.
+    /// Returns all decoded objects of an aborted list.
     pub(crate) fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
-        self.fresh.into_iter().flatten().map(|fresh| fresh.object).chain(self.passed_over)
+        self.fresh.into_iter().flatten().map(|fresh| fresh.object).chain(self.discarded)
     }
 
-    /// The list is complete, and the server was set back to it or not.
+    /// Completes the list, recording whether it follows a server rollback.
     pub(crate) fn complete(mut self, set_back: bool) -> Self {
         self.set_back = set_back;
         self
@@ -120,7 +120,7 @@ impl<T> Staged<T> {
             let reason = "it has no metadata.resourceVersion";
             self.bad_keys.insert(fresh.object.key().to_key());
             self.bad.push(Rejected::of_object(&fresh.object, reason));
-            self.passed_over.push(fresh.object);
+            self.discarded.push(fresh.object);
         }
     }
 
@@ -139,12 +139,12 @@ impl<T> Staged<T> {
             let _ = guard.run(&mut || unchanged = same(&old, new));
             if unchanged {
                 self.survivors.insert(slot);
-                self.passed_over.extend(place.take().map(|fresh| fresh.object));
+                self.discarded.extend(place.take().map(|fresh| fresh.object));
             }
         }
     }
 
-    /// Marks what the store has of an unprobed list: that does not go.
+    /// For an unprobed list, marks the cached objects that it contains as survivors.
     pub(super) fn probe(&mut self, slot_of: impl Fn(&[u8]) -> Option<Slot>) {
         if !core::mem::take(&mut self.unprobed) {
             return;
@@ -156,7 +156,7 @@ impl<T> Staged<T> {
         }
     }
 
-    /// The first item that could not be built: what a strict informer asks.
+    /// The first item that could not be decoded. A strict informer fails on it.
     pub(crate) fn first_bad(&self) -> Option<&BadItem> {
         self.bad.first().map(|bad| &**bad)
     }
@@ -166,16 +166,16 @@ impl<T> Staged<T> {
         for place in 0..self.fresh.len() {
             let Some(fresh) = &mut self.fresh[place] else { continue };
             if let Err(bad) = fresh.reindex(indexers, guard) {
-                // Where the store has the object, it was marked as a survivor when this word about it came.
-                self.passed_over.extend(self.fresh[place].take().map(|fresh| fresh.object));
+                // If the store has this key, its slot is already marked as a survivor.
+                self.discarded.extend(self.fresh[place].take().map(|fresh| fresh.object));
                 self.bad_keys.extend(bad.key.clone());
                 self.bad.push(bad);
             }
         }
     }
 
-    /// A later word about a key that could not be built before.
-    fn forgive(&mut self, key: &str) {
+    /// Forgets an earlier bad item for a key that has a later entry.
+    fn clear_bad(&mut self, key: &str) {
         if self.bad_keys.remove(key) {
             self.bad.retain(|bad| bad.key.as_ref().is_none_or(|known| known.as_str() != key));
         }
@@ -187,7 +187,7 @@ impl<T> Staged<T> {
         }
     }
 
-    fn place(&self, key: &[u8]) -> Option<usize> {
+    fn position(&self, key: &[u8]) -> Option<usize> {
         let hash = self.hasher.hash_one(key);
         let known = |fresh: &Fresh<T>| Obj::key_bytes(&fresh.object) == key;
         let same = |place: &u32| self.fresh[*place as usize].as_ref().is_some_and(known);
@@ -195,22 +195,24 @@ impl<T> Staged<T> {
     }
 
     fn put(&mut self, fresh: Fresh<T>) {
-        if let Some(place) = self.place(Obj::key_bytes(&fresh.object)) {
-            self.passed_over.extend(self.fresh[place].replace(fresh).map(|before| before.object));
+        if let Some(place) = self.position(Obj::key_bytes(&fresh.object)) {
+            self.discarded.extend(self.fresh[place].replace(fresh).map(|before| before.object));
             return;
         }
         let hash = self.hasher.hash_one(Obj::key_bytes(&fresh.object));
         let place = self.fresh.len() as u32;
         self.fresh.push(Some(fresh));
-        let (all, hasher) = (&self.fresh, &self.hasher);
+        let all = &self.fresh;
+        let hasher = &self.hasher;
         self.by_key.insert_unique(hash, place, |place| {
-            // A place that was taken back keeps its entry until the table grows; it then counts as key "".
+            // The table entry of a removed object remains. When the table grows, it is hashed as the empty key.
             let key = all[*place as usize].as_ref().map_or(&[][..], |fresh| Obj::key_bytes(&fresh.object));
             hasher.hash_one(key)
         });
     }
 
-    /// How many objects of the store would change, go or come: a hint whether to build the result aside.
+    /// The number of objects that the list would add, change or delete. A driver uses it to decide whether to apply the
+    /// list to a clone of the store.
     pub fn changes(&self, store: &Store<T>) -> usize {
         self.fresh.iter().flatten().count() + store.missing_from(self).len()
     }

@@ -1,5 +1,5 @@
-//! The queue against a naive one, written from the table of client-go's semantics: a plain list of keys, each with its plain
-//! list of deltas, searched from end to end. And a store behind the queue against one without.
+//! Property tests. They compare the queue with a naive model of client-go's semantics, and a store fed through the
+//! queue with a map that is updated directly.
 
 use super::*;
 use crate::object::{Uid, Version};
@@ -17,7 +17,7 @@ enum Op {
     Replace(Vec<u8>),
     Resync,
     Pop,
-    /// What is in hand goes into what is known.
+    /// Stores the in-flight deltas in the known objects.
     Apply,
     Done,
     Requeue,
@@ -39,27 +39,27 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// `Deleted` of a tombstone has `seen: false`.
+/// A delta in the model. `seen` is false for a tombstone.
 #[derive(Clone, Debug, PartialEq)]
-struct Fact {
+struct ModelDelta {
     kind: DeltaKind,
     seen: bool,
     version: u32,
 }
 
-impl Fact {
+impl ModelDelta {
     fn is_deletion(&self) -> bool {
         self.kind == DeltaKind::Deleted
     }
 }
 
-type Entry = (u8, Vec<Fact>, bool);
+type Entry = (u8, Vec<ModelDelta>, bool);
 
-/// What the queue should do, as simply as it can be said.
+/// The simplest implementation of the queue's semantics.
 #[derive(Default)]
 struct Model {
     queue: Vec<Entry>,
-    hand: Option<Entry>,
+    in_flight: Option<Entry>,
     known: BTreeMap<u8, u32>,
     populated: bool,
 }
@@ -69,53 +69,53 @@ impl Model {
         self.queue.iter().any(|entry| entry.0 == key)
     }
 
-    fn is_in_hand(&self, key: u8) -> bool {
-        self.hand.as_ref().is_some_and(|hand| hand.0 == key)
+    fn is_in_flight(&self, key: u8) -> bool {
+        self.in_flight.as_ref().is_some_and(|in_flight| in_flight.0 == key)
     }
 
-    fn queue(&mut self, key: u8, fact: Fact) {
-        let Some((_, facts, _)) = self.queue.iter_mut().find(|entry| entry.0 == key) else {
-            return self.queue.push((key, vec![fact], false));
+    fn queue(&mut self, key: u8, model_delta: ModelDelta) {
+        let Some((_, deltas, _)) = self.queue.iter_mut().find(|entry| entry.0 == key) else {
+            return self.queue.push((key, vec![model_delta], false));
         };
-        facts.push(fact);
-        Model::dedup(facts);
+        deltas.push(model_delta);
+        Model::dedup(deltas);
     }
 
-    /// Of two deletions side by side the older stays, unless only the newer was seen.
-    fn dedup(facts: &mut Vec<Fact>) {
-        if let Some(at) = facts.windows(2).position(|two| two.iter().all(Fact::is_deletion)) {
-            let worse = if facts[at].seen { at + 1 } else { at };
-            facts.remove(worse);
+    /// Of two adjacent deletions, keeps the older unless it is a tombstone.
+    fn dedup(deltas: &mut Vec<ModelDelta>) {
+        if let Some(at) = deltas.windows(2).position(|two| two.iter().all(ModelDelta::is_deletion)) {
+            let worse = if deltas[at].seen { at + 1 } else { at };
+            deltas.remove(worse);
         }
     }
 
     fn change(&mut self, kind: DeltaKind, key: u8, version: u32) {
         self.populated = true;
-        self.queue(key, Fact { kind, seen: true, version });
+        self.queue(key, ModelDelta { kind, seen: true, version });
     }
 
     fn delete(&mut self, key: u8, version: u32, seen: bool) {
         self.populated = true;
-        if self.is_queued(key) || self.is_in_hand(key) || self.known.contains_key(&key) {
-            self.queue(key, Fact { kind: DeltaKind::Deleted, seen, version });
+        if self.is_queued(key) || self.is_in_flight(key) || self.known.contains_key(&key) {
+            self.queue(key, ModelDelta { kind: DeltaKind::Deleted, seen, version });
         }
     }
 
     fn replace(&mut self, list: &[u8], version: u32) {
         for key in list {
-            self.queue(*key, Fact { kind: DeltaKind::Replaced, seen: true, version });
+            self.queue(*key, ModelDelta { kind: DeltaKind::Replaced, seen: true, version });
         }
-        let newest = |facts: &[Fact]| facts.last().unwrap().version;
+        let newest = |deltas: &[ModelDelta]| deltas.last().unwrap().version;
         let mut gone: Vec<(u8, u32)> = self.queue.iter().map(|entry| (entry.0, newest(&entry.1))).collect();
-        if let Some((key, facts, _)) = self.hand.as_ref().filter(|hand| !self.is_queued(hand.0)) {
-            if !facts.last().unwrap().is_deletion() {
-                gone.push((*key, newest(facts)));
+        if let Some((key, deltas, _)) = self.in_flight.as_ref().filter(|in_flight| !self.is_queued(in_flight.0)) {
+            if !deltas.last().unwrap().is_deletion() {
+                gone.push((*key, newest(deltas)));
             }
         }
-        let quiet = |key: u8| !self.is_queued(key) && !self.is_in_hand(key);
-        gone.extend(self.known.iter().map(|(key, version)| (*key, *version)).filter(|(key, _)| quiet(*key)));
+        let idle = |key: u8| !self.is_queued(key) && !self.is_in_flight(key);
+        gone.extend(self.known.iter().map(|(key, version)| (*key, *version)).filter(|(key, _)| idle(*key)));
         for (key, version) in gone.into_iter().filter(|(key, _)| !list.contains(key)) {
-            self.queue(key, Fact { kind: DeltaKind::Deleted, seen: false, version });
+            self.queue(key, ModelDelta { kind: DeltaKind::Deleted, seen: false, version });
         }
         if !self.populated {
             self.populated = true;
@@ -125,38 +125,38 @@ impl Model {
 
     fn resync(&mut self) {
         for (key, version) in self.known.clone() {
-            if !self.is_queued(key) && !self.is_in_hand(key) {
-                self.queue(key, Fact { kind: DeltaKind::Sync, seen: true, version });
+            if !self.is_queued(key) && !self.is_in_flight(key) {
+                self.queue(key, ModelDelta { kind: DeltaKind::Sync, seen: true, version });
             }
         }
     }
 
     fn pop(&mut self) {
-        self.hand = (!self.queue.is_empty()).then(|| self.queue.remove(0));
+        self.in_flight = (!self.queue.is_empty()).then(|| self.queue.remove(0));
     }
 
     fn apply(&mut self) {
-        let Some((key, facts, _)) = self.hand.take() else { return };
-        match facts.last().unwrap() {
+        let Some((key, deltas, _)) = self.in_flight.take() else { return };
+        match deltas.last().unwrap() {
             last if last.is_deletion() => self.known.remove(&key),
             last => self.known.insert(key, last.version),
         };
     }
 
     fn requeue(&mut self) {
-        let Some((key, mut facts, initial)) = self.hand.take() else { return };
+        let Some((key, mut deltas, initial)) = self.in_flight.take() else { return };
         match self.queue.iter_mut().find(|entry| entry.0 == key) {
-            None => self.queue.push((key, facts, initial)),
+            None => self.queue.push((key, deltas, initial)),
             Some(entry) => {
-                facts.append(&mut entry.1);
-                Model::dedup(&mut facts);
-                *entry = (key, facts, entry.2 || initial);
+                deltas.append(&mut entry.1);
+                Model::dedup(&mut deltas);
+                *entry = (key, deltas, entry.2 || initial);
             }
         }
     }
 
     fn has_synced(&self) -> bool {
-        self.populated && !self.queue.iter().chain(&self.hand).any(|entry| entry.2)
+        self.populated && !self.queue.iter().chain(&self.in_flight).any(|entry| entry.2)
     }
 }
 
@@ -185,23 +185,25 @@ impl From<&Model> for Known {
     }
 }
 
-fn facts(deltas: &[Delta<()>]) -> Vec<Fact> {
-    let fact = |delta: &Delta<()>| Fact {
+fn modelled(deltas: &[Delta<()>]) -> Vec<ModelDelta> {
+    let model_delta = |delta: &Delta<()>| ModelDelta {
         kind: delta.kind,
         seen: matches!(delta.object, DeltaObject::Object(_)),
         version: delta.object.last().unwrap().version().as_str().parse().unwrap(),
     };
-    deltas.iter().map(fact).collect()
+    deltas.iter().map(model_delta).collect()
 }
 
-fn entries(fifo: &DeltaFifo<()>) -> Vec<(u8, Vec<Fact>)> {
-    fifo.keys().map(|key| (key.as_str().parse().unwrap(), facts(fifo.get(key)))).collect()
+fn entries(fifo: &DeltaFifo<()>) -> Vec<(u8, Vec<ModelDelta>)> {
+    fifo.keys().map(|key| (key.as_str().parse().unwrap(), modelled(fifo.get(key)))).collect()
 }
 
 proptest! {
     #[test]
-    fn the_queue_does_what_the_naive_one_does(ops in prop::collection::vec(op(), 0..100)) {
-        let (mut fifo, mut model, mut hand) = (DeltaFifo::new(), Model::default(), None);
+    fn queue_matches_naive_model(ops in prop::collection::vec(op(), 0..100)) {
+        let mut fifo = DeltaFifo::new();
+        let mut model = Model::default();
+        let mut in_flight = None;
         for (version, op) in (1u32..).zip(ops) {
             let known = Known::from(&model);
             match op {
@@ -232,51 +234,55 @@ proptest! {
                     model.resync();
                 }
                 Op::Pop => {
-                    hand = fifo.pop();
+                    in_flight = fifo.pop();
                     model.pop();
-                    let popped = hand.as_ref().map(|deltas: &Deltas<()>| {
-                        (deltas.key().as_str().parse().unwrap(), facts(&deltas.list), deltas.is_initial())
+                    let popped = in_flight.as_ref().map(|deltas: &Deltas<()>| {
+                        (deltas.key().as_str().parse().unwrap(), modelled(&deltas.list), deltas.is_initial())
                     });
-                    prop_assert_eq!(&popped, &model.hand);
+                    prop_assert_eq!(&popped, &model.in_flight);
                 }
                 Op::Apply => {
-                    hand = None;
+                    in_flight = None;
                     fifo.done();
                     model.apply();
                 }
                 Op::Done => {
-                    hand = None;
+                    in_flight = None;
                     fifo.done();
-                    model.hand = None;
+                    model.in_flight = None;
                 }
                 Op::Requeue => {
-                    hand.take().into_iter().for_each(|deltas| fifo.requeue(deltas));
+                    if let Some(deltas) = in_flight.take() {
+                        fifo.requeue(deltas);
+                    }
                     model.requeue();
                 }
             }
             prop_assert_eq!(fifo.has_synced(), model.has_synced());
-            let wanted: Vec<_> = model.queue.iter().map(|(key, facts, _)| (*key, facts.clone())).collect();
+            let wanted: Vec<_> = model.queue.iter().map(|(key, deltas, _)| (*key, deltas.clone())).collect();
             prop_assert_eq!(entries(&fifo), wanted);
         }
     }
 
-    /// Whatever comes in which order, a store that applies what is popped ends where a map does that applies each
-    /// change at once.
+    /// For any sequence of operations, a store that applies the popped deltas ends up equal to a map that applies each
+    /// change immediately.
     #[test]
-    fn a_store_behind_the_queue_ends_like_one_without(
+    fn store_behind_queue_converges_to_direct_updates(
         exact in prop_oneof![0..6usize, Just(EXACT_DELTAS)],
         ops in prop::collection::vec((0u8..6, 0u8..4, prop::collection::btree_set(0u8..4, 0..4)), 0..120),
     ) {
-        let (mut fifo, mut store, mut model) = (DeltaFifo::exact(exact), Store::new(1), BTreeMap::new());
+        let mut fifo = DeltaFifo::exact(exact);
+        let mut store = Store::new(1);
+        let mut model = BTreeMap::new();
         let mut view = BTreeMap::new();
         let mut take = |fifo: &mut DeltaFifo<()>, store: &mut Store<()>| {
-            for told in fifo.pop().into_iter().flat_map(|deltas| deltas.apply(store)) {
-                let key = told.key().to_key();
-                let before = match &told {
+            for notification in fifo.pop().into_iter().flat_map(|deltas| deltas.apply(store)) {
+                let key = notification.key().to_key();
+                let before = match &notification {
                     Notification::Deleted { .. } => view.remove(&key),
                     Notification::Added { object: new, .. } | Notification::Updated { new, .. } => view.insert(key, new.version().to_version()),
                 };
-                assert_eq!(before.as_ref().map(Version::borrowed), told.old().map(|old| old.version()), "{told:?}");
+                assert_eq!(before.as_ref().map(Version::borrowed), notification.old().map(|old| old.version()), "{notification:?}");
             }
         };
         for (version, (op, key, set)) in ops.into_iter().enumerate() {

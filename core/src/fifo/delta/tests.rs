@@ -1,4 +1,4 @@
-//! What `DeltaFifo` does with what surprises users of client-go's; traps are numbered as in the table of `delta.rs`.
+//! Tests of `DeltaFifo`, mostly for behaviours that surprise users of client-go's `DeltaFIFO`.
 
 use super::*;
 use crate::object::{Uid, Version};
@@ -26,7 +26,7 @@ fn popped(fifo: &mut DeltaFifo<()>) -> Vec<String> {
 }
 
 #[test]
-fn a_key_keeps_its_place_and_is_popped_with_all_that_happened_to_it() {
+fn key_keeps_its_position_and_pops_with_all_deltas() {
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("a", "1")).unwrap();
     fifo.add(pod("b", "2")).unwrap();
@@ -36,12 +36,11 @@ fn a_key_keeps_its_place_and_is_popped_with_all_that_happened_to_it() {
     let first = fifo.pop().unwrap();
     assert_eq!((first.key().as_str(), format!("{:?}", first.newest())), ("a", "Updated a@3".into()));
     fifo.update(pod("a", "4")).unwrap();
-    assert_eq!(popped(&mut fifo), ["[Added b@2]", "[Updated a@4]"], "once popped it stands in line again");
+    assert_eq!(popped(&mut fifo), ["[Added b@2]", "[Updated a@4]"], "a popped key rejoins at the back");
 }
 
-/// Trap 31.
 #[test]
-fn a_deletion_of_what_nobody_knows_is_dropped_and_counts_as_the_first_word() {
+fn deletion_of_unknown_key_is_dropped_but_marks_synced() {
     let mut fifo = DeltaFifo::new();
     fifo.delete(pod("a", "1").into(), &NothingKnown).unwrap();
     assert!(fifo.is_empty() && fifo.has_synced());
@@ -49,12 +48,11 @@ fn a_deletion_of_what_nobody_knows_is_dropped_and_counts_as_the_first_word() {
     assert_eq!(popped(&mut fifo), ["[Deleted a@1]"]);
     fifo.add(pod("b", "2")).unwrap();
     fifo.delete(pod("b", "3").into(), &NothingKnown).unwrap();
-    assert_eq!(popped(&mut fifo), ["[Added b@2, Deleted b@3]"], "queued is known (B085)");
+    assert_eq!(popped(&mut fifo), ["[Added b@2, Deleted b@3]"], "a queued key counts as known");
 }
 
-/// Trap 38 and what it means here.
 #[test]
-fn a_list_without_a_queued_key_ends_it_with_a_tombstone_of_its_newest_state() {
+fn list_missing_a_queued_key_adds_tombstone_with_newest_state() {
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("foo", "1")).unwrap();
     fifo.update(pod("foo", "2")).unwrap();
@@ -63,11 +61,11 @@ fn a_list_without_a_queued_key_ends_it_with_a_tombstone_of_its_newest_state() {
     let known = store(&[("foo", "1")]);
     fifo.delete(pod("foo", "3").into(), &known).unwrap();
     fifo.replace([], &known).unwrap();
-    assert_eq!(popped(&mut fifo), ["[Deleted foo@3]"], "it ends with a deletion already");
+    assert_eq!(popped(&mut fifo), ["[Deleted foo@3]"], "a deletion is already queued");
 }
 
 #[test]
-fn a_list_comes_first_then_tombstones_of_what_is_queued_then_of_what_is_known() {
+fn replace_queues_list_then_queued_tombstones_then_known_tombstones() {
     let known = store(&[("a", "1"), ("k", "2"), ("q", "3")]);
     let mut fifo = DeltaFifo::new();
     fifo.update(pod("q", "4")).unwrap();
@@ -83,9 +81,8 @@ fn a_list_comes_first_then_tombstones_of_what_is_queued_then_of_what_is_known() 
     );
 }
 
-/// Traps 39 and 40.
 #[test]
-fn synced_means_the_first_list_is_applied_or_was_empty_or_something_else_came_first() {
+fn synced_once_first_list_is_applied_empty_or_preceded() {
     let mut fifo = DeltaFifo::<()>::new();
     assert!(!fifo.has_synced());
     fifo.replace([], &NothingKnown).unwrap();
@@ -108,9 +105,8 @@ fn synced_means_the_first_list_is_applied_or_was_empty_or_something_else_came_fi
     assert!(fifo.has_synced());
 }
 
-/// Trap 41.
 #[test]
-fn what_belongs_to_the_first_list_is_marked_and_nothing_else_is() {
+fn only_first_list_is_marked_initial() {
     let mut fifo = DeltaFifo::new();
     fifo.replace([pod("a", "1"), pod("b", "2")], &store(&[("gone", "1")])).unwrap();
     fifo.add(pod("later", "4")).unwrap();
@@ -122,46 +118,44 @@ fn what_belongs_to_the_first_list_is_marked_and_nothing_else_is() {
     assert_eq!(popped, [("b", true), ("gone", true), ("later", false), ("a", true)]);
     assert!(fifo.has_synced());
     fifo.replace([pod("new", "5")], &store(&[("a", "1")])).unwrap();
-    assert!(!fifo.pop().unwrap().is_initial(), "a later list is no initial one");
+    assert!(!fifo.pop().unwrap().is_initial(), "a later list is not initial");
 }
 
-/// Trap 32.
 #[test]
-fn what_is_told_follows_from_the_store_and_not_from_the_kind_of_the_event() {
+fn store_decides_between_add_and_update() {
     let mut known = store(&[("a", "1")]);
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("a", "2")).unwrap();
     fifo.update(pod("b", "3")).unwrap();
-    let told: Vec<_> = [fifo.pop().unwrap(), fifo.pop().unwrap()].iter().flat_map(|it| it.apply(&mut known)).collect();
-    assert_eq!(format!("{told:?}"), "[updated a@2 (was 1) by Watch, added b@3 by Watch]");
+    let notifications: Vec<_> =
+        [fifo.pop().unwrap(), fifo.pop().unwrap()].iter().flat_map(|it| it.apply(&mut known)).collect();
+    assert_eq!(format!("{notifications:?}"), "[updated a@2 (was 1) by Watch, added b@3 by Watch]");
 }
 
-/// Trap 33.
 #[test]
-fn a_deletion_carries_the_state_of_its_event_and_a_tombstone_the_cached_one() {
+fn deletion_carries_event_state_and_tombstone_carries_cached_state() {
     let mut known = store(&[("a", "1"), ("b", "2")]);
     let mut fifo = DeltaFifo::new();
     fifo.delete(pod("a", "7").into(), &known).unwrap();
     fifo.replace([], &known).unwrap();
-    let told: Vec<_> = [fifo.pop().unwrap(), fifo.pop().unwrap()].iter().flat_map(|it| it.apply(&mut known)).collect();
-    assert_eq!(format!("{told:?}"), "[deleted a@7 by Watch, deleted b@2 (final state unknown) by Relist]");
+    let notifications: Vec<_> =
+        [fifo.pop().unwrap(), fifo.pop().unwrap()].iter().flat_map(|it| it.apply(&mut known)).collect();
+    assert_eq!(format!("{notifications:?}"), "[deleted a@7 by Watch, deleted b@2 (final state unknown) by Relist]");
     assert!(known.is_empty());
 }
 
-/// Trap 37.
 #[test]
-fn the_second_change_of_a_key_is_told_with_the_first_as_its_old_state() {
+fn second_update_has_first_as_old_state() {
     let mut known = store(&[("a", "1")]);
     let mut fifo = DeltaFifo::new();
     fifo.update(pod("a", "2")).unwrap();
     fifo.update(pod("a", "3")).unwrap();
-    let told = fifo.pop().unwrap().apply(&mut known);
-    assert_eq!(format!("{told:?}"), "[updated a@2 (was 1) by Watch, updated a@3 (was 2) by Watch]");
+    let notifications = fifo.pop().unwrap().apply(&mut known);
+    assert_eq!(format!("{notifications:?}"), "[updated a@2 (was 1) by Watch, updated a@3 (was 2) by Watch]");
 }
 
-/// Trap 42.
 #[test]
-fn what_could_not_be_processed_is_queued_again_before_what_came_meanwhile() {
+fn failed_deltas_are_requeued_before_newer_ones() {
     let mut fifo = DeltaFifo::new();
     fifo.replace([pod("a", "1"), pod("b", "2")], &NothingKnown).unwrap();
     assert_eq!(fifo.process(|deltas| Err::<(), _>(format!("no {deltas:?}"))), Some(Err("no [Replaced a@1]".into())));
@@ -170,9 +164,9 @@ fn what_could_not_be_processed_is_queued_again_before_what_came_meanwhile() {
     assert_eq!(fifo.process(|deltas| Ok::<_, ()>(format!("{deltas:?}"))), Some(Ok("[Replaced b@2]".into())));
     assert!(!fifo.has_synced(), "one object of the first list is not processed yet");
 
-    let in_hand = fifo.pop().unwrap();
+    let in_flight = fifo.pop().unwrap();
     fifo.delete(pod("a", "4").into(), &NothingKnown).unwrap();
-    fifo.requeue(in_hand);
+    fifo.requeue(in_flight);
     assert_eq!(
         fifo.process(|it| Ok::<_, ()>(format!("{it:?}"))),
         Some(Ok("[Replaced a@1, Updated a@3, Deleted a@4]".into()))
@@ -182,8 +176,8 @@ fn what_could_not_be_processed_is_queued_again_before_what_came_meanwhile() {
 }
 
 #[test]
-#[should_panic(expected = "a is queued again before the next pop() or done(), or not at all")]
-fn what_is_done_cannot_be_queued_again() {
+#[should_panic(expected = "cannot requeue a: call requeue() before the next pop() or done()")]
+fn requeue_after_done_panics() {
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("a", "1")).unwrap();
     let deltas = fifo.pop().unwrap();
@@ -195,7 +189,7 @@ fn number(name: &str, version: &str, value: u32) -> Obj<u32> {
     Obj::new(Key::new("", name), Uid::new("u"), Version::new(version), value)
 }
 
-/// Numbers are doubled once; 13 is refused.
+/// A queue whose transform doubles each number and rejects 13.
 fn doubling() -> DeltaFifo<u32> {
     DeltaFifo::new().transformed(|n| if **n == 13 { Err(DecodeError::new("13 is refused")) } else { Ok(**n * 2) })
 }
@@ -204,9 +198,9 @@ fn values(deltas: &[Delta<u32>]) -> Vec<(DeltaKind, Option<u32>)> {
     deltas.iter().map(|delta| (delta.kind, delta.object.last().map(|object| **object))).collect()
 }
 
-/// Traps 44 (a transform runs for each object that comes in) and 45 (it cannot touch the identity).
+/// The transform also cannot change an object's identity.
 #[test]
-fn the_transform_runs_once_per_object_and_never_for_tombstones_and_resyncs() {
+fn transform_runs_once_per_object_and_skips_tombstones_and_resyncs() {
     use DeltaKind::{Added, Deleted, Replaced, Sync, Updated};
     let mut known = Store::new(1);
     known.upsert(number("quiet", "1", 7));
@@ -225,14 +219,13 @@ fn the_transform_runs_once_per_object_and_never_for_tombstones_and_resyncs() {
 
     let mut fifo = doubling().replaced_as_sync();
     fifo.replace([number("a", "1", 1)], &NothingKnown).unwrap();
-    assert_eq!(values(fifo.get("a")), [(Sync, Some(2))], "an object of a list is transformed under any name");
-    let told = fifo.pop().unwrap().apply(&mut Store::new(1));
-    assert!(matches!(&told[..], [Notification::Added { initial: true, .. }]), "{told:?}");
+    assert_eq!(values(fifo.get("a")), [(Sync, Some(2))], "a listed object is also transformed when queued as Sync");
+    let notifications = fifo.pop().unwrap().apply(&mut Store::new(1));
+    assert!(matches!(&notifications[..], [Notification::Added { initial: true, .. }]), "{notifications:?}");
 }
 
-/// Traps 43 and 44.
 #[test]
-fn a_list_with_an_object_that_the_transform_refuses_is_refused_whole() {
+fn transform_error_rejects_whole_list() {
     let mut fifo = doubling();
     let bad = fifo.replace([number("a", "1", 1), number("b", "2", 13)], &NothingKnown).unwrap_err();
     assert_eq!(format!("{bad}"), "b at version 2 cannot be used: 13 is refused");
@@ -242,9 +235,8 @@ fn a_list_with_an_object_that_the_transform_refuses_is_refused_whole() {
     assert!(fifo.is_empty());
 }
 
-/// Trap 44, of a deletion: what is gone must not stay.
 #[test]
-fn a_deletion_is_queued_even_if_the_transform_refuses_its_final_state() {
+fn deletion_is_queued_despite_transform_error() {
     let mut known = Store::new(1);
     known.upsert(number("a", "1", 5));
     let mut fifo = doubling();
@@ -256,41 +248,41 @@ fn a_deletion_is_queued_even_if_the_transform_refuses_its_final_state() {
 }
 
 #[test]
-fn anything_with_a_key_finds_what_is_queued_for_it() {
+fn get_accepts_anything_with_a_key() {
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("a", "1")).unwrap();
     fifo.add(pod("b", "1")).unwrap();
     let deltas = fifo.pop().unwrap();
     fifo.update(pod("a", "2")).unwrap();
-    let (object, gone) = (pod("a", "0"), Tombstone::<()> { key: Key::new("", "a"), last: None });
+    let object = pod("a", "0");
+    let gone = Tombstone::<()> { key: Key::new("", "a"), last: None };
     assert_eq!((fifo.get("a").len(), fifo.get(&Key::new("", "a")).len(), fifo.get(&object).len()), (1, 1, 1));
     assert_eq!((fifo.get(&deltas).len(), fifo.get(deltas.newest()).len(), fifo.get(&gone).len()), (1, 1, 1));
     assert_eq!((fifo.get(&DeltaObject::Tombstone(gone)).len(), fifo.get("c").len()), (1, 0));
 }
 
 #[test]
-fn beyond_its_exact_part_a_line_says_only_what_must_be_told() {
+fn deltas_coalesce_past_exact_limit() {
     let mut fifo = DeltaFifo::exact(1);
-    let line = |fifo: &DeltaFifo<()>| format!("{:?}", fifo.get("a"));
+    let queued = |fifo: &DeltaFifo<()>| format!("{:?}", fifo.get("a"));
     fifo.add(pod("a", "1")).unwrap();
     fifo.update(pod("a", "2")).unwrap();
-    assert_eq!(line(&fifo), "[Added a@1, Updated a@2]");
+    assert_eq!(queued(&fifo), "[Added a@1, Updated a@2]");
     fifo.update(pod("a", "3")).unwrap();
-    assert_eq!(line(&fifo), "[Added a@1, Updated a@3]");
+    assert_eq!(queued(&fifo), "[Added a@1, Updated a@3]");
     fifo.delete(pod("a", "4").into(), &NothingKnown).unwrap();
-    assert_eq!(line(&fifo), "[Added a@1, Deleted a@4]");
+    assert_eq!(queued(&fifo), "[Added a@1, Deleted a@4]");
     fifo.add(pod("a", "5")).unwrap();
     fifo.update(pod("a", "6")).unwrap();
-    assert_eq!(line(&fifo), "[Added a@1, Deleted a@4, Added a@6]");
+    assert_eq!(queued(&fifo), "[Added a@1, Deleted a@4, Added a@6]");
     fifo.delete(pod("a", "7").into(), &NothingKnown).unwrap();
-    assert_eq!(line(&fifo), "[Added a@1, Deleted a@4]", "what came and went behind it was never seen");
+    assert_eq!(queued(&fifo), "[Added a@1, Deleted a@4]", "an add and delete after a deletion cancel out");
     fifo.update(pod("b", "8")).unwrap();
-    assert_eq!(format!("{:?}", fifo.get("b")), "[Updated b@8]", "there is always room for one thing of each key");
+    assert_eq!(format!("{:?}", fifo.get("b")), "[Updated b@8]", "each key always has room for one delta");
 }
 
-/// Trap 46.
 #[test]
-fn of_two_deletions_the_one_with_the_real_final_state_stays() {
+fn duplicate_deletions_keep_the_known_final_state() {
     let known = store(&[("a", "1")]);
     let both = |first: DeltaObject<()>, second: DeltaObject<()>| {
         let mut fifo = DeltaFifo::new();
@@ -309,9 +301,8 @@ fn of_two_deletions_the_one_with_the_real_final_state_stays() {
     assert_eq!(popped(&mut fifo), ["[Added a@1, Deleted a@2, Added a@3]"]);
 }
 
-/// Trap 47.
 #[test]
-fn a_resync_passes_over_what_has_something_queued() {
+fn resync_skips_queued_keys() {
     let known = store(&[("a", "1"), ("b", "2")]);
     let mut fifo = DeltaFifo::new();
     fifo.delete(pod("a", "3").into(), &known).unwrap();
@@ -322,36 +313,36 @@ fn a_resync_passes_over_what_has_something_queued() {
     assert!(fifo.is_empty());
 }
 
-/// B077: between pop and the store.
+/// Covers the window between `pop` and the update of the store.
 #[test]
-fn what_is_in_hand_counts_as_known_until_it_is_done() {
+fn in_flight_key_counts_as_known_until_done() {
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("a", "1")).unwrap();
-    let in_hand = fifo.pop();
+    let in_flight = fifo.pop();
     fifo.delete(pod("a", "2").into(), &NothingKnown).unwrap();
-    assert_eq!((in_hand.unwrap().list.len(), popped(&mut fifo)), (1, std::vec!["[Deleted a@2]".into()]));
+    assert_eq!((in_flight.unwrap().list.len(), popped(&mut fifo)), (1, std::vec!["[Deleted a@2]".into()]));
 
     fifo.add(pod("b", "1")).unwrap();
-    let _in_hand = fifo.pop();
+    let _in_flight = fifo.pop();
     fifo.replace([], &NothingKnown).unwrap();
     fifo.resync(&store(&[("b", "1")]));
     assert_eq!(popped(&mut fifo), ["[Deleted tombstone of b@1]"]);
 
     fifo.add(pod("c", "1")).unwrap();
-    let _in_hand = fifo.pop();
+    let _in_flight = fifo.pop();
     fifo.resync(&store(&[("c", "0")]));
     fifo.done();
     fifo.delete(pod("c", "2").into(), &NothingKnown).unwrap();
-    assert_eq!(popped(&mut fifo), [""; 0], "nobody took it");
+    assert_eq!(popped(&mut fifo), [""; 0], "the consumer never stored it");
 
     fifo.delete(pod("d", "2").into(), &store(&[("d", "1")])).unwrap();
-    let _in_hand = fifo.pop();
+    let _in_flight = fifo.pop();
     fifo.replace([], &store(&[("d", "1")])).unwrap();
     assert_eq!(popped(&mut fifo), [""; 0], "its deletion is being applied");
 }
 
 #[test]
-fn a_closed_queue_is_popped_to_its_end_and_refuses_nothing() {
+fn closed_queue_drains_and_still_accepts_input() {
     let mut fifo = DeltaFifo::new();
     fifo.add(pod("a", "1")).unwrap();
     fifo.close();

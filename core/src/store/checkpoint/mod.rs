@@ -74,8 +74,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use xxhash_rust::xxh64::xxh64;
 
-/// The form of the lines.
-const FORM: u32 = 1;
+/// The version of the file format.
+const FORMAT_VERSION: u32 = 1;
 
 /// The objects of a collection at one resource version, from which a later run can start.
 #[derive(Clone)]
@@ -93,7 +93,7 @@ struct Header<'a> {
     informer_state: u32,
     #[serde(borrow)]
     of: Cow<'a, str>,
-    /// Absent where nobody said.
+    /// May be absent, which turns the schema check off.
     #[serde(borrow, default)]
     schema: Cow<'a, str>,
     #[serde(borrow)]
@@ -210,7 +210,7 @@ impl<T> Saved<T> {
         json: impl Fn(&T) -> Result<String, DecodeError> + 'a,
     ) -> impl Iterator<Item = Result<String, SavedError>> + 'a {
         let header = Header {
-            informer_state: FORM,
+            informer_state: FORMAT_VERSION,
             of: Cow::Borrowed(&self.of),
             schema: Cow::Borrowed(&self.schema),
             resource_version: Cow::Borrowed(self.version.as_str()),
@@ -225,7 +225,7 @@ impl<T> Saved<T> {
             };
             let mut json = json(object.value()).map_err(|error| bad(&error))?;
             if json.contains(['\n', '\r']) {
-                // Between tokens only: inside a text they would be escaped.
+                // These are between tokens, because JSON escapes them inside strings.
                 json = json.replace(['\n', '\r'], " ");
             }
             let raw: Box<RawValue> = RawValue::from_string(json).map_err(|error| bad(&error))?;
@@ -293,9 +293,12 @@ impl<T> Saved<T> {
         let header = lines.next().ok_or_else(|| SavedError::at(1, "the file is empty"))?;
         let header: Header<'_> =
             serde_json::from_str(header).map_err(|error| SavedError::at(1, DecodeError::from(error)))?;
-        if header.informer_state != FORM {
-            let form = header.informer_state;
-            return Err(SavedError::at(1, format_args!("unsupported format version {form}, expected {FORM}")));
+        if header.informer_state != FORMAT_VERSION {
+            let format = header.informer_state;
+            return Err(SavedError::at(
+                1,
+                format_args!("unsupported format version {format}, expected {FORMAT_VERSION}"),
+            ));
         }
         let saved = Saved {
             of: header.of.into_owned(),
@@ -322,8 +325,12 @@ impl<T> Saved<T> {
             objects.push(Obj::made(0, "", key.as_str(), UidRef::of(&read.uid), version.as_str(), hash, value));
         }
         if objects.len() != header.objects {
-            let (has, said) = (objects.len(), header.objects);
-            return Err(SavedError::at(has + 1, format_args!("the file ends after {has} objects, expected {said}")));
+            let found = objects.len();
+            let expected = header.objects;
+            return Err(SavedError::at(
+                found + 1,
+                format_args!("the file ends after {found} objects, expected {expected}"),
+            ));
         }
         Ok(Saved { schema: schema.to_string(), objects, ..saved })
     }
@@ -429,7 +436,7 @@ mod tests {
     }
 
     fn lines() -> Vec<String> {
-        // With a line feed, as a pretty printer puts them.
+        // The value contains a line feed, as from a pretty printer.
         saved().lines(|value| Ok(format!("{{\n\"n\": {value}}}"))).collect::<Result<_, _>>().unwrap()
     }
 
@@ -441,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_one_line_per_object() {
+    fn state_round_trips_with_one_line_per_object() {
         let lines = lines();
         assert_eq!(lines[0], r#"{"informerState":1,"of":"numbers","schema":"u32","resourceVersion":"9","objects":2}"#);
         assert_eq!(lines[1], r#"{"key":"web/a","uid":"u","resourceVersion":"7","object":{ "n": 7}}"#);
@@ -451,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_cut_or_is_of_another_collection_is_refused_by_line() {
+    fn damaged_or_foreign_state_is_rejected_with_line_number() {
         let whole = lines();
         let mut odd = whole.clone();
         odd[2] = odd[2].replace("web/b", "a/b/c");
@@ -476,7 +483,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_in_another_form_is_refused_and_one_whose_form_nobody_said_is_not() {
+    fn other_schema_is_rejected_and_absent_schema_is_accepted() {
         let texts = lines();
         let as_text = |schema: &str| {
             let lines = texts.iter().map(String::as_str);

@@ -74,7 +74,7 @@ impl<T> Store<T> {
     }
 }
 
-/// A new index that is to be filled with what was there when it was [begun](Store::begin_index).
+/// A new index and the snapshot from which to fill it; see [`Store::begin_index`].
 pub struct IndexBuild<T> {
     def: IndexDef<T>,
     snapshot: Snapshot<T>,
@@ -82,7 +82,7 @@ pub struct IndexBuild<T> {
 }
 
 impl<T> IndexBuild<T> {
-    /// The second step: runs the index function on every object, while readers go on.
+    /// Runs the index function on every object of the snapshot. It needs no lock on the store.
     ///
     /// # Errors
     ///
@@ -93,7 +93,8 @@ impl<T> IndexBuild<T> {
         for (slot, object) in snapshot.slots() {
             let mut values = Values::new();
             if let Err(reason) = guard.run(&mut || values = def.values(object)) {
-                let (index, key) = (String::from(def.name()), object.key().to_key());
+                let index = String::from(def.name());
+                let key = object.key().to_key();
                 return Err(IndexError::Panicked { index, key, reason });
             }
             index.add(slot, object, &values);
@@ -102,14 +103,14 @@ impl<T> IndexBuild<T> {
     }
 }
 
-/// A new index that is filled, and not yet [installed](Store::install_index).
+/// A filled index that is ready to be [installed](Store::install_index).
 pub struct PreparedIndex<T> {
     def: IndexDef<T>,
     index: Index,
     snapshot: Snapshot<T>,
 }
 
-/// An index that was taken away.
+/// A removed index, returned so that the caller controls where it is dropped.
 pub struct RemovedIndex<T> {
     _index: Index,
     _functions: Indexers<T>,

@@ -10,16 +10,16 @@ use core::{fmt, hint};
 /// The name of the namespace index, as in client-go.
 pub const NAMESPACE: &str = "namespace";
 
-/// What the name of a label index begins with; the label follows.
+/// The prefix of a label index's name. The label's key follows it.
 pub const LABEL_PREFIX: &str = "label:";
 
 type Compute<T> = dyn Fn(&Obj<T>) -> Values + Send + Sync;
 
-/// What computes the values of an object.
+/// How an index computes the values of an object.
 enum Function<T> {
-    /// Nothing: the store reads the key.
+    /// No function is needed, because the store reads the namespace from the key.
     Nothing,
-    /// A label is looked at where it lies.
+    /// Borrows a label's value from the object. `any` only touches the labels, to prefetch them.
     Label {
         read: for<'a> fn(&'a T, &str) -> Option<&'a str>,
         any: fn(&T) -> bool,
@@ -37,8 +37,8 @@ impl<T> Clone for Function<T> {
     }
 }
 
-/// The values of an object in one index; that of a label lies in the object.
-pub(crate) enum Lent<'a> {
+/// An object's values in one index. A label's value is borrowed from the object.
+pub(crate) enum ValuesRef<'a> {
     One(Option<&'a str>),
     Made(Values),
 }
@@ -46,9 +46,9 @@ pub(crate) enum Lent<'a> {
 /// Where the values of an index come from. Listers use the two kinds whose meaning they know.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Source {
-    /// A function of the user's.
+    /// A user-defined function.
     Function,
-    /// The namespace in the key: it costs no function and never changes while the object is there.
+    /// The namespace in the key. It needs no function and does not change while the object exists.
     Namespace,
     /// The label of this name.
     Label(Arc<str>),
@@ -120,25 +120,25 @@ impl<T> IndexDef<T> {
         self.value_type
     }
 
-    /// The values that the store cannot read from the key.
+    /// Computes the object's values. Empty for the namespace index, which reads the key.
     pub(crate) fn values(&self, object: &Obj<T>) -> Values {
-        match self.lend(object) {
-            Lent::One(value) => value.into_iter().map(ValueText::from).collect(),
-            Lent::Made(values) => values,
+        match self.borrow_values(object) {
+            ValuesRef::One(value) => value.into_iter().map(ValueText::from).collect(),
+            ValuesRef::Made(values) => values,
         }
     }
 
-    /// The same, for who uses them while the object stays where it is.
-    pub(crate) fn lend<'a>(&self, object: &'a Obj<T>) -> Lent<'a> {
+    /// Like [`values`](Self::values), but borrows a label's value instead of copying it.
+    pub(crate) fn borrow_values<'a>(&self, object: &'a Obj<T>) -> ValuesRef<'a> {
         match (&self.function, &self.source) {
-            (Function::Label { read, .. }, Source::Label(label)) => Lent::One(read(object, label)),
-            (Function::Made(function), _) => Lent::Made(function(object)),
-            (Function::Nothing | Function::Label { .. }, _) => Lent::One(None),
+            (Function::Label { read, .. }, Source::Label(label)) => ValuesRef::One(read(object, label)),
+            (Function::Made(function), _) => ValuesRef::Made(function(object)),
+            (Function::Nothing | Function::Label { .. }, _) => ValuesRef::One(None),
         }
     }
 
-    /// Looks at where the value of an object lies, so that it is in the processor's caches when it is read. It does next to
-    /// nothing besides: so the memory of many objects is waited for together.
+    /// Prefetches the object's labels into the CPU cache. It does almost nothing else, so the memory reads of a loop
+    /// over many objects overlap.
     pub(crate) fn warm(&self, object: &Obj<T>) {
         if let Function::Label { any, .. } = &self.function {
             hint::black_box(any(object));

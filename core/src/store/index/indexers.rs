@@ -25,27 +25,27 @@ impl<T> Clone for Indexers<T> {
 }
 
 impl<T> Indexers<T> {
-    /// Each function, for who drops them one by one: what they have captured is the user's.
+    /// Returns the functions, so that the caller can drop them one at a time. They may have captured user values.
     pub fn into_functions(self) -> impl Iterator<Item = IndexDef<T>> {
         let functions = self.list.to_vec();
-        drop(self.list); // all in one, but never the last of any
+        drop(self.list); // drops no function, because `functions` holds a clone of each
         functions.into_iter()
     }
 
-    /// Those whose functions compute values: the others the store reads from the key.
+    /// The indexes that need a function, which is all but the namespace index.
     fn computed(&self) -> impl Iterator<Item = &IndexDef<T>> {
         self.list.iter().filter(|index| *index.source() != Source::Namespace)
     }
 
-    /// Computes into `values`, which is empty, what the store cannot read from the key. If a function panics, those of the
-    /// indexes before it are there.
+    /// Appends the values of each computed index to `values`, which must be empty. If a function panics, `values` holds
+    /// the results of the earlier ones.
     pub(crate) fn values(&self, object: &Obj<T>, values: &mut AllValues) {
         for index in self.computed() {
             values.push(index.values(object));
         }
     }
 
-    /// Why the object is put aside whose [`values`](Self::values) ended there with a panic.
+    /// The quarantine reason for a panic in [`values`](Self::values). The length of `values` identifies the index.
     pub(crate) fn panicked(&self, values: &AllValues, panic: &str) -> String {
         let index = self.computed().nth(values.len()).map(IndexDef::name).unwrap_or_default();
         format!("the function of index {index:?} panicked: {panic}")

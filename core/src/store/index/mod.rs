@@ -3,8 +3,8 @@
 //! ```text
 //! value ── table ──► bucket number ──► Bucket { value, slots }
 //!                        ▲
-//! slot ── numbers ───────┤   one number of four bytes; a list beside it for an object with several values
-//! integer ── integers ───┘   of a label, whose values can be asked for by their size
+//! slot ── numbers ───────┤   four bytes per slot; an object with several values refers to a separate list
+//! integer ── integers ───┘   label indexes only, for the `>` and `<` requirements
 //! ```
 //!
 //! An index function gives zero, one or many values per object. It runs when the object is decoded, outside every lock;
@@ -12,8 +12,8 @@
 //! million objects, and a value costs about six bytes beside its text where its bucket has a hundred objects or more
 //! (`tests/memory.rs` measures it).
 //!
-//! Invariants, asserted by `check`: buckets and numbers mirror each other (I7); no bucket in the table is empty; the integers
-//! are those among the values.
+//! Invariants, asserted by `check`: `buckets` and `numbers` mirror each other, no bucket in the table is empty, and
+//! `integers` has exactly the label values that parse as integers.
 
 mod build;
 mod cursor;
@@ -28,12 +28,12 @@ pub use def::{IndexDef, IndexError, LABEL_PREFIX, NAMESPACE};
 pub use indexers::Indexers;
 pub use value::{IndexValue, IndexValues, ValueText, Values};
 
-pub(crate) use def::{Lent, Source};
+pub(crate) use def::{Source, ValuesRef};
 pub(crate) use indexers::AllValues;
 pub(super) use value::ValueType;
 
 use crate::object::Obj;
-use crate::store::bitset::{self, Word};
+use crate::store::bitset::{self, Block};
 use crate::store::slot::{CHUNK, Slot};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -46,7 +46,7 @@ use hashbrown::HashTable;
 use postings::Postings;
 use smallvec::SmallVec;
 
-/// Numbers that most objects' values fit into without an allocation while they are compared.
+/// The bucket numbers of one object. Up to four need no allocation.
 type Numbers = SmallVec<[u32; 4]>;
 
 /// One index.
@@ -62,18 +62,18 @@ pub(crate) struct Index {
     free: Vec<u32>,
     numbers: BySlot,
     several: Lists,
-    /// Of a label: the buckets whose value is an integer, by its size.
+    /// For a label index, the integer values with their buckets, in numeric order.
     integers: BTreeSet<(i64, u32)>,
     /// How many objects have a value.
     objects: usize,
-    /// Moves with every value that comes or goes.
+    /// Increases whenever a value is added or removed.
     turnover: u64,
 }
 
-/// Which values of a label are wanted, where they are not named.
+/// A range of label values.
 #[derive(Clone, Copy)]
 pub(crate) enum Span {
-    /// Any.
+    /// Every value.
     All,
     /// Integers greater than this one.
     Above(i64),
@@ -83,7 +83,7 @@ pub(crate) enum Span {
 
 #[derive(Clone, Default)]
 struct Bucket {
-    /// In its place if it is short: a look-up then ends here.
+    /// Stored inline if it is short, which saves a lookup one indirection.
     value: ValueText,
     slots: Postings,
 }
@@ -118,7 +118,7 @@ impl Index {
         self.value_type
     }
 
-    /// Gives `object` in `slot` its values: those that its function returned, or what is read from the key.
+    /// Indexes a new object. The namespace index reads the key and ignores `values`.
     pub(crate) fn add<T>(&mut self, slot: Slot, object: &Obj<T>, values: &[ValueText]) {
         match self.source {
             Source::Namespace => self.set(slot, [object.key().namespace().as_bytes()]),
@@ -126,7 +126,7 @@ impl Index {
         }
     }
 
-    /// The same for another version of the object in `slot`.
+    /// Reindexes `slot` for a new version of its object.
     pub(crate) fn change(&mut self, slot: Slot, values: &[ValueText]) {
         match self.source {
             Source::Namespace => {} // the key is the same
@@ -134,21 +134,22 @@ impl Index {
         }
     }
 
-    /// The same with values that lie in the object or were computed just now.
-    pub(crate) fn change_to(&mut self, slot: Slot, values: &Lent<'_>) {
+    /// Like [`change`](Self::change), with possibly borrowed values.
+    pub(crate) fn change_to(&mut self, slot: Slot, values: &ValuesRef<'_>) {
         match (&self.source, values) {
             (Source::Namespace, _) => {} // the key is the same
-            (Source::Function | Source::Label(_), Lent::One(value)) => self.set(slot, value.map(str::as_bytes)),
-            (Source::Function | Source::Label(_), Lent::Made(values)) => self.change(slot, values),
+            (Source::Function | Source::Label(_), ValuesRef::One(value)) => self.set(slot, value.map(str::as_bytes)),
+            (Source::Function | Source::Label(_), ValuesRef::Made(values)) => self.change(slot, values),
         }
     }
 
-    /// The values are texts, which need not be proved again where they are only compared.
+    /// `values` must be valid UTF-8. They are passed as bytes so that a comparison need not validate them again.
     fn set<'a>(&mut self, slot: Slot, values: impl IntoIterator<Item = &'a [u8]>) {
         let mut values = values.into_iter();
-        let (first, second) = (values.next(), values.next());
+        let first = values.next();
+        let second = values.next();
         let old = self.numbers.get(slot);
-        // Nearly every update of nearly every object ends here.
+        // Fast path: almost every update leaves the values unchanged.
         match (first, second) {
             (None, _) if old == Number::NONE => return,
             (Some(value), None) => {
@@ -169,7 +170,7 @@ impl Index {
         self.place(slot, &[]);
     }
 
-    /// Moves `slot` into the buckets `new`, which are sorted, and out of all others. An empty bucket goes away.
+    /// Moves `slot` into the buckets `new`, which are sorted, and out of all others. Removes buckets that become empty.
     fn place(&mut self, slot: Slot, new: &[u32]) {
         let old = self.numbers.get(slot);
         let before = Numbers::from_slice(old.all(&self.several));
@@ -197,7 +198,7 @@ impl Index {
         self.numbers.set(slot, number);
     }
 
-    /// The number of the bucket of `value`, if anyone has it.
+    /// The bucket number of `value`, if any object has it.
     pub(crate) fn find(&self, value: &str) -> Option<u32> {
         self.find_bytes(self.hash(value.as_bytes()), value.as_bytes())
     }
@@ -216,7 +217,7 @@ impl Index {
         if let Some(number) = self.find_bytes(hash, value) {
             return number;
         }
-        let value = ValueText::from(core::str::from_utf8(value).expect("values are texts"));
+        let value = ValueText::from(core::str::from_utf8(value).expect("index values are valid UTF-8"));
         self.turnover += 1;
         let integer = self.integer(&value);
         let bucket = Bucket { value, slots: Postings::default() };
@@ -232,12 +233,13 @@ impl Index {
             }
         };
         self.integers.extend(integer.map(|integer| (integer, number)));
-        let (buckets, hasher) = (&self.buckets, &self.hasher);
+        let buckets = &self.buckets;
+        let hasher = &self.hasher;
         self.by_value.insert_unique(hash, number, |number| hasher.hash_one(buckets[*number as usize].value.as_bytes()));
         number
     }
 
-    /// The value as a selector compares it by its size; none but a label's is asked for so.
+    /// Parses a label's value for the `>` and `<` requirements. `None` for other indexes.
     fn integer(&self, value: &ValueText) -> Option<i64> {
         matches!(self.source, Source::Label(_)).then(|| value.as_str().parse().ok()).flatten()
     }
@@ -255,22 +257,22 @@ impl Index {
         self.free.push(number);
     }
 
-    /// The slots that have `value`, in rising order.
+    /// The slots that have `value`, in ascending order.
     pub(crate) fn slots(&self, value: &str) -> postings::Iter<'_> {
         self.find(value).map_or(&Postings::NONE, |number| &self.buckets[number as usize].slots).iter()
     }
 
-    /// The same by chunk of the store.
-    pub(crate) fn words_in(&self, bucket: u32, each: impl FnMut(Word)) {
-        self.buckets[bucket as usize].slots.words(each);
+    /// Passes the slots of a bucket to `each`, as one block per chunk.
+    pub(crate) fn blocks_in(&self, bucket: u32, each: impl FnMut(Block)) {
+        self.buckets[bucket as usize].slots.blocks(each);
     }
 
-    /// The slots of a bucket that was [found](Self::find), in rising order.
+    /// The slots of a bucket that [`find`](Self::find) returned, in ascending order.
     pub(crate) fn slots_in(&self, bucket: u32) -> postings::Iter<'_> {
         self.buckets[bucket as usize].slots.iter()
     }
 
-    /// The buckets of these values, in no order.
+    /// The buckets whose values are in `span`, in unspecified order.
     pub(crate) fn buckets_in(&self, span: Span) -> impl Iterator<Item = u32> {
         let range = match span {
             Span::All => None,
@@ -282,9 +284,9 @@ impl Index {
         all.into_iter().flatten().chain(integers.into_iter().flatten())
     }
 
-    /// The same if at most so many buckets have to be looked at.
+    /// Like [`buckets_in`](Self::buckets_in), but returns `None` if that would visit more than `most` buckets.
     pub(crate) fn few_buckets_in(&self, span: Span, most: usize) -> Option<Vec<u32>> {
-        // Those that nobody has any more are looked at, too.
+        // Free buckets are visited too.
         if matches!(span, Span::All) && self.buckets.len() > most {
             return None;
         }
@@ -292,12 +294,13 @@ impl Index {
         (few.len() <= most).then_some(few)
     }
 
-    /// The slots that have a value, by chunk of the store: a look at four bytes of each, however many values there are.
-    pub(crate) fn holders(&self, mut each: impl FnMut(Word)) {
+    /// Passes the slots that have any value to `each`, as one block per chunk. It reads four bytes per slot, regardless
+    /// of the number of values.
+    pub(crate) fn holders(&self, mut each: impl FnMut(Block)) {
         let chunks = self.numbers.0.iter().flat_map(|chunk| chunk.chunks_exact(CHUNK));
         for (number, numbers) in (0..).zip(chunks) {
             let has_value = numbers.iter().rev().map(|number| u64::from(*number != Number::NONE));
-            bitset::give(Word { number, bits: has_value.fold(0, |bits, bit| bits << 1 | bit) }, &mut each);
+            bitset::emit(Block { number, bits: has_value.fold(0, |bits, bit| bits << 1 | bit) }, &mut each);
         }
     }
 
@@ -306,19 +309,20 @@ impl Index {
         self.values_from(0).map(|(_, value, objects)| (value.as_str(), objects))
     }
 
-    /// The same from a bucket on, with their buckets, in rising order. A value keeps its bucket as long as it is in use.
+    /// The bucket number, value and object count of each used bucket from `first` on, in ascending order. A value keeps
+    /// its bucket while it is in use.
     pub(crate) fn values_from(&self, first: u32) -> impl Iterator<Item = (u32, &ValueText, usize)> {
         let buckets = self.buckets.get(first as usize..).unwrap_or_default();
         let used = (first..).zip(buckets).filter(|(_, bucket)| !bucket.slots.is_empty());
         used.map(|(number, bucket)| (number, &bucket.value, bucket.slots.len()))
     }
 
-    /// While this stays, so do the values and their buckets.
+    /// A counter that is unchanged as long as the values and their bucket numbers are.
     pub(crate) fn turnover(&self) -> u64 {
         self.turnover
     }
 
-    /// Every bucket has a number below this one.
+    /// An exclusive upper bound on the bucket numbers.
     pub(crate) fn buckets(&self) -> u32 {
         self.buckets.len() as u32
     }
@@ -328,7 +332,7 @@ impl Index {
         self.objects
     }
 
-    /// The first value of `slot`; of an index whose objects have one at most, the one.
+    /// The value in the lowest-numbered bucket of `slot`. For a single-valued index, that is its only value.
     pub(crate) fn value(&self, slot: Slot) -> Option<&str> {
         let first = self.numbers.get(slot).all(&self.several).first().copied();
         first.map(|number| self.buckets[number as usize].value.as_str())
@@ -339,14 +343,17 @@ impl Index {
     pub(crate) fn check(&self) {
         assert_eq!(self.by_value.len(), self.buckets.len() - self.free.len(), "one entry per live bucket");
         let integers = self.values_from(0).filter_map(|(number, value, _)| Some((self.integer(value)?, number)));
-        assert_eq!(integers.collect::<BTreeSet<_>>(), self.integers, "the integers are those among the values");
+        assert_eq!(integers.collect::<BTreeSet<_>>(), self.integers, "integers must match the integer values");
         let mut held = 0;
         for (number, bucket) in self.buckets.iter().enumerate() {
             bucket.slots.check();
             held += bucket.slots.len();
             for slot in bucket.slots.iter() {
                 let numbers = self.numbers.get(slot);
-                assert!(numbers.all(&self.several).contains(&(number as u32)), "{slot:?} knows of its bucket {number}");
+                assert!(
+                    numbers.all(&self.several).contains(&(number as u32)),
+                    "{slot:?} must refer to its bucket {number}"
+                );
             }
             let found = self.find(bucket.value.as_str()).is_some_and(|found| found as usize == number);
             assert_eq!(found, !bucket.slots.is_empty(), "bucket {number} is in the table if it has a slot");
@@ -355,26 +362,30 @@ impl Index {
         assert_eq!(
             all.iter().map(|number| number.all(&self.several).len()).sum::<usize>(),
             held,
-            "none without a slot"
+            "slots and buckets must have the same memberships"
         );
-        assert_eq!(all.iter().filter(|number| **number != Number::NONE).count(), self.objects, "they are counted");
+        assert_eq!(
+            all.iter().filter(|number| **number != Number::NONE).count(),
+            self.objects,
+            "the object count is wrong"
+        );
         let lists = all.iter().filter(|number| number.list().is_some()).count();
         assert_eq!(lists, self.several.len(), "no list without its slot");
     }
 }
 
-/// What a slot has: nothing, a bucket, or a list of buckets.
+/// A slot's entry: no bucket, one bucket number, or the index of a list of buckets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Number(u32);
 
 impl Number {
     const NONE: Number = Number(u32::MAX);
-    /// Numbers from here on stand for lists.
+    /// Numbers from here on refer to lists.
     const LISTS: u32 = 1 << 31;
 
     /// # Panics
     ///
-    /// If there are 2^31 values: the upper half stands for lists.
+    /// If there are 2^31 values. Higher numbers refer to lists.
     fn of_bucket(number: usize) -> u32 {
         assert!(number < Number::LISTS as usize, "an index holds at most 2^31 values");
         number as u32
@@ -396,7 +407,7 @@ impl Number {
         (self != Number::NONE && self.0 >= Number::LISTS).then(|| (self.0 - Number::LISTS) as usize)
     }
 
-    /// The numbers of all buckets, in rising order.
+    /// All bucket numbers, in ascending order.
     fn all<'a>(&'a self, lists: &'a Lists) -> &'a [u32] {
         match (self.bucket(), self.list()) {
             (Some(_), _) => core::slice::from_ref(&self.0),
@@ -439,7 +450,7 @@ impl Lists {
     }
 }
 
-/// Numbers by slot, in chunks: an array in one piece would be copied as it grows, with readers waiting.
+/// A [`Number`] per slot. It is chunked because growing one array would copy it while readers wait for the lock.
 #[derive(Clone, Default)]
 #[allow(clippy::vec_box)] // the box is the point: growing moves a pointer, not a kilobyte
 struct BySlot(Vec<Box<[Number; BY_SLOT]>>);
@@ -447,7 +458,7 @@ struct BySlot(Vec<Box<[Number; BY_SLOT]>>);
 /// A chunk is 1 KiB: an index over few objects costs no more.
 const BY_SLOT: usize = 256;
 
-const _: () = assert!(BY_SLOT % CHUNK == 0, "what has a value is told by the chunk of the store");
+const _: () = assert!(BY_SLOT % CHUNK == 0, "`holders` needs whole store chunks");
 
 impl BySlot {
     fn get(&self, slot: Slot) -> Number {
@@ -481,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn integers_of_a_label_are_found_by_their_size_and_other_values_are_not_met() {
+    fn integer_label_values_are_found_by_range() {
         let hasher = SeedableRandomState::with_seed(1, foldhash::SharedSeed::global_fixed());
         let mut index = Index::new(&IndexDef::<crate::DynamicObject>::label("size"), hasher);
         let values = ["9", "10", "010", "x", "", "-3", "9223372036854775807", "9223372036854775808", "10"];
@@ -505,13 +516,14 @@ mod tests {
     }
 
     proptest! {
-        /// B090: every change between sets of values, against a recomputation.
+        /// Compares the index with a recomputation after random changes of value sets.
         #[test]
         fn buckets_equal_a_fresh_computation(
             changes in prop::collection::vec((0u32..600, prop::collection::vec(0u8..4, 0..4)), 0..80),
             clone_at in 0usize..80,
         ) {
-            let (mut index, mut model) = (index(), BTreeMap::<u32, BTreeSet<u8>>::new());
+            let mut index = index();
+            let mut model = BTreeMap::<u32, BTreeSet<u8>>::new();
             for (n, (slot, values)) in changes.into_iter().enumerate() {
                 let texts: Vec<_> = values.iter().map(|v| ValueText::from(v.to_string().as_str())).collect();
                 index.change(Slot(slot), &texts);

@@ -1,33 +1,33 @@
-//! [`Postings`]: the slots that have one value of an index, in rising order, in two bytes each or less.
+//! [`Postings`]: the sorted set of slots that share one index value, in about two bytes per slot or less.
 //!
 //! ```text
-//! Few    up to 3 slots, in place
+//! Few    up to 3 slots, inline
 //! Flat   up to 4,096 slots: the low halves of all slots in one array, and where each page of 65,536 slots ends in it
 //! Paged  any number: for each page an array of low halves, or a bit per slot once that is smaller
 //! ```
 //!
-//! A change costs a binary search and a move of at most 8 KiB, whatever the number of slots; a page of bits costs
-//! neither. Each form goes over into the next at a bound, and back at a lower one, so that a value that wavers around a
-//! bound is not rebuilt at each step.
+//! A change costs a binary search and a move of at most 8 KiB, whatever the number of slots; in a bitmap page it costs
+//! neither. A set switches to the next form at one size and back at a lower one, so that a set near a threshold is not
+//! rebuilt at every change.
 //!
-//! Invariants, asserted by `check`: every sequence rises strictly; no page is empty; the counts are those of the content.
+//! Invariants, asserted by `check`: slots ascend strictly, no page is empty, and the stored counts match the contents.
 
-use crate::store::bitset::{Bits, Word, gather, gather_lows, give};
+use crate::store::bitset::{Bits, Block, emit, gather, gather_lows};
 use crate::store::slot::Slot;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
-/// Slots that are kept in place: with them a bucket that has one object, or a few, allocates nothing.
+/// The most slots stored inline, so that a small bucket allocates nothing.
 const FEW: usize = 3;
 
-/// Above so many slots the low halves of a page take more than its 8 KiB of bits; and a change moves at most as much.
+/// The longest array of low halves. Its 8 KiB equal a page's bitmap, and bound what one change moves.
 const ARRAY: usize = 4_096;
 
-/// Below so many slots a larger form goes back to a smaller one.
+/// Below this many slots, a set or page returns to the smaller form.
 const SHRINK: usize = 3_072;
 
-/// Words of a page of bits.
+/// The length of a page's bitmap in `u64`s.
 const WORDS: usize = 1 << 16 >> 6;
 
 /// A set of slots.
@@ -40,7 +40,7 @@ pub(crate) enum Postings {
 
 #[derive(Clone, Default)]
 pub(crate) struct Flat {
-    /// In rising order. Up to four, and so 262,144 slots of a store, need no allocation.
+    /// In ascending order. Four pages, which cover 262,144 slots, need no allocation.
     pages: SmallVec<[FlatPage; 4]>,
     lows: Vec<u16>,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Flat {
 #[derive(Clone, Copy)]
 struct FlatPage {
     high: u16,
-    /// Where it ends in the array.
+    /// The end of this page in `lows`.
     end: u16,
 }
 
@@ -85,7 +85,7 @@ fn join(high: u16, low: u16) -> u32 {
 }
 
 impl Postings {
-    /// No slot.
+    /// The empty set.
     pub(crate) const NONE: Postings = Postings::Few { len: 0, slots: [0; FEW] };
 
     pub(crate) fn len(&self) -> usize {
@@ -100,7 +100,7 @@ impl Postings {
         self.len() == 0
     }
 
-    /// Adds a slot that is not there.
+    /// Adds a slot that is not in the set.
     pub(crate) fn insert(&mut self, slot: Slot) {
         match self {
             Postings::Few { len, slots } if usize::from(*len) < FEW => {
@@ -125,7 +125,7 @@ impl Postings {
         }
     }
 
-    /// Takes away a slot that is there.
+    /// Removes a slot that is in the set.
     pub(crate) fn remove(&mut self, slot: Slot) {
         match self {
             Postings::Few { len, slots } => {
@@ -154,7 +154,7 @@ impl Postings {
         }
     }
 
-    /// The slots, in rising order.
+    /// The slots, in ascending order.
     pub(crate) fn iter(&self) -> Iter<'_> {
         let (leaf, pages) = match self {
             Postings::Few { len, slots } => (LeafIter::Few(slots[..usize::from(*len)].iter()), Pages::None),
@@ -163,11 +163,11 @@ impl Postings {
             }
             Postings::Paged(paged) => (LeafIter::Few([].iter()), Pages::Paged(paged.pages.iter())),
         };
-        Iter { left: self.len(), leaf, pages }
+        Iter { remaining: self.len(), leaf, pages }
     }
 
-    /// The slots by chunk of the store, in rising order.
-    pub(crate) fn words(&self, mut each: impl FnMut(Word)) {
+    /// Passes the slots to `each` as one block per chunk, in ascending order.
+    pub(crate) fn blocks(&self, mut each: impl FnMut(Block)) {
         match self {
             Postings::Few { len, slots } => gather(slots[..usize::from(*len)].iter().copied(), &mut each),
             Postings::Flat(flat) => {
@@ -184,7 +184,7 @@ impl Postings {
                         Leaf::Bits { words, .. } => {
                             let first = u32::from(page.high) << 10;
                             for (number, bits) in (first..).zip(words.iter()) {
-                                give(Word { number, bits: *bits }, &mut each);
+                                emit(Block { number, bits: *bits }, &mut each);
                             }
                         }
                     }
@@ -197,8 +197,8 @@ impl Postings {
     #[cfg(debug_assertions)]
     pub(crate) fn check(&self) {
         let slots: Vec<Slot> = self.iter().collect();
-        assert_eq!(slots.len(), self.len(), "the count is that of the content");
-        assert!(slots.is_sorted_by(|a, b| a < b), "slots rise");
+        assert_eq!(slots.len(), self.len(), "the count must match the contents");
+        assert!(slots.is_sorted_by(|a, b| a < b), "slots must ascend");
         match self {
             Postings::Few { .. } => {}
             Postings::Flat(flat) => {
@@ -222,7 +222,7 @@ impl Postings {
     }
 }
 
-/// Room for one more. It grows by an eighth and not to the double: what is reserved counts as memory of the index.
+/// Makes room for one more element. Grows by an eighth instead of doubling, to keep the index small.
 pub(super) fn make_room<T>(vec: &mut Vec<T>) {
     if vec.len() == vec.capacity() {
         vec.reserve_exact((vec.len() / 8).max(4));
@@ -262,7 +262,8 @@ impl Flat {
     fn remove(&mut self, slot: Slot) {
         let (high, low) = split(slot);
         let page = self.pages.binary_search_by_key(&high, |page| page.high).expect("the slot is in this bucket");
-        let (from, end) = (self.from(page), usize::from(self.pages[page].end));
+        let from = self.from(page);
+        let end = usize::from(self.pages[page].end);
         let at = from + self.lows[from..end].binary_search(&low).expect("the slot is in this bucket");
         take(&mut self.lows, at);
         self.pages[page..].iter_mut().for_each(|page| page.end -= 1);
@@ -301,7 +302,8 @@ impl Leaf {
                 put(lows, at, low);
             }
             Leaf::Array(lows) => {
-                let (mut words, count) = (Box::new([0; WORDS]), lows.len() as u32 + 1);
+                let mut words = Box::new([0; WORDS]);
+                let count = lows.len() as u32 + 1;
                 lows.iter().chain([&low]).for_each(|low| words[usize::from(*low) / 64] |= 1 << (low % 64));
                 *self = Leaf::Bits { count, words };
             }
@@ -312,7 +314,7 @@ impl Leaf {
         }
     }
 
-    /// How many are left.
+    /// Returns the number of remaining slots.
     fn remove(&mut self, low: u16) -> usize {
         match self {
             Leaf::Array(lows) => {
@@ -323,26 +325,26 @@ impl Leaf {
             Leaf::Bits { count, words } => {
                 words[usize::from(low) / 64] &= !(1 << (low % 64));
                 *count -= 1;
-                let left = *count as usize;
-                if left < SHRINK {
-                    let mut lows = Vec::with_capacity(left);
+                let remaining = *count as usize;
+                if remaining < SHRINK {
+                    let mut lows = Vec::with_capacity(remaining);
                     lows.extend(bits(0, words).map(|slot| slot as u16));
                     *self = Leaf::Array(lows);
                 }
-                left
+                remaining
             }
         }
     }
 }
 
 fn bits(high: u16, words: &[u64; WORDS]) -> LeafIter<'_> {
-    // One word before the first: reading begins by moving on to the next.
+    // Start one word before the first, because iteration begins by advancing.
     LeafIter::Bits { word: Bits(0), from: join(high, 0).wrapping_sub(64), words: words.iter() }
 }
 
 /// The slots of one set.
 pub(crate) struct Iter<'a> {
-    left: usize,
+    remaining: usize,
     leaf: LeafIter<'a>,
     pages: Pages<'a>,
 }
@@ -353,7 +355,7 @@ enum LeafIter<'a> {
         high: u16,
         lows: core::slice::Iter<'a, u16>,
     },
-    /// `word` has what is left of the 64 slots at `from`.
+    /// `word` holds the unvisited bits of the 64 slots that start at `from`.
     Bits {
         word: Bits,
         from: u32,
@@ -411,7 +413,7 @@ impl Iterator for Iter<'_> {
     fn next(&mut self) -> Option<Slot> {
         loop {
             if let Some(slot) = self.leaf.next() {
-                self.left -= 1;
+                self.remaining -= 1;
                 return Some(Slot(slot));
             }
             self.leaf = self.pages.next()?;
@@ -419,12 +421,12 @@ impl Iterator for Iter<'_> {
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left, Some(self.left))
+        (self.remaining, Some(self.remaining))
     }
 
-    /// What walks to the end does not ask at each slot in which form they come.
+    /// Matches on the form once per page instead of for each slot.
     fn fold<B, F: FnMut(B, Slot) -> B>(self, init: B, mut f: F) -> B {
-        let Iter { left: _, leaf, pages } = self;
+        let Iter { remaining: _, leaf, pages } = self;
         core::iter::once(leaf).chain(pages).fold(init, |folded, leaf| match leaf {
             LeafIter::Few(slots) => slots.fold(folded, |folded, slot| f(folded, Slot(*slot))),
             LeafIter::Array { high, lows } => lows.fold(folded, |folded, low| f(folded, Slot(join(high, *low)))),
@@ -445,30 +447,31 @@ mod tests {
         #[cfg(debug_assertions)]
         postings.check();
         let mut walked = Vec::new();
-        // From the start, and from any place within.
+        // `fold` must also work on a partly consumed iterator.
         for begun in [0, 1, postings.len() / 2] {
             let mut iter = postings.iter();
             walked = iter.by_ref().take(begun).map(|slot| slot.0).collect();
             iter.for_each(|slot| walked.push(slot.0));
             assert!(walked.iter().copied().eq(postings.iter().map(|slot| slot.0)), "begun at {begun}");
         }
-        let mut words = Vec::new();
-        postings.words(|word| words.push(word));
-        assert!(words.is_sorted_by(|a, b| a.number < b.number) && words.iter().all(|word| word.bits != 0));
-        assert!(words.into_iter().flat_map(Word::slots).map(|slot| slot.0).eq(walked.iter().copied()), "by chunk");
+        let mut blocks = Vec::new();
+        postings.blocks(|block| blocks.push(block));
+        assert!(blocks.is_sorted_by(|a, b| a.number < b.number) && blocks.iter().all(|block| block.bits != 0));
+        assert!(blocks.into_iter().flat_map(Block::slots).map(|slot| slot.0).eq(walked.iter().copied()), "by chunk");
         walked
     }
 
     #[test]
-    fn a_set_in_place_is_no_larger_than_two_words() {
+    fn inline_set_takes_16_bytes() {
         assert_eq!(core::mem::size_of::<Postings>(), 16);
     }
 
     #[test]
-    fn a_set_that_grows_and_shrinks_passes_through_every_form_and_back() {
+    fn growing_and_shrinking_passes_through_every_form() {
         // Scattered over pages that are full, sparse, and missing.
         let all: Vec<u32> = (0..20_000).chain((70_000..400_000).step_by(97)).chain([u32::MAX, u32::MAX - 1]).collect();
-        let (mut postings, mut model) = (Postings::default(), BTreeSet::new());
+        let mut postings = Postings::default();
+        let mut model = BTreeSet::new();
         let forms = |postings: &Postings| match postings {
             Postings::Few { .. } => 0,
             Postings::Flat(_) => 1,
@@ -498,14 +501,14 @@ mod tests {
     }
 
     #[test]
-    fn the_length_that_is_left_is_known_at_every_step() {
+    fn iterator_length_is_exact() {
         for count in [0, 2, 100, 5_000] {
             let mut postings = Postings::default();
             (0..count).for_each(|n| postings.insert(Slot(n * 40)));
             let mut iter = postings.iter();
-            for left in (0..count as usize).rev() {
+            for remaining in (0..count as usize).rev() {
                 assert!(iter.next().is_some());
-                assert_eq!(iter.len(), left);
+                assert_eq!(iter.len(), remaining);
             }
             assert_eq!((iter.next(), iter.next(), iter.len()), (None, None, 0));
         }
@@ -513,10 +516,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_order_of_changes_leaves_the_set_that_it_should(
+        fn random_changes_match_a_btree_set(
             changes in prop::collection::vec((0u32..4, 0u32..40), 0..400),
         ) {
-            let (mut postings, mut model) = (Postings::default(), BTreeSet::new());
+            let mut postings = Postings::default();
+            let mut model = BTreeSet::new();
             for (page, low) in changes {
                 let slot = page << 16 | low;
                 if model.insert(slot) {

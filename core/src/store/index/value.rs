@@ -123,7 +123,7 @@ impl IndexValue for Key {
         Cow::Borrowed(value.as_str())
     }
 
-    /// Any text is that of a key: an index function may make one of parts that no object could have.
+    /// Accepts any string, because an index function may build a key from parts that no real object has.
     fn from_text(text: &str) -> Option<Key> {
         Some(Key::new("", text))
     }
@@ -149,7 +149,7 @@ pub trait IndexValues {
 /// The values of one object in one index. Most objects have one.
 pub type Values = SmallVec<[ValueText; 1]>;
 
-/// The text of one value: without an allocation if it is as short as most are.
+/// The string form of one index value. Short strings are stored inline.
 #[derive(Clone)]
 pub struct ValueText(Text);
 
@@ -159,7 +159,7 @@ enum Text {
     Long(Box<str>),
 }
 
-/// What fits beside its length into three words.
+/// The most bytes that fit inline, beside the length, in three machine words.
 const SHORT: usize = 22;
 
 impl ValueText {
@@ -181,7 +181,7 @@ impl ValueText {
     /// The text.
     pub fn as_str(&self) -> &str {
         match &self.0 {
-            Text::Short { .. } => core::str::from_utf8(self.as_bytes()).expect("it was made of a text"),
+            Text::Short { .. } => core::str::from_utf8(self.as_bytes()).expect("the bytes came from a str"),
             Text::Long(text) => text,
         }
     }
@@ -221,7 +221,7 @@ impl<V: IndexValue> IndexValues for V {
     fn into_values(self) -> Values {
         debug_assert!(
             V::from_text(&V::to_text(self.borrow())).is_some_and(|again| again == self),
-            "an index value is what its text stands for, but {} makes another one of {:?}",
+            "an IndexValue must round-trip, but {} parses {:?} as a different value",
             type_name::<V>(),
             V::to_text(self.borrow()),
         );
@@ -265,7 +265,7 @@ impl ValueType {
         ValueType { id: TypeId::of::<V>(), name: type_name::<V>() }
     }
 
-    /// True if an index of these values can be read as one of `asked`; as text, every index can.
+    /// True if an index of this type can be read as `asked`. Every index can be read as `String`.
     pub(crate) fn reads_as(self, asked: ValueType) -> bool {
         self.id == asked.id || asked.id == TypeId::of::<String>()
     }
@@ -287,7 +287,7 @@ mod tests {
     use proptest::prelude::*;
     use std::format;
 
-    fn there_and_back<V: IndexValue + Clone + fmt::Debug>(value: V) {
+    fn round_trip<V: IndexValue + Clone + fmt::Debug>(value: V) {
         let text = ValueText::from(V::to_text(value.borrow()));
         assert_eq!(V::to_text(value.borrow()), text.as_str());
         assert_eq!(text.as_bytes(), text.as_str().as_bytes());
@@ -296,31 +296,31 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_value_comes_back_from_its_text(
+        fn every_value_round_trips(
             text in prop_oneof![".*", ".{15,25}"], a in any::<u64>(), b in any::<i128>(), c in any::<u8>(), d in any::<bool>(), e in any::<char>(),
             (namespace, name) in (".{0,3}", "[a/]{0,3}"),
         ) {
-            there_and_back::<Box<str>>(text.as_str().into());
-            there_and_back::<Arc<str>>(text.as_str().into());
-            there_and_back(text);
-            there_and_back(a);
-            there_and_back(b);
-            there_and_back(c);
-            there_and_back(d);
-            there_and_back(e);
-            there_and_back(Key::new(&namespace, &name));
+            round_trip::<Box<str>>(text.as_str().into());
+            round_trip::<Arc<str>>(text.as_str().into());
+            round_trip(text);
+            round_trip(a);
+            round_trip(b);
+            round_trip(c);
+            round_trip(d);
+            round_trip(e);
+            round_trip(Key::new(&namespace, &name));
         }
     }
 
     #[test]
-    fn values_of_values_are_flat() {
+    fn nested_values_are_flattened() {
         let nested = std::vec![Some(std::vec![1_u8, 2]), None, Some(std::vec![2])];
         assert_eq!(format!("{:?}", nested.into_values()), r#"["1", "2", "2"]"#);
         assert_eq!(format!("{:?}", "static".into_values()), r#"["static"]"#);
     }
 
     #[test]
-    fn a_short_text_is_in_its_place_and_a_long_one_somewhere_else() {
+    fn short_strings_are_stored_inline() {
         assert_eq!(core::mem::size_of::<ValueText>(), 24);
         for length in [0, 1, SHORT, SHORT + 1] {
             let text = ValueText::from("x".repeat(length).as_str());
@@ -329,7 +329,7 @@ mod tests {
         }
     }
 
-    /// A type that loses a part of its value.
+    /// A type whose string form loses information.
     #[derive(PartialEq, Eq, PartialOrd, Ord)]
     struct Lossy(u8);
 
@@ -347,8 +347,8 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
-    #[should_panic(expected = "Lossy makes another one of \"3\"")]
-    fn a_type_whose_values_share_a_text_is_found_out() {
+    #[should_panic(expected = "Lossy parses \"3\" as a different value")]
+    fn lossy_value_type_panics_in_debug_builds() {
         _ = Lossy(7).into_values();
     }
 }

@@ -1,5 +1,5 @@
-//! The quarantine against a naive one: what cannot be built is told once per version, counts as present, leaves the last good
-//! object in place, and is forgotten with the next good word about its key, or the word that it is gone.
+//! Compares the quarantine with a naive model. An undecodable item is reported once per version, counts as present and
+//! leaves the last good object cached. A good version or a deletion releases its key.
 
 use crate::fifo::InOrderQueue;
 use crate::object::{Key, Obj, Uid, Version};
@@ -11,27 +11,27 @@ use proptest::prelude::*;
 use std::{format, vec};
 
 #[derive(Clone, Copy, Debug)]
-enum Word {
+enum Entry {
     Good,
     Bad,
-    /// As the last word about the key, if that was bad; else a new bad one.
+    /// Repeats the key's current bad version, or makes a new one.
     BadAgain,
     Gone,
-    /// The final state cannot be built.
+    /// A deletion whose final state cannot be decoded.
     GoneUnread,
-    /// In a list: as the store has it, if it does.
+    /// In a list, the version that the store has, if any.
     Same,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
-    Events(Vec<(u8, Word)>),
-    List(BTreeMap<u8, Word>),
+    Events(Vec<(u8, Entry)>),
+    List(BTreeMap<u8, Entry>),
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let event = prop::sample::select(vec![Word::Good, Word::Bad, Word::BadAgain, Word::Gone, Word::GoneUnread]);
-    let listed = prop::sample::select(vec![Word::Good, Word::Bad, Word::BadAgain, Word::Same, Word::Same]);
+    let event = prop::sample::select(vec![Entry::Good, Entry::Bad, Entry::BadAgain, Entry::Gone, Entry::GoneUnread]);
+    let listed = prop::sample::select(vec![Entry::Good, Entry::Bad, Entry::BadAgain, Entry::Same, Entry::Same]);
     prop_oneof![
         prop::collection::vec((0u8..5, event), 1..6).prop_map(Step::Events),
         prop::collection::btree_map(0u8..5, listed, 0..5).prop_map(Step::List),
@@ -52,7 +52,7 @@ fn bad(n: u8, version: u32) -> Rejected {
 
 #[derive(Default)]
 struct Model {
-    /// The version of each good object, and of each word that could not be built.
+    /// The version of each good object and of each undecodable item.
     good: BTreeMap<u8, u32>,
     bad: BTreeMap<u8, u32>,
     version: u32,
@@ -64,59 +64,63 @@ impl Model {
         self.version
     }
 
-    fn bad_version(&mut self, n: u8, word: Word) -> u32 {
-        let again = self.bad.get(&n).copied().filter(|_| matches!(word, Word::BadAgain));
+    fn bad_version(&mut self, n: u8, entry: Entry) -> u32 {
+        let again = self.bad.get(&n).copied().filter(|_| matches!(entry, Entry::BadAgain));
         again.unwrap_or_else(|| self.next())
     }
 
-    /// One event, and what is reported of it.
-    fn event(&mut self, n: u8, word: Word) -> (Item<()>, Option<String>) {
-        match word {
-            Word::Good | Word::Same => {
+    /// Returns the item for one event and the expected report.
+    fn event(&mut self, n: u8, entry: Entry) -> (Item<()>, Option<String>) {
+        match entry {
+            Entry::Good | Entry::Same => {
                 let version = self.next();
                 self.good.insert(n, version);
                 self.bad.remove(&n);
                 (Item::Fresh { known: None, fresh: Fresh::bare(object(n, version)) }, None)
             }
-            Word::Bad | Word::BadAgain => {
-                let version = self.bad_version(n, word);
-                let news = self.bad.insert(n, version) != Some(version);
+            Entry::Bad | Entry::BadAgain => {
+                let version = self.bad_version(n, entry);
+                let is_new = self.bad.insert(n, version) != Some(version);
                 let bad = bad(n, version);
-                let report = news.then(|| bad.to_string());
+                let report = is_new.then(|| bad.to_string());
                 (Item::Bad { known: None, bad }, report)
             }
-            Word::Gone | Word::GoneUnread => {
+            Entry::Gone | Entry::GoneUnread => {
                 let version = self.next();
                 self.good.remove(&n);
                 self.bad.remove(&n);
-                let gone = match word {
-                    Word::GoneUnread => Gone::Named { key: key(n), version: Version::new(&version.to_string()) },
-                    Word::Good | Word::Bad | Word::BadAgain | Word::Gone | Word::Same => Gone::Last(object(n, version)),
+                let gone = match entry {
+                    Entry::GoneUnread => Gone::Named { key: key(n), version: Version::new(&version.to_string()) },
+                    Entry::Good | Entry::Bad | Entry::BadAgain | Entry::Gone | Entry::Same => {
+                        Gone::Last(object(n, version))
+                    }
                 };
                 (Item::Gone { known: None, gone }, None)
             }
         }
     }
 
-    /// A list, compared with the store as a decoder does it, and what is reported of it.
-    fn list(&mut self, store: &Store<()>, list: &BTreeMap<u8, Word>) -> (Staged<()>, Vec<String>) {
-        let (mut staged, mut reports, mut still_bad) = (Staged::default(), Vec::new(), BTreeMap::new());
+    /// Stages a list as the decoder would, and returns it with the expected reports.
+    fn list(&mut self, store: &Store<()>, list: &BTreeMap<u8, Entry>) -> (Staged<()>, Vec<String>) {
+        let mut staged = Staged::default();
+        let mut reports = Vec::new();
+        let mut still_bad = BTreeMap::new();
         self.good.retain(|n, _| list.contains_key(n));
-        for (n, word) in list {
+        for (n, entry) in list {
             let known = store.slot_of("", &n.to_string()).map(|(slot, _)| slot);
-            match word {
-                Word::Same if known.is_some_and(|slot| !store.is_stale(slot)) => {
+            match entry {
+                Entry::Same if known.is_some_and(|slot| !store.is_stale(slot)) => {
                     staged.push(Item::Unchanged(known.unwrap()));
                 }
-                Word::Bad | Word::BadAgain => {
+                Entry::Bad | Entry::BadAgain => {
                     let before = self.bad.get(n).copied();
-                    let version = self.bad_version(*n, *word);
+                    let version = self.bad_version(*n, *entry);
                     still_bad.insert(*n, version);
                     let bad = bad(*n, version);
                     reports.extend((before != Some(version)).then(|| bad.to_string()));
                     staged.push(Item::Bad { known, bad });
                 }
-                Word::Good | Word::Same | Word::Gone | Word::GoneUnread => {
+                Entry::Good | Entry::Same | Entry::Gone | Entry::GoneUnread => {
                     let version = self.next();
                     self.good.insert(*n, version);
                     staged.push(Item::Fresh { known, fresh: Fresh::bare(object(*n, version)) });
@@ -130,16 +134,18 @@ impl Model {
 
 proptest! {
     #[test]
-    fn what_cannot_be_built_is_told_once_and_takes_nothing_away(steps in prop::collection::vec(step(), 0..40)) {
-        let (mut store, mut queue, mut model) = (Store::new(7), InOrderQueue::default(), Model::default());
+    fn undecodable_items_are_reported_once_and_keep_last_good_object(steps in prop::collection::vec(step(), 0..40)) {
+        let mut store = Store::new(7);
+        let mut queue = InOrderQueue::default();
+        let mut model = Model::default();
         // The quarantine as rebuilt from the reported changes alone.
         let mut mirror = BTreeMap::new();
         for step in steps {
             let mut wanted = Vec::new();
             match step {
                 Step::Events(events) => {
-                    for (n, word) in events {
-                        let (item, report) = model.event(n, word);
+                    for (n, entry) in events {
+                        let (item, report) = model.event(n, entry);
                         queue.push(item);
                         wanted.extend(report);
                     }
@@ -151,7 +157,7 @@ proptest! {
                     queue.replace(staged, Version::new(&version));
                 }
             }
-            let mut told = Vec::new();
+            let mut reported = Vec::new();
             while let Some(commit) = queue.pop() {
                 let done = store.commit(commit);
                 for change in done.quarantine_changes() {
@@ -162,9 +168,9 @@ proptest! {
                     prop_assert_eq!(change.before(), before.as_ref());
                     prop_assert_ne!(change.before(), change.after());
                 }
-                told.extend(done.receipt.quarantined.iter().map(|bad| bad.to_string()));
+                reported.extend(done.receipt.quarantined.iter().map(|bad| bad.to_string()));
             }
-            prop_assert_eq!(told, wanted);
+            prop_assert_eq!(reported, wanted);
             for n in 0..5 {
                 let name = n.to_string();
                 let held = store.get(&name).map(|object| object.version().to_string());
@@ -182,8 +188,8 @@ proptest! {
                 prop_assert_eq!(store.is_stale_key(&name), stale, "the server has a newer one of {}", n);
             }
             prop_assert_eq!(&mirror, &store.undecodable().map(|bad| (bad.key().clone(), bad.metadata().clone())).collect());
-            let aside: Vec<String> = store.quarantined().map(|bad| format!("{bad}")).collect();
-            prop_assert_eq!(aside, model.bad.iter().map(|(n, at)| bad(*n, *at).to_string()).collect::<Vec<_>>());
+            let quarantined: Vec<String> = store.quarantined().map(|bad| format!("{bad}")).collect();
+            prop_assert_eq!(quarantined, model.bad.iter().map(|(n, at)| bad(*n, *at).to_string()).collect::<Vec<_>>());
         }
     }
 }

@@ -1,15 +1,14 @@
-//! [`Batch`]: the notifications of one commit, shared by all handlers; [`Batches`]: the memory of an informer's batches.
+//! [`Batch`] shares one commit's notifications among all handlers. [`Batches`] recycles an informer's batches.
 //!
 //! ```text
 //!            ┌────────────────────────────────────┐
-//!            ▼ memory                             │ reclaim: nobody else holds it
+//!            ▼ memory                             │ reclaim: no other handle is left
 //!  commit ─► publish ─► Batch ─► ring, ring, … ─► out
 //! ```
 //!
-//! A batch is immutable once it is published, and costs a ring one counted pointer however many notifications it has.
-//! Whoever publishes keeps one more handle of each, so that a handler which passes a batch last frees nothing: the
-//! publisher finds the batch unshared, takes the notifications out, to drop them where that is cheapest, and uses its
-//! memory for a later one. In the steady state no batch is allocated.
+//! A published batch is immutable and costs each ring one `Arc`, whatever its length. The publisher keeps a handle too,
+//! so the last handler to finish a batch frees nothing. The publisher later finds the batch unshared, drains the
+//! notifications to drop them where that is cheapest, and reuses the buffer. The steady state allocates no batches.
 //!
 //! ```
 //! use informer_core::listener::{Batches, Cause, Notification};
@@ -17,16 +16,16 @@
 //!
 //! let object = Obj::new(Key::new("ns", "a"), Uid::new("u"), Version::new("1"), ());
 //! let mut batches = Batches::new();
-//! let mut told = vec![Notification::Added { object, initial: false, cause: Cause::Watch }];
-//! let batch = batches.publish(&mut told).expect("there is something to tell");
+//! let mut notifications = vec![Notification::Added { object, initial: false, cause: Cause::Watch }];
+//! let batch = batches.publish(&mut notifications).expect("the batch is not empty");
 //! let held_by_a_ring = batch.clone();
 //! drop(batch);
 //!
 //! let mut back = Vec::new();
-//! batches.reclaim(1, |told| back.extend(told));
-//! assert!(back.is_empty(), "it is still to be delivered");
+//! batches.reclaim(1, |drained| back.extend(drained));
+//! assert!(back.is_empty(), "a ring still holds the batch");
 //! drop(held_by_a_ring);
-//! batches.reclaim(1, |told| back.extend(told));
+//! batches.reclaim(1, |drained| back.extend(drained));
 //! assert_eq!(format!("{back:?}"), "[added ns/a@1 by Watch]");
 //! ```
 
@@ -39,27 +38,26 @@ use alloc::vec::{Drain, Vec};
 use core::fmt;
 use core::ops::Deref;
 
-/// The most notifications of which a handle is kept for their handlers. A handler that is later than this frees what it
-/// passes itself.
-const KEPT: usize = 16 * 1024;
+/// The most notifications that the publisher retains. A handler that lags by more frees its batches itself.
+const MAX_RETAINED: usize = 16 * 1024;
 
-/// Buffers that are kept for later batches: as many as are usually under way between a driver and its handlers.
+/// The most spare buffers: about as many batches as are usually in flight between a driver and its handlers.
 const SPARE: usize = 32;
 
-/// A buffer that has grown beyond this is given back: an event makes two notifications at most, and only a list makes more
-/// than a commit of events.
+/// Larger buffers are freed instead of reused. An event produces at most two notifications, so only a list exceeds
+/// this.
 const SPARE_CAPACITY: usize = 2 * COMMIT_EVENTS;
 
-/// The notifications of one commit, in the order in which handlers are told. Costs one pointer to clone.
+/// The notifications of one commit, in delivery order. Cloning it clones an `Arc`.
 pub struct Batch<T>(Arc<Vec<Notification<T>>>);
 
 impl<T> Batch<T> {
-    /// The notifications, if nobody else holds them.
+    /// Returns the notifications if this is the last handle.
     pub fn into_notifications(self) -> Option<Vec<Notification<T>>> {
         Arc::into_inner(self.0)
     }
 
-    /// Their objects, if nobody else holds them: for who drops what it has the last handle of one by one.
+    /// Returns the objects if this is the last handle, so that the caller can drop them one at a time.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         self.into_notifications().into_iter().flatten().flat_map(Notification::into_objects)
     }
@@ -71,7 +69,7 @@ impl<T> Clone for Batch<T> {
     }
 }
 
-/// A batch that nobody wants back.
+/// Creates a batch that is not recycled.
 impl<T> From<Vec<Notification<T>>> for Batch<T> {
     fn from(notifications: Vec<Notification<T>>) -> Self {
         Batch(Arc::new(notifications))
@@ -92,58 +90,58 @@ impl<T> fmt::Debug for Batch<T> {
     }
 }
 
-/// What one informer has published, and the memory for what it will.
+/// An informer's published batches and its spare buffers.
 pub struct Batches<T> {
-    /// The oldest first, as far as they were not held when they were looked at.
-    out: VecDeque<Batch<T>>,
-    /// Notifications in `out`.
-    kept: usize,
-    /// Empty, and held by nobody else.
+    /// Oldest first, except that `reclaim` moves batches that are still shared to the back.
+    published: VecDeque<Batch<T>>,
+    /// The number of notifications in `published`.
+    retained: usize,
+    /// Empty, unshared buffers.
     spare: Vec<Arc<Vec<Notification<T>>>>,
 }
 
 impl<T> Batches<T> {
-    /// Nothing is out, nothing is allocated.
+    /// Creates an empty pool without allocating.
     pub fn new() -> Self {
-        Batches { out: VecDeque::new(), kept: 0, spare: Vec::new() }
+        Batches { published: VecDeque::new(), retained: 0, spare: Vec::new() }
     }
 
-    /// Makes a batch of `notifications`, and keeps a handle of it for [`reclaim`](Self::reclaim). `None` if there are none.
-    /// What is left in their place is empty, and the memory of an earlier batch, if one came back: for the next commit.
+    /// Moves `notifications` into a batch and keeps a handle for [`reclaim`](Self::reclaim). Returns `None` if there
+    /// are none. `notifications` is left empty, with a recycled buffer for the next commit if one is available.
     pub fn publish(&mut self, notifications: &mut Vec<Notification<T>>) -> Option<Batch<T>> {
         if notifications.is_empty() {
             return None;
         }
-        let mut place = self.spare.pop().unwrap_or_default();
-        core::mem::swap(Arc::get_mut(&mut place).expect("nobody else holds a spare one"), notifications);
-        let batch = Batch(place);
-        self.kept += batch.len();
-        self.out.push_back(batch.clone());
+        let mut buffer = self.spare.pop().unwrap_or_default();
+        core::mem::swap(Arc::get_mut(&mut buffer).expect("spare buffers are unshared"), notifications);
+        let batch = Batch(buffer);
+        self.retained += batch.len();
+        self.published.push_back(batch.clone());
         Some(batch)
     }
 
-    /// A handle that is not to be kept any longer, as more notifications are out than are kept; the oldest first.
+    /// Removes and returns the oldest batch if more notifications are retained than the limit allows.
     pub fn surplus(&mut self) -> Option<Batch<T>> {
-        if self.kept <= KEPT {
+        if self.retained <= MAX_RETAINED {
             return None;
         }
-        let batch = self.out.pop_front()?;
-        self.kept -= batch.len();
+        let batch = self.published.pop_front()?;
+        self.retained -= batch.len();
         Some(batch)
     }
 
-    /// Looks at `looks` batches and gives `each` the notifications of those that nobody else holds. One that is held is
-    /// looked at again when the others were.
+    /// Examines up to `looks` batches and passes the notifications of the unshared ones to `each`. A batch that is
+    /// still shared moves to the back.
     pub fn reclaim(&mut self, looks: usize, mut each: impl FnMut(Drain<'_, Notification<T>>)) {
-        for _ in 0..looks.min(self.out.len()) {
-            let Some(mut batch) = self.out.pop_front() else { return };
-            // Only counted while it is held: to ask for it alone writes beside what its handlers read for each step.
+        for _ in 0..looks.min(self.published.len()) {
+            let Some(mut batch) = self.published.pop_front() else { return };
+            // Read the count first: `Arc::get_mut` writes to the cache line that handlers read at every step.
             let held = Arc::strong_count(&batch.0) > 1;
             let Some(notifications) = Some(&mut batch.0).filter(|_| !held).and_then(Arc::get_mut) else {
-                self.out.push_back(batch);
+                self.published.push_back(batch);
                 continue;
             };
-            self.kept -= notifications.len();
+            self.retained -= notifications.len();
             each(notifications.drain(..));
             if self.spare.len() < SPARE && notifications.capacity() <= SPARE_CAPACITY {
                 self.spare.push(batch.0);
@@ -151,14 +149,17 @@ impl<T> Batches<T> {
         }
     }
 
-    /// Lets go of everything: of what nobody else holds the notifications are given to `each`, and one buffer is left for
-    /// the next batch.
+    /// Releases all batches, and passes the notifications of the unshared ones to `each`. Keeps at most one spare
+    /// buffer.
     pub fn rest(&mut self, mut each: impl FnMut(Drain<'_, Notification<T>>)) {
-        self.reclaim(self.out.len(), &mut each);
-        // A handler may have let go of one since it was looked at.
-        let out = core::mem::take(&mut self.out);
-        out.into_iter().filter_map(Batch::into_notifications).for_each(|mut told| each(told.drain(..)));
-        self.kept = 0;
+        self.reclaim(self.published.len(), &mut each);
+        // A handler may have released a batch since `reclaim` examined it.
+        let published = core::mem::take(&mut self.published);
+        published
+            .into_iter()
+            .filter_map(Batch::into_notifications)
+            .for_each(|mut notifications| each(notifications.drain(..)));
+        self.retained = 0;
         self.spare.truncate(1);
         self.spare.shrink_to_fit();
     }
@@ -172,6 +173,6 @@ impl<T> Default for Batches<T> {
 
 impl<T> fmt::Debug for Batches<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} batches of {} notifications", self.out.len(), self.kept)
+        write!(f, "{} batches of {} notifications", self.published.len(), self.retained)
     }
 }

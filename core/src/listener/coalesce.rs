@@ -1,38 +1,39 @@
 //! Coalesces two undelivered changes to one key. Add, update and delete stay in order, and `old` remains the object
 //! that the handler last saw.
 //!
-//! | waits | comes | becomes |
+//! | buffered | new | result |
 //! |---|---|---|
 //! | added | updated | added, with the newer object |
-//! | added | deleted | nothing: the place is kept for the key |
+//! | added | deleted | nothing, but the key keeps its position |
 //! | nothing | added | added |
 //! | updated | updated | updated, from the older `old` to the newer object |
-//! | updated | deleted | deleted, with the older `old`; of the incarnation of that |
-//! | deleted | added | both: they are two incarnations |
+//! | updated | deleted | deleted, with the older `old` and its uid |
+//! | deleted | added | both, because they are different objects |
 //!
-//! No other two can meet, for a handler is told added → updated* → deleted of each key.
+//! No other pair can occur, because each key's notifications follow the pattern added → updated* → deleted.
 //!
-//! An update from one incarnation to another, which a handler can [ask for](super::Recreated), is an update here: of what a
-//! handler was not told it needs no incarnation in between, and its `old` says which one it has.
+//! A [flagged recreation](super::Recreated) is coalesced like any other update. The handler does not need intermediate
+//! uids that it never saw, and `old` identifies the object that it has.
 
 use super::Notification;
 use super::entry::Entry;
 
 pub(super) enum Joined<T> {
-    /// One entry, in the place of the earlier one.
+    /// One entry replaces the earlier one.
     One(Entry<T>),
-    /// The empty place of a key was filled again.
+    /// The change fills the key's `Entry::Nothing` placeholder.
     Refilled(Entry<T>),
     /// The earlier entry stays; the later one is appended.
     Two(Entry<T>, Notification<T>),
 }
 
-/// Merges a change into the last open entry of its key, so that what the handler sees is legal and ends the same.
+/// Coalesces a change into its key's last buffered entry. The handler still sees a valid sequence with the same end
+/// state.
 pub(super) fn join<T>(before: Entry<T>, after: Notification<T>) -> Joined<T> {
     use Notification::{Added, Deleted, Updated};
     match (before, after) {
         (Entry::Nothing(_), after) => {
-            debug_assert!(matches!(after, Added { .. }), "after a deletion comes an addition (I11)");
+            debug_assert!(matches!(after, Added { .. }), "only an add can follow a delete");
             Joined::Refilled(Entry::Change(after))
         }
         (Entry::Change(Added { initial, cause, .. }), Updated { new, .. }) => {
@@ -43,16 +44,16 @@ pub(super) fn join<T>(before: Entry<T>, after: Notification<T>) -> Joined<T> {
             Joined::One(Entry::Change(Updated { old, new, cause }))
         }
         (Entry::Change(Updated { old, .. }), Deleted { object, cause, final_state_known, .. }) => {
-            // With an unknown final state `object` is the last one that the informer knew: newer than what the
-            // handler saw, and still the best there is.
+            // If the final state is unknown, `object` is the last state that the informer knew. That is still newer
+            // than what the handler saw.
             Joined::One(Entry::Change(Notification::ended(old, object, cause, final_state_known)))
         }
         (before @ Entry::Change(Deleted { .. }), after @ Added { .. }) => Joined::Two(before, after),
         (before @ Entry::Change(Added { .. } | Updated { .. }), after @ Added { .. })
         | (before @ Entry::Change(Deleted { .. }), after @ (Updated { .. } | Deleted { .. }))
         | (before @ (Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced), after) => {
-            debug_assert!(false, "{after} cannot follow what waits of its key (I11), or that is no change of one key");
-            // Told as it came: a handler that hears too much is better off than one that misses a change.
+            debug_assert!(false, "{after} cannot follow the buffered entry for its key");
+            // In release builds, deliver both: an extra notification is safer than a missed change.
             Joined::Two(before, after)
         }
     }
@@ -70,7 +71,9 @@ mod tests {
     fn change(kind: &str, version: u32) -> Notification<u32> {
         let object =
             |version: u32| Obj::new(Key::new("ns", "a"), Uid::new("u"), Version::new(&version.to_string()), version);
-        let (old, new, cause) = (object(version - 1), object(version), Cause::Watch);
+        let old = object(version - 1);
+        let new = object(version);
+        let cause = Cause::Watch;
         match kind {
             "added" => Notification::Added { object: new, initial: false, cause },
             "updated" => Notification::Updated { old, new, cause },
@@ -78,11 +81,13 @@ mod tests {
         }
     }
 
-    fn shown(joined: &Joined<u32>) -> String {
+    fn describe(joined: &Joined<u32>) -> String {
         let entry = |entry: &Entry<u32>| match entry {
             Entry::Change(change) => change.to_string(),
             Entry::Nothing(_) => "nothing".to_string(),
-            Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced => unreachable!("not of one key"),
+            Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced => {
+                unreachable!("not a single-key entry")
+            }
         };
         match joined {
             Joined::One(one) => entry(one),
@@ -92,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn two_changes_of_a_key_become_what_the_table_says_and_no_other_two_can_be() {
+    fn pairs_coalesce_as_documented_and_others_are_rejected() {
         let wanted = vec![
             ("added", "updated", Some("added ns/a@3")),
             ("added", "deleted", Some("nothing")),
@@ -107,16 +112,16 @@ mod tests {
         ];
         for (before, after, becomes) in wanted {
             let joined = catch_unwind(|| {
-                let waits = if before == "nothing" {
+                let buffered = if before == "nothing" {
                     Entry::Nothing(Key::new("ns", "a"))
                 } else {
                     Entry::Change(change(before, 2))
                 };
-                shown(&join(waits, change(after, 3)))
+                describe(&join(buffered, change(after, 3)))
             });
             match becomes {
                 Some(becomes) => assert_eq!(joined.unwrap(), becomes, "{after} after {before}"),
-                None if cfg!(debug_assertions) => assert!(joined.is_err(), "{after} after {before} cannot be"),
+                None if cfg!(debug_assertions) => assert!(joined.is_err(), "{after} after {before} must be rejected"),
                 None => assert_eq!(joined.unwrap(), format!("{}, {}", change(before, 2), change(after, 3))),
             }
         }

@@ -6,50 +6,52 @@ use crate::store::Snapshot;
 use core::fmt;
 use core::slice::from_ref;
 
-/// A stretch of a ring: the rest of a batch, or of the snapshot behind a replay or a resync. [`current`](Self::current) is
-/// what the handler is told; [`advance`](Self::advance) goes on.
+/// A cursor over the rest of a batch, or over the snapshot of a replay or resync. [`current`](Self::current) is the
+/// notification to deliver, and [`advance`](Self::advance) moves to the next.
 ///
-/// A ring that has lent a stretch does not know how far its handler came: who owns both keeps the place where both sides
-/// see it, and claims each step there, so that what was taken back is not delivered. See [`Ring::turn`](super::Ring::turn).
+/// The ring does not see the cursor move. The caller keeps the position where both the handler and the producer can see
+/// it, and claims each step there, so that recalled notifications are not delivered. See
+/// [`Ring::turn`](super::Ring::turn).
 pub struct Walk<T> {
     source: Source<T>,
-    /// Behind the current one.
+    /// The position after the current notification.
     at: usize,
-    /// The current one, where it is not in a batch as it is told.
-    made: Option<Notification<T>>,
+    /// The current notification, unless it is read directly from a batch.
+    owned: Option<Notification<T>>,
 }
 
 enum Source<T> {
     Batch(Batch<T>),
-    /// The same for a handler that is told of a recreation as one. Apart, so that the others need not look for one.
+    /// A batch under [`Recreated::Flagged`]. It is a separate variant so that other handlers skip the check for
+    /// recreations.
     Flagged(Batch<T>),
     Replay(Snapshot<T>),
     Resync(Snapshot<T>),
-    /// Nothing after the current one.
+    /// A single notification.
     One,
 }
 
 impl<T> Walk<T> {
     pub(super) fn one(notification: Notification<T>) -> Self {
-        Walk { source: Source::One, at: 0, made: Some(notification) }
+        Walk { source: Source::One, at: 0, owned: Some(notification) }
     }
 
-    /// Of a batch, with the notification at `at` as the current one. There is one.
+    /// Creates a cursor at `batch[at]`, which must exist.
     pub(super) fn batch(batch: Batch<T>, at: usize, recreated: Recreated) -> Self {
-        let (at, made) = recreated.step(&batch, at);
+        let (at, owned) = recreated.step(&batch, at);
         let source = match recreated {
             Recreated::Split => Source::Batch(batch),
             Recreated::Flagged => Source::Flagged(batch),
         };
-        Walk { source, at, made }
+        Walk { source, at, owned }
     }
 
     pub(super) fn replay(snapshot: Snapshot<T>, at: usize, current: Notification<T>) -> Self {
-        Walk { source: Source::Replay(snapshot), at, made: Some(current) }
+        Walk { source: Source::Replay(snapshot), at, owned: Some(current) }
     }
 
     pub(super) fn resync(snapshot: Snapshot<T>, at: usize, current: Notification<T>) -> Self {
-        Walk { source: Source::Resync(snapshot), at, made: Some(current) }
+        Walk { source: Source::Resync(snapshot), at, owned: Some(current) }
     }
 
     /// The notification that is to be delivered now.
@@ -60,31 +62,32 @@ impl<T> Walk<T> {
     pub fn current(&self) -> &Notification<T> {
         match &self.source {
             Source::Batch(batch) => &batch[self.at - 1],
-            Source::Flagged(batch) => self.made.as_ref().unwrap_or_else(|| &batch[self.at - 1]),
-            Source::Replay(_) | Source::Resync(_) | Source::One => self.made.as_ref().expect("it was not taken"),
+            Source::Flagged(batch) => self.owned.as_ref().unwrap_or_else(|| &batch[self.at - 1]),
+            Source::Replay(_) | Source::Resync(_) | Source::One => {
+                self.owned.as_ref().expect("current() was called after take_made()")
+            }
         }
     }
 
-    /// The place behind the current one.
+    /// The position after the current notification.
     pub fn place(&self) -> usize {
         self.at
     }
 
-    /// The place behind the current one and up to `most` more that lie there as they are told: those of a batch.
+    /// Returns [`place`](Self::place) plus up to `most` further notifications that can be read directly from the batch.
     pub fn reach(&self, most: usize) -> usize {
         match &self.source {
             Source::Batch(batch) => batch.len().min(self.at + most),
-            // What is joined, or made, is taken one by one.
+            // Coalesced and generated notifications are delivered one at a time.
             Source::Flagged(_) | Source::Replay(_) | Source::Resync(_) | Source::One => self.at,
         }
     }
 
-    /// The current one, and behind it what lies in its batch as it is told, up to `place`: at most as far as
-    /// [`reach`](Self::reach) says.
+    /// Returns the notifications from the current one up to `place`, which must not exceed [`reach`](Self::reach).
     ///
     /// # Panics
     ///
-    /// If `place` is not behind the current one, or beyond the batch; or as [`current`](Self::current) does.
+    /// If `place` is before the current notification or beyond the batch, or if [`current`](Self::current) panics.
     pub fn stretch(&self, place: usize) -> &[Notification<T>] {
         match &self.source {
             Source::Batch(batch) => &batch[self.at - 1..place],
@@ -92,16 +95,16 @@ impl<T> Walk<T> {
         }
     }
 
-    /// Goes on to another one of [`stretch`](Self::stretch), by its number there.
+    /// Moves to the notification at index `number` of [`stretch`](Self::stretch).
     pub fn go_to(&mut self, number: usize) {
         self.at += number;
         debug_assert!(
             number == 0 || matches!(&self.source, Source::Batch(batch) if self.at <= batch.len()),
-            "it lies in the stretch"
+            "go_to() must stay within stretch()"
         );
     }
 
-    /// Goes on to the next one, and says the place behind it; `None` at the end.
+    /// Moves to the next notification and returns the position after it, or `None` at the end.
     pub fn advance(&mut self) -> Option<usize> {
         match &self.source {
             Source::Batch(batch) => {
@@ -114,60 +117,60 @@ impl<T> Walk<T> {
                 if self.at == batch.len() {
                     return None;
                 }
-                (self.at, self.made) = Recreated::Flagged.step(batch, self.at);
+                (self.at, self.owned) = Recreated::Flagged.step(batch, self.at);
             }
-            Source::Replay(snapshot) => self.made = Some(replayed(snapshot, &mut self.at)?),
-            Source::Resync(snapshot) => self.made = Some(repeated(snapshot, &mut self.at)?),
+            Source::Replay(snapshot) => self.owned = Some(replayed(snapshot, &mut self.at)?),
+            Source::Resync(snapshot) => self.owned = Some(repeated(snapshot, &mut self.at)?),
             Source::One => return None,
         }
         Some(self.at)
     }
 
-    /// Takes a notification that is not part of a batch, or made of two of one, so that it can be dropped where its type's
-    /// panic harms nobody.
+    /// Takes the current notification if the cursor owns it instead of reading it from a batch. The caller can then
+    /// drop it where a panic in the object's `Drop` is caught.
     pub fn take_made(&mut self) -> Option<Notification<T>> {
-        self.made.take()
+        self.owned.take()
     }
 
-    /// The objects of what is walked, but for those of a batch or a snapshot that others hold: for who drops what it has
-    /// the last handle of one by one.
+    /// Returns the objects that the cursor holds, so that the caller can drop them one at a time. Omits those of a
+    /// shared batch or snapshot.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         let (batch, snapshot) = match self.source {
             Source::Batch(batch) | Source::Flagged(batch) => (Some(batch), None),
             Source::Replay(snapshot) | Source::Resync(snapshot) => (None, Some(snapshot)),
             Source::One => (None, None),
         };
-        objects(batch, self.made, snapshot)
+        objects(batch, self.owned, snapshot)
     }
 
-    /// Returns the batch if the walk holds nothing else. That is the common case, and cheaper than `into_objects`.
+    /// Returns the batch if the cursor holds nothing else. That is the common case, and cheaper than `into_objects`.
     #[doc(hidden)]
     pub fn try_into_batch(self) -> Result<Batch<T>, Self> {
         match self {
-            Walk { source: Source::Batch(batch), made: None, .. } => Ok(batch),
+            Walk { source: Source::Batch(batch), owned: None, .. } => Ok(batch),
             other => Err(other),
         }
     }
 }
 
-/// The objects of what a handler is told from, each a thing of its own to drop.
+/// Flattens a batch, a notification and a snapshot into their objects, so that each can be dropped separately.
 pub(super) fn objects<T>(
     batch: Option<Batch<T>>,
-    made: Option<Notification<T>>,
+    owned: Option<Notification<T>>,
     snapshot: Option<Snapshot<T>>,
 ) -> impl Iterator<Item = Obj<T>> {
-    let made = made.into_iter().flat_map(Notification::into_objects);
+    let owned = owned.into_iter().flat_map(Notification::into_objects);
     let batch = batch.into_iter().flat_map(Batch::into_objects);
-    made.chain(batch).chain(snapshot.into_iter().flat_map(Snapshot::into_objects))
+    owned.chain(batch).chain(snapshot.into_iter().flat_map(Snapshot::into_objects))
 }
 
-/// The next object of an initial state.
+/// Returns the add for the next object of the initial state.
 pub(super) fn replayed<T>(snapshot: &Snapshot<T>, at: &mut usize) -> Option<Notification<T>> {
     let object = snapshot.next(at)?.clone();
     Some(Notification::Added { object, initial: true, cause: Cause::List })
 }
 
-/// The next object of a resync.
+/// Returns the update for the next object of a resync.
 pub(super) fn repeated<T>(snapshot: &Snapshot<T>, at: &mut usize) -> Option<Notification<T>> {
     let object = snapshot.next(at)?;
     Some(Notification::Updated { old: object.clone(), new: object.clone(), cause: Cause::Resync })

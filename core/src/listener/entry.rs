@@ -6,7 +6,7 @@ use crate::object::{Key, KeyRef};
 use crate::store::Snapshot;
 
 pub(super) enum Entry<T> {
-    /// What is left of a batch.
+    /// The undelivered part of a batch, starting at `at`.
     Batch {
         batch: Batch<T>,
         at: usize,
@@ -16,11 +16,11 @@ pub(super) enum Entry<T> {
     Replay(Place<T>),
     Resync(Place<T>),
     Synced,
-    /// Added and deleted before the handler looked; the place is used again if the key comes back.
+    /// A placeholder for an add and delete that cancelled out. It is reused if the key is added again.
     Nothing(Key),
 }
 
-/// How far a snapshot was walked.
+/// A position in a snapshot.
 pub(super) struct Place<T> {
     pub(super) snapshot: Snapshot<T>,
     pub(super) at: usize,

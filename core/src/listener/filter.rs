@@ -2,13 +2,13 @@
 //!
 //! An object that starts or stops passing the filter is reported as added or deleted:
 //!
-//! | the handler has it | the change | it is kept | what is told |
+//! | handler has the object | change | passes the filter | delivered as |
 //! |---|---|---|---|
-//! | no | added | yes | added, as it is |
-//! | no | updated | yes | added, not of the initial state |
-//! | yes | updated | yes | updated; `old` is what the handler has |
-//! | yes | updated | no | deleted; `object` and `old` are what the handler has; of another incarnation: final state unknown |
-//! | yes | deleted | is not asked | deleted; `old` is what the handler has |
+//! | no | added | yes | added, unchanged |
+//! | no | updated | yes | added, with `initial` false |
+//! | yes | updated | yes | updated; `old` is the handler's object |
+//! | yes | updated | no | deleted; `object` and `old` are the handler's object; final state unknown if the uid changed |
+//! | yes | deleted | not tested | deleted; `old` is the handler's object |
 //! | no | any | no | nothing |
 //!
 //! The filter remembers which objects the handler has and does not test old objects again. Add, update and delete
@@ -27,7 +27,9 @@
 //! use informer_core::{Key, Obj, Uid, Version};
 //!
 //! let pod = |version: &str, phase| Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new(version), phase);
-//! let (pending, running, failed) = (pod("1", "Pending"), pod("2", "Running"), pod("3", "Failed"));
+//! let pending = pod("1", "Pending");
+//! let running = pod("2", "Running");
+//! let failed = pod("3", "Failed");
 //! let mut running_only = Filter::new(7, |pod: &Obj<&str>| **pod == "Running");
 //!
 //! let added = Notification::Added { object: pending.clone(), initial: true, cause: Cause::List };
@@ -48,31 +50,31 @@ use core::fmt;
 
 type Keep<T> = dyn FnMut(&Obj<T>) -> bool + Send + Sync;
 
-/// Shows a handler only the objects for which a function holds; see the [module](self).
+/// Passes a handler only the objects that satisfy a predicate; see the [module](self).
 #[doc(alias = "FilteringResourceEventHandler")]
 pub struct Filter<T> {
     keep: Box<Keep<T>>,
-    /// What the handler has.
+    /// The objects that the handler currently has.
     seen: Shown<T>,
 }
 
 impl<T> Filter<T> {
-    /// A filter of a handler that has been told nothing yet, with the seed of a hash table.
+    /// Creates a filter for a handler that has received nothing yet. `seed` seeds its hash table.
     pub fn new(seed: u64, keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
         Filter { keep: Box::new(keep), seen: Shown::new(seed) }
     }
 
-    /// Takes out what the handler was told of: for who drops what it has the last handle of one by one.
+    /// Removes and returns the remembered objects, so that the caller can drop them one at a time.
     pub fn take_objects(&mut self) -> impl Iterator<Item = Obj<T>> + use<T> {
         self.seen.take()
     }
 
-    /// What the handler is to be told instead of `notification`; the same if it is borrowed. Every notification of the
-    /// handler must come by here, in order.
+    /// Returns the notification to deliver, if any. It is borrowed if unchanged. Pass every notification of the
+    /// handler, in order.
     ///
     /// # Panics
     ///
-    /// If the function panics; then this has changed nothing, and can be called again.
+    /// If the predicate panics. The filter is then unchanged and remains usable.
     #[must_use]
     pub fn apply<'a>(&mut self, notification: &'a Notification<T>) -> Option<Cow<'a, Notification<T>>> {
         match notification {
@@ -81,12 +83,12 @@ impl<T> Filter<T> {
                     return None;
                 }
                 let before = self.seen.put(object.clone());
-                debug_assert!(before.is_none(), "added is told of a key that the handler does not have (I11)");
+                debug_assert!(before.is_none(), "received an add for a key that the handler already has");
                 Some(Cow::Borrowed(notification))
             }
             Notification::Updated { old, new, cause } => {
                 let keeps = (self.keep)(new);
-                // A repeat of what the handler was not told before is news to it, and no resync that it may pass over.
+                // A resync that changes the handler's view is new to it, so it must not look like a skippable repeat.
                 let cause = if *cause == Cause::Resync { Cause::Relist } else { *cause };
                 let seen = if keeps { self.seen.put(new.clone()) } else { self.seen.remove(&new.key()) };
                 match seen {
@@ -94,7 +96,7 @@ impl<T> Filter<T> {
                     Some(seen) if keeps => {
                         Some(Cow::Owned(Notification::Updated { old: seen, new: new.clone(), cause }))
                     }
-                    // That the one which the handler has is gone altogether, nobody saw, if another has taken its place.
+                    // If the uid changed, the handler's object was deleted and its final state was never seen.
                     Some(seen) => Some(Cow::Owned(Notification::Deleted {
                         final_state_known: same_incarnation(seen.uid(), new.uid()),
                         object: seen.clone(),
@@ -117,7 +119,7 @@ impl<T> Filter<T> {
         }
     }
 
-    /// What the handler has under this key.
+    /// Returns the object that the handler has for this key.
     pub fn get<S: AsRef<str>>(&self, key: &Key<S>) -> Option<&Obj<T>> {
         self.seen.get(key)
     }
@@ -152,81 +154,83 @@ mod tests {
     use std::string::{String, ToString};
     use std::{format, vec};
 
-    /// What the function answers to an object.
+    /// What the predicate does for an object.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    enum Answer {
+    enum Outcome {
         Keep,
         Drop,
         Panic,
     }
 
-    fn answer() -> impl Strategy<Value = Answer> {
-        prop_oneof![4 => Just(Answer::Keep), 4 => Just(Answer::Drop), 1 => Just(Answer::Panic)]
+    fn outcome() -> impl Strategy<Value = Outcome> {
+        prop_oneof![4 => Just(Outcome::Keep), 4 => Just(Outcome::Drop), 1 => Just(Outcome::Panic)]
     }
 
     #[derive(Clone, Copy, Debug)]
     enum Op {
-        Put(u8, Answer),
+        Put(u8, Outcome),
         Delete(u8, bool),
         Resync(u8),
-        /// The function changes its mind about all that have this answer.
-        Flip(Answer, Answer),
+        /// The predicate switches from the first outcome to the second.
+        Flip(Outcome, Outcome),
     }
 
     fn op() -> impl Strategy<Value = Op> {
         prop_oneof![
-            8 => (0u8..4, answer()).prop_map(|(key, answer)| Op::Put(key, answer)),
+            8 => (0u8..4, outcome()).prop_map(|(key, outcome)| Op::Put(key, outcome)),
             2 => (0u8..4, any::<bool>()).prop_map(|(key, known)| Op::Delete(key, known)),
             2 => (0u8..4).prop_map(Op::Resync),
-            1 => (answer(), answer()).prop_map(|(from, to)| Op::Flip(from, to)),
+            1 => (outcome(), outcome()).prop_map(|(from, to)| Op::Flip(from, to)),
         ]
     }
 
-    fn object(key: u8, version: u64, answer: Answer) -> Obj<Answer> {
-        Obj::new(Key::new("ns", &format!("k{key}")), Uid::new("u"), Version::new(&version.to_string()), answer)
+    fn object(key: u8, version: u64, outcome: Outcome) -> Obj<Outcome> {
+        Obj::new(Key::new("ns", &format!("k{key}")), Uid::new("u"), Version::new(&version.to_string()), outcome)
     }
 
-    /// What a handler was told, checked against I11 and I12: `old` is the very object that it has.
-    fn see(view: &mut BTreeMap<Key, Obj<Answer>>, told: &Notification<Answer>) {
-        let (key, has) = (told.key().to_key(), view.get(told.key().as_str()));
-        let repeats = matches!(told, Notification::Updated { old, new, .. } if Obj::ptr_eq(old, new));
-        assert!(told.cause() != Cause::Resync || repeats, "a resync repeats what it has (I18)");
-        match told {
+    /// Applies a notification to the handler's view. Checks the order of add, update and delete, and that `old` is the
+    /// same handle that the handler has.
+    fn see(view: &mut BTreeMap<Key, Obj<Outcome>>, delivered: &Notification<Outcome>) {
+        let key = delivered.key().to_key();
+        let has = view.get(delivered.key().as_str());
+        let repeats = matches!(delivered, Notification::Updated { old, new, .. } if Obj::ptr_eq(old, new));
+        assert!(delivered.cause() != Cause::Resync || repeats, "a resync must repeat the handler's object");
+        match delivered {
             Notification::Added { object, .. } => {
                 assert!(has.is_none(), "added twice");
                 view.insert(key, object.clone());
             }
             Notification::Updated { old, new, .. } => {
-                assert!(Obj::ptr_eq(old, has.expect("an update of what it has")));
+                assert!(Obj::ptr_eq(old, has.expect("update of an unknown key")));
                 view.insert(key, new.clone());
             }
             Notification::Deleted { old, .. } => {
-                assert!(Obj::ptr_eq(old, has.expect("a deletion of what it has")));
+                assert!(Obj::ptr_eq(old, has.expect("deletion of an unknown key")));
                 view.remove(&key);
             }
         }
     }
 
-    /// A filter whose function can be told to change its mind, and what it tells a handler.
+    /// A filter with a changeable predicate, and the resulting view of its handler.
     struct Filtered {
-        filter: Filter<Answer>,
-        mind: Arc<Mind>,
-        view: BTreeMap<Key, Obj<Answer>>,
-        /// Keys whose last change the function panicked on.
-        unsure: BTreeMap<Key, ()>,
+        filter: Filter<Outcome>,
+        remap: Arc<Remap>,
+        view: BTreeMap<Key, Obj<Outcome>>,
+        /// Keys for which the predicate panicked on the latest change.
+        panicked: BTreeMap<Key, ()>,
     }
 
-    const ANSWERS: [Answer; 3] = [Answer::Keep, Answer::Drop, Answer::Panic];
+    const OUTCOMES: [Outcome; 3] = [Outcome::Keep, Outcome::Drop, Outcome::Panic];
 
-    /// What the function answers now where an object says one of [`ANSWERS`]: their numbers.
-    struct Mind([AtomicUsize; 3]);
+    /// Maps the outcome stored in an object to the predicate's current outcome, as indexes into [`OUTCOMES`].
+    struct Remap([AtomicUsize; 3]);
 
-    impl Mind {
-        fn of(&self, answer: Answer) -> Answer {
-            ANSWERS[self.0[answer as usize].load(Ordering::Relaxed)]
+    impl Remap {
+        fn of(&self, outcome: Outcome) -> Outcome {
+            OUTCOMES[self.0[outcome as usize].load(Ordering::Relaxed)]
         }
 
-        fn change(&self, from: Answer, to: Answer) {
+        fn change(&self, from: Outcome, to: Outcome) {
             for now in &self.0 {
                 _ = now.compare_exchange(from as usize, to as usize, Ordering::Relaxed, Ordering::Relaxed);
             }
@@ -235,46 +239,48 @@ mod tests {
 
     impl Filtered {
         fn new() -> Self {
-            let now = Arc::new(Mind([0, 1, 2].map(AtomicUsize::new)));
+            let now = Arc::new(Remap([0, 1, 2].map(AtomicUsize::new)));
             let inside = Arc::clone(&now);
-            let filter = Filter::new(7, move |object: &Obj<Answer>| {
-                let answer = inside.of(**object);
-                match answer {
-                    Answer::Keep => true,
-                    Answer::Drop => false,
-                    Answer::Panic => resume_unwind(Box::new("on purpose")), // without a line on stderr
+            let filter = Filter::new(7, move |object: &Obj<Outcome>| {
+                let outcome = inside.of(**object);
+                match outcome {
+                    Outcome::Keep => true,
+                    Outcome::Drop => false,
+                    Outcome::Panic => resume_unwind(Box::new("on purpose")), // without a line on stderr
                 }
             });
-            Filtered { filter, mind: now, view: BTreeMap::new(), unsure: BTreeMap::new() }
+            Filtered { filter, remap: now, view: BTreeMap::new(), panicked: BTreeMap::new() }
         }
 
-        fn tell(&mut self, event: &Notification<Answer>) {
+        fn notify(&mut self, event: &Notification<Outcome>) {
             let before = self.view.clone();
             match catch_unwind(AssertUnwindSafe(|| self.filter.apply(event).map(Cow::into_owned))) {
-                Ok(told) => {
-                    self.unsure.remove(event.key().as_str());
-                    told.iter().for_each(|told| see(&mut self.view, told));
+                Ok(delivered) => {
+                    self.panicked.remove(event.key().as_str());
+                    delivered.iter().for_each(|delivered| see(&mut self.view, delivered));
                 }
                 Err(_) => {
-                    self.unsure.insert(event.key().to_key(), ());
-                    assert_eq!(before.len(), self.view.len(), "a panic tells nothing");
+                    self.panicked.insert(event.key().to_key(), ());
+                    assert_eq!(before.len(), self.view.len(), "a panic delivers nothing");
                 }
             }
         }
     }
 
     proptest! {
-        /// I11 and I12 under a function that panics and changes its mind; the end is right for all that it answered.
+        /// The predicate panics and changes its results. The sequence stays valid, and the view is right for every key
+        /// on which the predicate returned.
         #[test]
-        fn every_chain_is_legal_whatever_the_function_does(ops in prop::collection::vec(op(), 0..120)) {
-            let (mut world, mut filtered) = (BTreeMap::<u8, Obj<Answer>>::new(), Filtered::new());
-            // By a fold over the history, and not by remembering: what is told must be what was kept when it changed.
+        fn sequence_stays_valid_under_any_predicate(ops in prop::collection::vec(op(), 0..120)) {
+            let mut world = BTreeMap::<u8, Obj<Outcome>>::new();
+            let mut filtered = Filtered::new();
+            // The expected view: whether each key passed the filter at its last change.
             let mut kept = BTreeMap::<Key, bool>::new();
             for (version, op) in ops.into_iter().enumerate() {
                 let cause = Cause::Watch;
                 let event = match op {
-                    Op::Put(key, answer) => {
-                        let new = object(key, version as u64, answer);
+                    Op::Put(key, outcome) => {
+                        let new = object(key, version as u64, outcome);
                         match world.insert(key, new.clone()) {
                             None => Notification::Added { object: new, initial: false, cause },
                             Some(old) => Notification::Updated { old, new, cause },
@@ -282,7 +288,7 @@ mod tests {
                     }
                     Op::Delete(key, known) => {
                         let Some(old) = world.remove(&key) else { continue };
-                        let object = if known { object(key, version as u64, Answer::Drop) } else { old.clone() };
+                        let object = if known { object(key, version as u64, Outcome::Drop) } else { old.clone() };
                         Notification::Deleted { object, old, cause, final_state_known: known }
                     }
                     Op::Resync(key) => {
@@ -290,129 +296,140 @@ mod tests {
                         Notification::Updated { old: new.clone(), new: new.clone(), cause: Cause::Resync }
                     }
                     Op::Flip(from, to) => {
-                        filtered.mind.change(from, to);
+                        filtered.remap.change(from, to);
                         continue;
                     }
                 };
-                filtered.tell(&event);
-                let answer = filtered.mind.of(**event.object());
-                match (&event, answer) {
+                filtered.notify(&event);
+                let outcome = filtered.remap.of(**event.object());
+                match (&event, outcome) {
                     (Notification::Deleted { .. }, _) => _ = kept.remove(event.key().as_str()),
-                    (_, Answer::Panic) => {}
-                    (_, answer) => _ = kept.insert(event.key().to_key(), answer == Answer::Keep),
+                    (_, Outcome::Panic) => {}
+                    (_, outcome) => _ = kept.insert(event.key().to_key(), outcome == Outcome::Keep),
                 }
                 let want: Vec<_> = kept.iter().filter(|(_, keep)| **keep).map(|(key, _)| key.clone()).collect();
                 prop_assert_eq!(filtered.view.keys().cloned().collect::<Vec<_>>(), want);
                 prop_assert_eq!(filtered.filter.len(), filtered.view.len());
                 for (key, has) in &filtered.view {
                     let newest = world.values().find(|object| object.key() == *key).expect("nothing outlives its object");
-                    prop_assert!(filtered.unsure.contains_key(key) || Obj::ptr_eq(has, newest));
+                    prop_assert!(filtered.panicked.contains_key(key) || Obj::ptr_eq(has, newest));
                 }
             }
         }
     }
 
-    fn lines(filtered: &mut Filter<Answer>, events: &[Notification<Answer>]) -> Vec<String> {
-        let show = |event: Cow<'_, Notification<Answer>>| {
+    fn lines(filtered: &mut Filter<Outcome>, events: &[Notification<Outcome>]) -> Vec<String> {
+        let show = |event: Cow<'_, Notification<Outcome>>| {
             let initial = matches!(*event, Notification::Added { initial: true, .. });
             format!("{:?}{}", *event, if initial { ", initial" } else { "" })
         };
         events.iter().filter_map(|event| filtered.apply(event).map(show)).collect()
     }
 
-    fn keeps() -> Filter<Answer> {
-        Filter::new(7, |object: &Obj<Answer>| match **object {
-            Answer::Keep => true,
-            Answer::Drop => false,
-            Answer::Panic => resume_unwind(Box::new("on purpose")),
+    fn keeps() -> Filter<Outcome> {
+        Filter::new(7, |object: &Obj<Outcome>| match **object {
+            Outcome::Keep => true,
+            Outcome::Drop => false,
+            Outcome::Panic => resume_unwind(Box::new("on purpose")),
         })
     }
 
-    fn added(object: &Obj<Answer>) -> Notification<Answer> {
+    fn added(object: &Obj<Outcome>) -> Notification<Outcome> {
         Notification::Added { object: object.clone(), initial: true, cause: Cause::List }
     }
 
-    fn updated(old: &Obj<Answer>, new: &Obj<Answer>, cause: Cause) -> Notification<Answer> {
+    fn updated(old: &Obj<Outcome>, new: &Obj<Outcome>, cause: Cause) -> Notification<Outcome> {
         Notification::Updated { old: old.clone(), new: new.clone(), cause }
     }
 
     #[test]
-    fn trap68_what_crosses_the_border_later_is_added_but_not_of_the_initial_state() {
-        let (out, inside) = (object(1, 1, Answer::Drop), object(1, 2, Answer::Keep));
-        let told = lines(&mut keeps(), &[added(&out), updated(&out, &inside, Cause::Watch)]);
-        assert_eq!(told, ["added ns/k1@2 by Watch"]);
+    fn trap68_object_that_starts_passing_is_a_non_initial_add() {
+        let out = object(1, 1, Outcome::Drop);
+        let inside = object(1, 2, Outcome::Keep);
+        let delivered = lines(&mut keeps(), &[added(&out), updated(&out, &inside, Cause::Watch)]);
+        assert_eq!(delivered, ["added ns/k1@2 by Watch"]);
         assert_eq!(lines(&mut keeps(), &[added(&inside)]), ["added ns/k1@2 by List, initial"]);
     }
 
     #[test]
-    fn a_deletion_is_told_of_what_the_handler_has_even_if_the_final_state_is_not_kept() {
-        let (inside, last) = (object(1, 1, Answer::Keep), object(1, 2, Answer::Drop));
-        let deleted = |object: &Obj<Answer>, final_state_known| Notification::Deleted {
+    fn deletion_is_delivered_even_if_final_state_fails_filter() {
+        let inside = object(1, 1, Outcome::Keep);
+        let last = object(1, 2, Outcome::Drop);
+        let deleted = |object: &Obj<Outcome>, final_state_known| Notification::Deleted {
             object: object.clone(),
             old: inside.clone(),
             cause: Cause::Watch,
             final_state_known,
         };
-        let told = lines(&mut keeps(), &[added(&inside), deleted(&last, true)]);
-        assert_eq!(told[1], "deleted ns/k1@2 by Watch");
-        let told = lines(&mut keeps(), &[added(&inside), deleted(&inside, false)]);
-        assert_eq!(told[1], "deleted ns/k1@1 (final state unknown) by Watch");
-        let unasked = object(1, 3, Answer::Panic);
-        assert_eq!(lines(&mut keeps(), &[deleted(&unasked, true)]), Vec::<String>::new(), "it was never told");
+        let delivered = lines(&mut keeps(), &[added(&inside), deleted(&last, true)]);
+        assert_eq!(delivered[1], "deleted ns/k1@2 by Watch");
+        let delivered = lines(&mut keeps(), &[added(&inside), deleted(&inside, false)]);
+        assert_eq!(delivered[1], "deleted ns/k1@1 (final state unknown) by Watch");
+        let unasked = object(1, 3, Outcome::Panic);
+        assert_eq!(
+            lines(&mut keeps(), &[deleted(&unasked, true)]),
+            Vec::<String>::new(),
+            "the handler never had the object"
+        );
     }
 
     #[test]
-    fn the_end_of_an_incarnation_that_could_not_be_judged_is_the_end_of_the_one_that_the_handler_has() {
-        let first = object(1, 1, Answer::Keep);
-        let second = Obj::new(first.key().to_key(), Uid::new("v"), Version::new("2"), Answer::Panic);
+    fn deletion_after_panic_on_recreation_deletes_handlers_object() {
+        let first = object(1, 1, Outcome::Keep);
+        let second = Obj::new(first.key().to_key(), Uid::new("v"), Version::new("2"), Outcome::Panic);
         let mut filter = keeps();
         assert!(filter.apply(&added(&first)).is_some());
         let recreated = updated(&first, &second, Cause::Relist);
         assert!(catch_unwind(AssertUnwindSafe(|| filter.apply(&recreated).is_some())).is_err());
-        let (object, old) = (second.clone(), second);
+        let object = second.clone();
+        let old = second;
         let gone = Notification::Deleted { object, old, cause: Cause::Watch, final_state_known: true };
         assert_eq!(lines(&mut filter, &[gone]), ["deleted ns/k1@1 (final state unknown) by Watch"]);
     }
 
     #[test]
-    fn a_resync_repeats_what_the_handler_has_and_nothing_else() {
-        let (inside, out) = (object(1, 1, Answer::Keep), object(2, 2, Answer::Drop));
+    fn resync_repeats_only_passing_objects() {
+        let inside = object(1, 1, Outcome::Keep);
+        let out = object(2, 2, Outcome::Drop);
         let resync = |object| updated(object, object, Cause::Resync);
-        let told = lines(&mut keeps(), &[added(&inside), added(&out), resync(&inside), resync(&out)]);
-        assert_eq!(told, ["added ns/k1@1 by List, initial", "resync ns/k1@1 by Resync"]);
+        let delivered = lines(&mut keeps(), &[added(&inside), added(&out), resync(&inside), resync(&out)]);
+        assert_eq!(delivered, ["added ns/k1@1 by List, initial", "resync ns/k1@1 by Resync"]);
     }
 
     #[test]
-    fn a_panic_makes_no_deletion_up_and_the_next_change_goes_on_from_what_the_handler_has() {
-        let versions = [Answer::Keep, Answer::Panic, Answer::Keep, Answer::Panic, Answer::Drop];
-        let versions: Vec<_> = (1..).zip(versions).map(|(version, answer)| object(1, version, answer)).collect();
+    fn panic_skips_change_without_inventing_a_deletion() {
+        let versions = [Outcome::Keep, Outcome::Panic, Outcome::Keep, Outcome::Panic, Outcome::Drop];
+        let versions: Vec<_> = (1..).zip(versions).map(|(version, outcome)| object(1, version, outcome)).collect();
         let mut events = vec![added(&versions[0])];
         events.extend(versions.windows(2).map(|pair| updated(&pair[0], &pair[1], Cause::Watch)));
         let mut filter = keeps();
-        let told: Vec<_> = events
+        let delivered: Vec<_> = events
             .iter()
-            .map(|event| match catch_unwind(AssertUnwindSafe(|| filter.apply(event).map(|told| told.to_string()))) {
-                Ok(told) => told.unwrap_or_default(),
-                Err(_) => "panicked".to_string(),
+            .map(|event| {
+                match catch_unwind(AssertUnwindSafe(|| filter.apply(event).map(|delivered| delivered.to_string()))) {
+                    Ok(delivered) => delivered.unwrap_or_default(),
+                    Err(_) => "panicked".to_string(),
+                }
             })
             .collect();
-        assert_eq!(told, ["added ns/k1@1", "panicked", "updated ns/k1@3 (was 1)", "panicked", "deleted ns/k1@3"]);
+        assert_eq!(delivered, ["added ns/k1@1", "panicked", "updated ns/k1@3 (was 1)", "panicked", "deleted ns/k1@3"]);
     }
 
     #[test]
-    fn what_a_panic_held_back_is_no_mere_repeat_when_a_resync_brings_it() {
+    fn resync_delivers_change_skipped_by_panic_as_relist() {
         let panics = Arc::new(AtomicBool::new(true));
         let inside = Arc::clone(&panics);
-        let mut filter = Filter::new(7, move |object: &Obj<Answer>| {
+        let mut filter = Filter::new(7, move |object: &Obj<Outcome>| {
             let panics = inside.load(Ordering::Relaxed);
             if panics && object.version().as_str() == "2" { resume_unwind(Box::new("on purpose")) } else { true }
         });
-        let (first, second) = (object(1, 1, Answer::Keep), object(1, 2, Answer::Keep));
+        let first = object(1, 1, Outcome::Keep);
+        let second = object(1, 2, Outcome::Keep);
         assert_eq!(lines(&mut filter, &[added(&first)]).len(), 1);
         let update = updated(&first, &second, Cause::Watch);
         assert!(catch_unwind(AssertUnwindSafe(|| filter.apply(&update).is_some())).is_err());
         panics.store(false, Ordering::Relaxed);
-        let told = lines(&mut filter, &[updated(&second, &second, Cause::Resync)]);
-        assert_eq!(told, ["updated ns/k1@2 (was 1) by Relist"]);
+        let delivered = lines(&mut filter, &[updated(&second, &second, Cause::Resync)]);
+        assert_eq!(delivered, ["updated ns/k1@2 (was 1) by Relist"]);
     }
 }

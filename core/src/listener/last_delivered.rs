@@ -1,6 +1,6 @@
 //! Remembers the last object delivered for each key.
 //!
-//! Invariant: at most one object of a key. One handle for each, and no second copy of its key.
+//! It stores one object handle per key and no separate copy of the key.
 //!
 //! ```
 //! use informer_core::listener::last_delivered::Shown;
@@ -28,27 +28,28 @@ pub struct Shown<T> {
 }
 
 impl<T> Shown<T> {
-    /// Nothing was seen. The seed is the hash table's: not guessable in production, as names are chosen by others.
+    /// Creates an empty table. `seed` seeds its hasher and should be unpredictable in production, because object names
+    /// are untrusted.
     pub fn new(seed: u64) -> Self {
         Shown { table: HashTable::new(), hasher: FixedState::with_seed(seed) }
     }
 
-    /// How many keys there are.
+    /// The number of keys.
     pub fn len(&self) -> usize {
         self.table.len()
     }
 
-    /// True if there is none.
+    /// True if there are no keys.
     pub fn is_empty(&self) -> bool {
         self.table.is_empty()
     }
 
-    /// What was seen last under this key.
+    /// Returns the last delivered object for this key.
     pub fn get<S: AsRef<str>>(&self, key: &Key<S>) -> Option<&Obj<T>> {
         self.table.find(self.hasher.hash_one(key), |seen| seen.key() == *key)
     }
 
-    /// Takes the place of what was seen last under its key, which is returned.
+    /// Stores `object` and returns the previous object for its key.
     pub fn put(&mut self, object: Obj<T>) -> Option<Obj<T>> {
         let Shown { table, hasher } = self;
         let hash = hasher.hash_one(object.key());
@@ -61,7 +62,7 @@ impl<T> Shown<T> {
         }
     }
 
-    /// Takes what was seen last under this key out.
+    /// Removes and returns the object for this key.
     pub fn remove<S: AsRef<str>>(&mut self, key: &Key<S>) -> Option<Obj<T>> {
         let found = self.table.find_entry(self.hasher.hash_one(key), |seen| seen.key() == *key);
         found.ok().map(|found| found.remove().0)
@@ -69,7 +70,7 @@ impl<T> Shown<T> {
 }
 
 impl<T> Shown<T> {
-    /// Takes everything out.
+    /// Removes and returns all objects.
     pub(crate) fn take(&mut self) -> impl Iterator<Item = Obj<T>> + use<T> {
         core::mem::take(&mut self.table).into_iter()
     }

@@ -25,9 +25,12 @@
 //! let update = |old: &Obj<()>, new: &Obj<()>| {
 //!     Notification::Updated { old: old.clone(), new: new.clone(), cause: Cause::Watch }
 //! };
-//! let (v1, v2, v3, v4) = (at("1"), at("2"), at("3"), at("4"));
+//! let v1 = at("1");
+//! let v2 = at("2");
+//! let v3 = at("3");
+//! let v4 = at("4");
 //! let mut ring = Ring::new(Overflow::Coalesce { limit: 1 });
-//! ring.push(update(&v1, &v2)); // as good as running: the handler waits for work
+//! ring.push(update(&v1, &v2)); // not counted: the handler is idle
 //! ring.push(update(&v2, &v3)); // buffered
 //! ring.push(update(&v3, &v4)); // over the limit: merged
 //! for want in [("1", "2"), ("2", "4")] {

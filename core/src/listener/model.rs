@@ -1,10 +1,10 @@
-//! Rings against naive ones, under random changes.
+//! Property test that compares rings with a naive model under random changes.
 //!
-//! Three handlers hear of the same world: one that is lent stretches of batches and walks them, as runtimes do; one whose
-//! ring is given the same changes one by one and popped; and a list that everything is copied into. The first two must
-//! agree in everything, also while they merge; the third says what is exact.
+//! Three handlers receive the same changes. The first borrows cursors from its ring, as the runtimes do. The second has
+//! changes pushed and popped one at a time. The third copies everything into a list. The first two must always agree,
+//! and must match the list until they coalesce or disconnect.
 //!
-//! If recreations are to be told as one, the second is given batches, too: a pair of them is not known one by one.
+//! Under `Recreated::Flagged` the second also gets batches, because a recreation is only detected within a batch.
 
 use super::tests::{Event, World, event, recreated, see};
 use super::*;
@@ -15,15 +15,15 @@ use std::format;
 use std::string::String;
 use std::vec::Vec;
 
-/// A handler as a runtime has it: what it walks, and the place that it shares with whoever pushes.
-struct Walking {
+/// A handler as a runtime drives it: a cursor, and the position that it shares with the producer.
+struct CursorHandler {
     ring: Ring<u64>,
     walk: Option<Walk<u64>>,
-    /// `None` if nothing is lent.
+    /// `None` if nothing is borrowed.
     place: Option<usize>,
 }
 
-impl Walking {
+impl CursorHandler {
     fn recall(&mut self) {
         if let Some(place) = self.place.take() {
             self.ring.recall(place);
@@ -52,9 +52,9 @@ impl Walking {
             Turn::Synced => Some("Synced".into()),
             Turn::Walk(walk) => {
                 self.place = Some(walk.place());
-                let told = format!("{:?}", Delivery::Notification(walk.current().clone()));
+                let notifications = format!("{:?}", Delivery::Notification(walk.current().clone()));
                 self.walk = Some(walk);
-                Some(told)
+                Some(notifications)
             }
         }
     }
@@ -67,10 +67,10 @@ impl Walking {
     }
 }
 
-/// Where a resync is known to be over: when the handler asks for what is behind it.
+/// Marks the end of a resync, which counts as finished only when the handler requests the next item.
 const END: &str = "";
 
-/// Everything that there is to tell, copied.
+/// A copy of every pending delivery, and whether it belongs to a resync.
 #[derive(Default)]
 struct Naive(VecDeque<(String, bool)>);
 
@@ -90,7 +90,7 @@ impl Naive {
     }
 
     fn resync(&mut self, snapshot: &Snapshot<u64>) {
-        // Not before the last one is finished.
+        // Skipped while the previous resync is unfinished.
         if self.0.iter().all(|(_, resync)| !resync) {
             let repeat = |object: &crate::Obj<u64>| Notification::Updated {
                 old: object.clone(),
@@ -135,8 +135,8 @@ fn overflow() -> impl Strategy<Value = Overflow> {
     ]
 }
 
-/// What one event of the world is to a handler.
-fn as_told(recreated: Recreated, of_one_event: Vec<Notification<u64>>) -> Vec<Notification<u64>> {
+/// The notifications that a handler receives for one event.
+fn as_delivered(recreated: Recreated, of_one_event: Vec<Notification<u64>>) -> Vec<Notification<u64>> {
     match (recreated, &of_one_event[..]) {
         (Recreated::Flagged, [Notification::Deleted { old, .. }, Notification::Added { object, .. }]) => {
             Vec::from([Notification::Updated { old: old.clone(), new: object.clone(), cause: Cause::Relist }])
@@ -147,7 +147,7 @@ fn as_told(recreated: Recreated, of_one_event: Vec<Notification<u64>>) -> Vec<No
 
 proptest! {
     #[test]
-    fn a_walked_ring_a_popped_ring_and_a_plain_list_tell_the_same(
+    fn cursor_pop_and_naive_list_deliver_the_same(
         overflow in overflow(),
         recreated in recreated(),
         start in 0u8..5,
@@ -160,23 +160,25 @@ proptest! {
         }
         world.live.values().for_each(|object| drop(store.upsert(object.clone())));
         let ring = || Ring::new(overflow).with_recreated(recreated);
-        let mut walking = Walking { ring: ring(), walk: None, place: None };
-        let (mut popped, mut naive) = (ring(), Naive::default());
-        walking.ring.replay(store.snapshot());
+        let mut with_cursor = CursorHandler { ring: ring(), walk: None, place: None };
+        let mut popped = ring();
+        let mut naive = Naive::default();
+        with_cursor.ring.replay(store.snapshot());
         popped.replay(store.snapshot());
         naive.replay(&store.snapshot());
-        let (mut exact, mut view) = (true, BTreeMap::new());
+        let mut exact = true;
+        let mut view = BTreeMap::new();
         for op in ops.into_iter().chain([Op::Take(usize::MAX)]) {
             match op {
                 Op::Commit(changes) => {
-                    let mut told = Vec::new();
+                    let mut notifications = Vec::new();
                     for (key, event) in changes {
                         let of_this = world.happen(key, event);
-                        told.extend(of_this.iter().cloned());
-                        let to_tell = as_told(recreated, of_this).into_iter().map(Delivery::Notification);
-                        naive.add(to_tell.map(|delivery| (delivery, false)));
+                        notifications.extend(of_this.iter().cloned());
+                        let to_deliver = as_delivered(recreated, of_this).into_iter().map(Delivery::Notification);
+                        naive.add(to_deliver.map(|delivery| (delivery, false)));
                     }
-                    for notification in &told {
+                    for notification in &notifications {
                         match notification {
                             Notification::Deleted { object, .. } => drop(store.remove(&format!("{}", object.key()))),
                             Notification::Added { object, .. } | Notification::Updated { new: object, .. } => {
@@ -184,16 +186,16 @@ proptest! {
                             }
                         }
                     }
-                    let batch = Batch::from(told);
+                    let batch = Batch::from(notifications);
                     match recreated {
                         Recreated::Split => batch.iter().for_each(|notification| popped.push(notification.clone())),
                         Recreated::Flagged => popped.push_batch(&batch),
                     }
-                    walking.push(&batch);
+                    with_cursor.push(&batch);
                 }
                 Op::Resync => {
                     let snapshot = store.snapshot();
-                    walking.ring.resync(snapshot.clone());
+                    with_cursor.ring.resync(snapshot.clone());
                     popped.resync(snapshot.clone());
                     naive.resync(&snapshot);
                 }
@@ -201,13 +203,14 @@ proptest! {
                     for _ in 0..most {
                         let delivery = popped.pop();
                         let text = delivery.as_ref().map(|delivery| format!("{delivery:?}"));
-                        prop_assert_eq!(&walking.next(), &text);
+                        prop_assert_eq!(&with_cursor.next(), &text);
                         if exact {
                             prop_assert_eq!(&naive.next(), &text);
                         }
                         match delivery {
                             Some(Delivery::Notification(notification)) => {
-                                // Only a recreation ends what nobody saw the end of, and what is merged may be of one.
+                                // Only a recreation produces a deletion with an unknown final state. Under `Flagged`,
+                                // one can still result from coalescing.
                                 let split = matches!(notification, Notification::Deleted { final_state_known: false, .. });
                                 match recreated {
                                     Recreated::Split => prop_assert!(!notification.is_recreation()),
@@ -221,10 +224,10 @@ proptest! {
                     }
                 }
             }
-            prop_assert_eq!(walking.len(), popped.len());
-            prop_assert_eq!(walking.ring.stats(), popped.stats());
-            prop_assert_eq!(walking.ring.is_full(), popped.is_full());
-            prop_assert_eq!(walking.ring.is_disconnected(), popped.is_disconnected());
+            prop_assert_eq!(with_cursor.len(), popped.len());
+            prop_assert_eq!(with_cursor.ring.stats(), popped.stats());
+            prop_assert_eq!(with_cursor.ring.is_full(), popped.is_full());
+            prop_assert_eq!(with_cursor.ring.is_disconnected(), popped.is_disconnected());
             exact &= !popped.is_merging() && !popped.is_disconnected();
         }
         if !popped.is_disconnected() {

@@ -1,15 +1,16 @@
 //! One handler's buffer of undelivered notifications. The parent module states its guarantees.
 //!
 //! ```text
-//! push ──► room: the batch as it is ──────► Batch … ─┐
-//!   └────► no room: begin to merge ──► Change, Change ┴─► turn: a Walk of the first entry, or one notification
+//! push ──► room: share the batch ─────────► Batch … ─┐
+//!   └────► no room: start merging ───► Change, Change ┴─► turn: a Walk of the first entry, or one notification
 //! ```
 //!
 //! Invariants:
 //!
-//! - while it merges there is no `Batch`, at most one open entry per key, and its number is in `merging`;
-//! - while the first entry is lent, no other entry is taken, and nothing is merged: what would begin to merge, make the
-//!   ring full or empty it wants the lent entry back first ([`Ring::recall`]).
+//! - While the ring is merging (coalescing), it has no `Batch` entry, and `merging` maps each key to its last entry.
+//!   Only that entry accepts further changes.
+//! - While the handler borrows the first entry, nothing else is popped and nothing is merged. The caller must
+//!   [`Ring::recall`] the entry before a pop, or before a push that does not [fit](Ring::fits).
 
 use super::coalesce::{Joined, join};
 use super::cursor::{objects, repeated, replayed};
@@ -34,11 +35,11 @@ pub enum Delivery<T> {
     Synced,
 }
 
-/// What a handler may do until it asks its ring again. Whoever runs one must know each, as with
-/// [`Output`](crate::informer::Output).
+/// The handler's next piece of work. Like [`Output`](crate::informer::Output), it is exhaustive because a driver must
+/// handle every variant.
 #[derive(Debug)]
 pub enum Turn<T> {
-    /// Deliver its current notification, then those behind it.
+    /// Deliver the cursor's current notification, then the following ones.
     Walk(Walk<T>),
     /// As [`Delivery::Synced`].
     Synced,
@@ -47,25 +48,25 @@ pub enum Turn<T> {
 /// One handler's buffer of undelivered notifications.
 pub struct Ring<T> {
     entries: VecDeque<Entry<T>>,
-    /// The number of the first entry, so that an entry keeps its number while others are popped.
+    /// The sequence number of the first entry. An entry keeps its number while earlier ones are popped.
     first: u64,
     overflow: Overflow,
     recreated: Recreated,
-    /// Buffered notifications: entries of kind `Change`, and what is left of those of kind `Batch`, in which a recreation
-    /// that is told as one is still two.
+    /// The number of `Change` entries plus the undelivered notifications of `Batch` entries. A recreation in a batch
+    /// counts as two, even if it is delivered as one.
     buffered: usize,
-    /// Entries of kind `Nothing`.
-    nothings: usize,
-    /// While merging: the number of the last entry of each key.
+    /// The number of `Nothing` entries.
+    placeholders: usize,
+    /// While merging, the sequence number of each key's last entry.
     merging: Option<HashTable<u64>>,
     hasher: FixedState,
     disconnected: bool,
-    /// More than the limit of [`Overflow::Pause`] waited, and not yet half of that.
+    /// Under [`Overflow::Pause`]: the backlog exceeded the limit and has not yet fallen to half of it.
     full: bool,
-    /// No call runs: the ring was empty when the handler looked last, or it never looked.
-    waiting: bool,
-    /// The handler walks the first entry.
-    lent: bool,
+    /// No handler call is running: the last pop returned no notification, or there has been none.
+    idle: bool,
+    /// The handler has a cursor over the first entry.
+    borrowed: bool,
     stats: RingStats,
 }
 
@@ -82,7 +83,7 @@ pub struct RingStats {
 }
 
 impl<T> Ring<T> {
-    /// An empty ring.
+    /// Creates an empty ring.
     pub fn new(overflow: Overflow) -> Self {
         Ring {
             entries: VecDeque::new(),
@@ -90,46 +91,46 @@ impl<T> Ring<T> {
             overflow,
             recreated: Recreated::default(),
             buffered: 0,
-            nothings: 0,
+            placeholders: 0,
             merging: None,
             hasher: FixedState::default(),
             disconnected: false,
             full: false,
-            waiting: true,
-            lent: false,
+            idle: true,
+            borrowed: false,
             stats: RingStats::default(),
         }
     }
 
-    /// With another way to tell of a recreation. It sees to what comes in batches: of what is [pushed](Self::push) alone
-    /// nobody knows what comes next.
+    /// Sets how recreations are delivered. This applies only to batches, because a single [`push`](Self::push) cannot
+    /// see the next notification.
     #[must_use]
     pub fn with_recreated(mut self, recreated: Recreated) -> Self {
         self.recreated = recreated;
         self
     }
 
-    /// Begins with the initial state: an `Added` for each object of `snapshot`, then [`Delivery::Synced`].
+    /// Queues the initial state: an `Added` for each object of `snapshot`, then [`Delivery::Synced`].
     pub fn replay(&mut self, snapshot: Snapshot<T>) {
         self.begin(snapshot);
         self.complete();
     }
 
-    /// Begins with an initial state that is not complete: what is pushed next belongs to it, up to
-    /// [`complete`](Self::complete).
+    /// Queues the first part of the initial state. Everything pushed before [`complete`](Self::complete) also belongs
+    /// to it.
     pub fn begin(&mut self, snapshot: Snapshot<T>) {
         self.entries.push_back(Entry::Replay(Place { snapshot, at: 0 }));
     }
 
-    /// The initial state is complete: then comes [`Delivery::Synced`].
+    /// Ends the initial state by queueing [`Delivery::Synced`].
     pub fn complete(&mut self) {
         if !self.disconnected {
             self.entries.push_back(Entry::Synced);
         }
     }
 
-    /// Repeats each object of `snapshot` after everything that is buffered now. A ring that is merging has more news
-    /// than its handler can take and skips the repeat; so does one that has not finished the last repeat.
+    /// Queues a repeat of each object of `snapshot` behind the buffered notifications. Does nothing if the ring is
+    /// merging, since the handler is already behind, or if the previous resync is unfinished.
     pub fn resync(&mut self, snapshot: Snapshot<T>) {
         let busy = self.merging.is_some() || self.entries.iter().any(|entry| matches!(entry, Entry::Resync(_)));
         if !busy && !self.disconnected {
@@ -137,19 +138,19 @@ impl<T> Ring<T> {
         }
     }
 
-    /// Adds one change: for a driver without batches.
+    /// Adds one change, for drivers that do not use batches.
     ///
     /// # Panics
     ///
-    /// In debug builds, if [`fits`](Self::fits) says no and the handler's walk was not [recalled](Self::recall).
+    /// In debug builds, if [`fits`](Self::fits) is false and the handler's cursor was not [recalled](Self::recall).
     pub fn push(&mut self, notification: Notification<T>) {
         if self.disconnected {
             return;
         }
         self.check_push(1);
         match self.overflow {
-            Overflow::Coalesce { limit } if self.behind() >= limit && self.merging.is_none() => self.begin_merging(),
-            Overflow::Disconnect { limit } if self.behind() >= limit => {
+            Overflow::Coalesce { limit } if self.backlog() >= limit && self.merging.is_none() => self.begin_merging(),
+            Overflow::Disconnect { limit } if self.backlog() >= limit => {
                 self.disconnected = true;
                 return;
             }
@@ -160,11 +161,11 @@ impl<T> Ring<T> {
         } else {
             self.append(notification);
         }
-        self.pushed();
+        self.after_push();
     }
 
-    /// Adds the changes of a commit, as [`push`](Self::push) would one by one. Costs a counted pointer, however many they
-    /// are, unless the ring merges.
+    /// Adds the changes of a commit, like calling [`push`](Self::push) for each. Unless the ring has to merge, this
+    /// only clones an `Arc`.
     ///
     /// # Panics
     ///
@@ -181,16 +182,18 @@ impl<T> Ring<T> {
         if whole {
             self.buffered += batch.len();
             self.entries.push_back(Entry::Batch { batch: batch.clone(), at: 0 });
-            self.pushed();
+            self.after_push();
         } else {
-            self.recreated.copied(batch, 0).for_each(|notification| self.push(notification));
+            for notification in self.recreated.copied(batch, 0) {
+                self.push(notification);
+            }
         }
     }
 
-    /// True if `more` notifications can be pushed while the handler walks what it was lent.
+    /// True if `more` notifications can be pushed without recalling the handler's cursor.
     pub fn fits(&self, more: usize) -> bool {
-        // Of `more` the first is as good as running if there is nothing else for a handler that waits.
-        let running = self.waiting && (self.entries.is_empty() || self.as_good_as_running());
+        // An idle handler's next change does not count. If the ring is empty, that is the first of `more`.
+        let running = self.idle && (self.entries.is_empty() || self.first_counts_as_running());
         let after = (self.buffered + more).saturating_sub(usize::from(running));
         match self.overflow {
             Overflow::Unbounded => true,
@@ -201,22 +204,23 @@ impl<T> Ring<T> {
         }
     }
 
-    /// The next thing to deliver. Asking for it says that the call for the one before has returned.
+    /// Returns the next item to deliver. Calling it implies that the previous handler call has returned.
     ///
     /// # Panics
     ///
-    /// In debug builds, if the first entry is lent.
+    /// In debug builds, if the first entry is borrowed.
     pub fn pop(&mut self) -> Option<Delivery<T>> {
-        debug_assert!(!self.lent, "recall what is lent before anything else is taken");
+        debug_assert!(!self.borrowed, "call recall() before pop() while a cursor is borrowed");
         let next = if self.disconnected { None } else { self.pop_next() };
-        self.popped(!matches!(next, Some(Delivery::Notification(_))));
+        self.idle = !matches!(next, Some(Delivery::Notification(_)));
+        self.update_full();
         next
     }
 
-    fn popped(&mut self, waiting: bool) {
-        self.waiting = waiting;
+    /// Ends a pause once the backlog has fallen to half of the limit.
+    fn update_full(&mut self) {
         if let Overflow::Pause { limit } = self.overflow {
-            self.full &= self.behind() > limit / 2;
+            self.full &= self.backlog() > limit / 2;
         }
     }
 
@@ -224,8 +228,8 @@ impl<T> Ring<T> {
         loop {
             match self.entries.front_mut()? {
                 Entry::Batch { batch, at } => {
-                    let (next, made) = self.recreated.step(batch, *at);
-                    let notification = made.unwrap_or_else(|| batch[*at].clone());
+                    let (next, joined) = self.recreated.step(batch, *at);
+                    let notification = joined.unwrap_or_else(|| batch[*at].clone());
                     self.buffered -= next - *at;
                     *at = next;
                     if *at == batch.len() {
@@ -251,7 +255,7 @@ impl<T> Ring<T> {
                     return Some(Delivery::Notification(notification));
                 }
                 Entry::Synced => return Some(Delivery::Synced),
-                Entry::Nothing(_) => self.nothings -= 1,
+                Entry::Nothing(_) => self.placeholders -= 1,
                 Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) => {}
             }
         }
@@ -259,10 +263,10 @@ impl<T> Ring<T> {
 
     fn pop_entry(&mut self) -> Option<Entry<T>> {
         let entry = self.entries.pop_front()?;
-        self.forget(self.first, &entry);
+        self.unindex(self.first, &entry);
         self.first += 1;
         if self.entries.is_empty() {
-            // Caught up: exact again, and a burst's memory is given back.
+            // The handler has caught up. Stop merging, and free the memory of a burst.
             self.merging = None;
             if self.entries.capacity() > 2 * DEFAULT_LIMIT {
                 self.entries = VecDeque::new();
@@ -271,21 +275,24 @@ impl<T> Ring<T> {
         Some(entry)
     }
 
-    /// As [`pop`](Self::pop), but lends the whole first stretch if nothing can come to change it. How far the handler came
-    /// is told with [`walked`](Self::walked), and at the end with [`recall`](Self::recall); both may be told by whoever
-    /// pushes, if the two share the place. What merges, or is full, is handed out one by one.
+    /// Like [`pop`](Self::pop), but returns a cursor over the whole first entry if that is a batch or a snapshot.
+    /// Report progress with [`walked`](Self::walked) and return the entry with [`recall`](Self::recall). The producer
+    /// may make both calls if it shares the position with the handler. Merged changes, and the batches of a full ring,
+    /// are returned one notification at a time.
     ///
     /// # Panics
     ///
-    /// In debug builds, if the first entry is lent.
+    /// In debug builds, if the first entry is borrowed.
     pub fn turn(&mut self) -> Option<Turn<T>> {
-        debug_assert!(!self.lent, "recall what is lent before anything else is taken");
+        debug_assert!(!self.borrowed, "call recall() before turn() while a cursor is borrowed");
         if let Some(walk) = self.lend() {
-            (self.lent, self.waiting) = (true, false);
+            self.borrowed = true;
+            self.idle = false;
             return Some(Turn::Walk(walk));
         }
         if let Some(walk) = self.pop_with_batch() {
-            self.popped(false);
+            self.idle = false;
+            self.update_full();
             return Some(Turn::Walk(walk));
         }
         Some(match self.pop()? {
@@ -294,8 +301,8 @@ impl<T> Ring<T> {
         })
     }
 
-    /// The last notification of a batch, and with it the batch: perhaps this is the last handle, and what is in it is not to
-    /// be dropped here, under a lock of the owner.
+    /// Pops the last notification of a batch together with the batch. This may be the last handle, and its objects must
+    /// not be dropped here, under the caller's lock.
     fn pop_with_batch(&mut self) -> Option<Walk<T>> {
         match self.entries.front() {
             Some(Entry::Batch { batch, at })
@@ -330,14 +337,14 @@ impl<T> Ring<T> {
         }
     }
 
-    /// True if the handler was lent a stretch of which there may be more.
+    /// True if the handler has a cursor that has not been recalled.
     pub fn is_lent(&self) -> bool {
-        self.lent
+        self.borrowed
     }
 
-    /// The handler has come to `place` of what it was lent: what is before it does not wait any more.
+    /// Records that the handler's cursor has reached `place`. Earlier notifications no longer count as buffered.
     pub fn walked(&mut self, place: usize) {
-        if !self.lent {
+        if !self.borrowed {
             return;
         }
         match self.entries.front_mut() {
@@ -347,23 +354,24 @@ impl<T> Ring<T> {
             }
             Some(Entry::Replay(of) | Entry::Resync(of)) => of.at = place,
             Some(Entry::Change(_) | Entry::Synced | Entry::Nothing(_)) | None => {
-                unreachable!("only stretches are lent, and nothing else is taken meanwhile")
+                unreachable!("a borrowed first entry is a batch or a snapshot")
             }
         }
     }
 
-    /// The handler walks no further than `place`: what is behind it waits again.
+    /// Takes back the borrowed entry at `place`. The handler must not advance further; the rest stays buffered.
     pub fn recall(&mut self, place: usize) {
         self.walked(place);
-        if core::mem::take(&mut self.lent)
+        if core::mem::take(&mut self.borrowed)
             && matches!(self.entries.front(), Some(Entry::Batch { batch, at }) if *at == batch.len())
         {
             self.pop_entry();
         }
     }
 
-    /// Gives away all that waits, so that it can be dropped elsewhere: for a handler that is done. Counters stay.
-    #[must_use = "it holds the objects that nobody will be told of"]
+    /// Moves the buffered entries out, so that those of a finished handler can be dropped elsewhere. The counters
+    /// remain.
+    #[must_use = "it holds the undelivered objects"]
     pub fn take(&mut self) -> Ring<T> {
         let mut taken = Ring::new(self.overflow).with_recreated(self.recreated);
         taken.stats = self.stats;
@@ -371,8 +379,8 @@ impl<T> Ring<T> {
         taken
     }
 
-    /// The objects of which nobody will be told, but for those of batches and snapshots that others hold: for who drops
-    /// what it has the last handle of one by one.
+    /// Returns the undelivered objects, so that the caller can drop them one at a time. Omits those of shared batches
+    /// and snapshots.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         self.entries.into_iter().flat_map(|entry| {
             let (batch, change, snapshot) = match entry {
@@ -387,7 +395,7 @@ impl<T> Ring<T> {
         })
     }
 
-    /// True if [`pop`](Self::pop) may have something.
+    /// True if [`pop`](Self::pop) may return an item.
     pub fn has_work(&self) -> bool {
         !self.entries.is_empty() && !self.disconnected
     }
@@ -402,13 +410,13 @@ impl<T> Ring<T> {
         self.len() == 0
     }
 
-    /// True if the handler fell behind under [`Overflow::Disconnect`]: it is told nothing more, and what it has not seen is
-    /// dropped with the ring.
+    /// True if the handler fell behind under [`Overflow::Disconnect`]. It receives nothing more, and its undelivered
+    /// notifications are dropped with the ring.
     pub fn is_disconnected(&self) -> bool {
         self.disconnected
     }
 
-    /// True from when more than the limit of [`Overflow::Pause`] waits until half of that is left.
+    /// Under [`Overflow::Pause`], true from when the backlog exceeds the limit until it falls to half of the limit.
     pub fn is_full(&self) -> bool {
         self.full
     }
@@ -418,14 +426,14 @@ impl<T> Ring<T> {
         self.stats
     }
 
-    /// True if the first entry is a change that the handler takes as soon as it wakes up.
-    fn as_good_as_running(&self) -> bool {
-        self.waiting && matches!(self.entries.front(), Some(Entry::Change(_) | Entry::Batch { .. }))
+    /// True if the handler is idle and will take the first entry as soon as it wakes. That change counts as running.
+    fn first_counts_as_running(&self) -> bool {
+        self.idle && matches!(self.entries.front(), Some(Entry::Change(_) | Entry::Batch { .. }))
     }
 
-    /// What counts against the limit.
-    fn behind(&self) -> usize {
-        self.buffered - usize::from(self.as_good_as_running())
+    /// The number of notifications that count against the limit.
+    fn backlog(&self) -> usize {
+        self.buffered - usize::from(self.first_counts_as_running())
     }
 
     fn append(&mut self, notification: Notification<T>) {
@@ -434,22 +442,22 @@ impl<T> Ring<T> {
     }
 
     fn check_push(&self, more: usize) {
-        debug_assert!(!self.lent || self.fits(more), "recall what is lent before it is merged");
+        debug_assert!(!self.borrowed || self.fits(more), "call recall() before a push that does not fit");
     }
 
-    /// Something was pushed.
-    fn pushed(&mut self) {
+    /// Updates the high-water mark and the pause state.
+    fn after_push(&mut self) {
         self.stats.high_water = self.stats.high_water.max(self.buffered);
         if let Overflow::Pause { limit } = self.overflow {
-            if !self.full && self.behind() > limit {
+            if !self.full && self.backlog() > limit {
                 self.full = true;
                 self.stats.pauses += 1;
             }
         }
     }
 
-    /// From here on there is at most one open entry per key. Batches are copied and let go of. A pending resync is dropped:
-    /// it would repeat versions that merged entries are about to overtake.
+    /// Starts merging: copies the notifications out of shared batches and indexes them by key. Drops a resync that has
+    /// not started, because it would repeat versions that merged entries are about to overtake.
     fn begin_merging(&mut self) {
         let mut entries = VecDeque::with_capacity(self.buffered + 1);
         for (at, entry) in core::mem::take(&mut self.entries).into_iter().enumerate() {
@@ -457,7 +465,7 @@ impl<T> Ring<T> {
                 Entry::Batch { batch, at } => {
                     let before = entries.len();
                     entries.extend(self.recreated.copied(&batch, at).map(Entry::Change));
-                    // What was two is one from here on.
+                    // Each joined recreation now counts as one instead of two.
                     self.buffered -= (batch.len() - at) - (entries.len() - before);
                 }
                 Entry::Resync(place) if at > 0 || place.at == 0 => drop(place),
@@ -472,10 +480,11 @@ impl<T> Ring<T> {
 
     fn index_entries(&mut self) {
         let mut last = HashTable::with_capacity(self.entries.len());
-        // Nothing is merged into a call that runs.
-        for (at, entry) in self.entries.iter().enumerate().skip(usize::from(self.as_good_as_running())) {
+        // Skip a change that counts as running: nothing is merged into it.
+        for (at, entry) in self.entries.iter().enumerate().skip(usize::from(self.first_counts_as_running())) {
             let Some(key) = entry.key() else { continue };
-            let (number, hash) = (self.first + at as u64, self.hasher.hash_one(key));
+            let number = self.first + at as u64;
+            let hash = self.hasher.hash_one(key);
             match last.find_mut(hash, |other| self.key_of(*other) == Some(key)) {
                 Some(other) => *other = number,
                 None => {
@@ -492,42 +501,42 @@ impl<T> Ring<T> {
         let last = self.merging.as_ref().expect("the ring is merging");
         let Some(number) = last.find(hash, |number| self.key_of(*number) == Some(key)).copied() else {
             self.append(notification);
-            self.remember(hash);
+            self.index_newest(hash);
             return;
         };
         let at = (number - self.first) as usize;
-        // Something takes its place for the moment.
+        // `Synced` only fills the position until the joined entry replaces it.
         let before = core::mem::replace(&mut self.entries[at], Entry::Synced);
         match join(before, notification) {
             Joined::One(joined) => {
                 self.stats.merged += 1;
                 if matches!(joined, Entry::Nothing(_)) {
-                    // Added and deleted in between: nothing to tell, the place is kept.
+                    // The add and the delete cancelled out. The key keeps its position.
                     self.buffered -= 1;
-                    self.nothings += 1;
+                    self.placeholders += 1;
                 }
                 self.entries[at] = joined;
             }
             Joined::Refilled(joined) => {
-                self.nothings -= 1;
+                self.placeholders -= 1;
                 self.buffered += 1;
                 self.entries[at] = joined;
             }
             Joined::Two(before, after) => {
                 self.entries[at] = before;
                 self.append(after);
-                self.remember(hash);
+                self.index_newest(hash);
             }
         }
-        if self.nothings > 64 && self.nothings > self.entries.len() / 2 {
+        if self.placeholders > 64 && self.placeholders > self.entries.len() / 2 {
             self.entries.retain(|entry| !matches!(entry, Entry::Nothing(_)));
-            self.nothings = 0;
+            self.placeholders = 0;
             self.index_entries();
         }
     }
 
-    /// Makes the entry that was appended last the open one of its key.
-    fn remember(&mut self, hash: u64) {
+    /// Records the newest entry as the last one of its key.
+    fn index_newest(&mut self, hash: u64) {
         let number = self.first + self.entries.len() as u64 - 1;
         let mut last = self.merging.take().expect("the ring is merging");
         let key = self.key_of(number);
@@ -540,8 +549,8 @@ impl<T> Ring<T> {
         self.merging = Some(last);
     }
 
-    /// A popped entry is no longer the open one of its key. `self.first` is still its number.
-    fn forget(&mut self, number: u64, entry: &Entry<T>) {
+    /// Removes a popped entry from the merge index. `self.first` is still its number.
+    fn unindex(&mut self, number: u64, entry: &Entry<T>) {
         let (Some(last), Some(key)) = (&mut self.merging, entry.key()) else { return };
         if let Ok(found) = last.find_entry(self.hasher.hash_one(key), |other| *other == number) {
             found.remove();
@@ -556,10 +565,10 @@ impl<T> Ring<T> {
         self.key_of(number).map_or(0, |key| self.hasher.hash_one(key))
     }
 
-    /// Entries that hold memory, for tests of its bound.
+    /// The number of entries and of placeholders among them, for tests of the memory bound.
     #[cfg(test)]
     pub(super) fn entries(&self) -> (usize, usize) {
-        (self.entries.len(), self.nothings)
+        (self.entries.len(), self.placeholders)
     }
 
     #[cfg(test)]
@@ -569,7 +578,7 @@ impl<T> Ring<T> {
 
     #[cfg(test)]
     pub(super) fn counted(&self) -> usize {
-        self.behind()
+        self.backlog()
     }
 }
 

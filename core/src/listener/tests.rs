@@ -1,4 +1,4 @@
-//! What a ring promises, one test each.
+//! Tests of a ring's guarantees.
 
 use super::*;
 use crate::object::{Key, Obj, Uid, Version};
@@ -22,7 +22,7 @@ fn incarnation(uid: &str, name: &str, version: u64) -> Obj<u64> {
 pub(super) enum Event {
     Put,
     Delete,
-    /// Deleted and made again while nobody watched.
+    /// Deleted and recreated while the informer was not watching.
     Recreate,
 }
 
@@ -34,7 +34,7 @@ pub(super) fn recreated() -> impl Strategy<Value = Recreated> {
     prop_oneof![Just(Recreated::Split), Just(Recreated::Flagged)]
 }
 
-/// A world of a few keys whose changes are legal. An incarnation has the version of its beginning as its uid.
+/// Generates valid changes to a few keys. An object's uid is the version at which it was created.
 #[derive(Default)]
 pub(super) struct World {
     pub(super) live: BTreeMap<u8, Obj<u64>>,
@@ -42,14 +42,15 @@ pub(super) struct World {
 }
 
 impl World {
-    /// What a commit tells of one event.
+    /// Returns the notifications that a commit produces for one event.
     pub(super) fn happen(&mut self, key: u8, event: Event) -> Vec<Notification<u64>> {
         match (event, self.live.get(&key).cloned()) {
             (Event::Recreate, Some(old)) => {
                 self.version += 1;
                 let new = incarnation(&self.version.to_string(), &format!("k{key}"), self.version);
                 self.live.insert(key, new.clone());
-                let (object, cause) = (old.clone(), Cause::Relist);
+                let object = old.clone();
+                let cause = Cause::Relist;
                 Vec::from([
                     Notification::Deleted { object, old, cause, final_state_known: false },
                     Notification::Added { object: new, initial: false, cause },
@@ -83,7 +84,7 @@ impl World {
     }
 }
 
-/// What a handler believes; panics if a chain is broken.
+/// Applies a notification to the handler's view. Panics if the sequence is invalid.
 pub(super) fn see(view: &mut BTreeMap<String, u64>, notification: &Notification<u64>) {
     let key = notification.key().to_string();
     match notification {
@@ -96,7 +97,7 @@ pub(super) fn see(view: &mut BTreeMap<String, u64>, notification: &Notification<
 }
 
 proptest! {
-    /// I11, I12, I21: whatever is merged, the chain is legal, the end is right, memory is bounded by the keys.
+    /// Under any coalescing, the sequence stays valid, the end state is right and memory is bounded by the keys.
     #[test]
     fn merging_keeps_every_chain_legal(
         limit in 1usize..6,
@@ -104,7 +105,8 @@ proptest! {
         ops in prop::collection::vec((0u8..4, event(), 0usize..4), 0..200),
     ) {
         let mut ring = Ring::new(Overflow::Coalesce { limit }).with_recreated(recreated);
-        let (mut world, mut view) = (World::default(), BTreeMap::new());
+        let mut world = World::default();
+        let mut view = BTreeMap::new();
         for (key, event, pops) in ops {
             ring.push_batch(&Batch::from(world.happen(key, event)));
             prop_assert!(ring.counted() <= limit + 2 * 4, "{} buffered", ring.len());
@@ -124,12 +126,13 @@ proptest! {
 }
 
 #[test]
-fn names_that_come_and_go_do_not_pile_up() {
+fn short_lived_keys_do_not_accumulate() {
     let mut ring = Ring::new(Overflow::Coalesce { limit: 8 });
     for n in 0..10_000u64 {
         let it = object(&format!("n{n}"), n);
         ring.push(Notification::Added { object: it.clone(), initial: false, cause: Cause::Watch });
-        let (object, old) = (it.clone(), it);
+        let object = it.clone();
+        let old = it;
         ring.push(Notification::Deleted { object, old, cause: Cause::Watch, final_state_known: true });
     }
     assert!(ring.entries().0 < 256, "{:?} entries", ring.entries());
@@ -141,10 +144,11 @@ fn the_initial_state_comes_first_then_synced_then_changes() {
     store.upsert(object("a", 1));
     let mut ring = Ring::new(Overflow::default());
     ring.replay(store.snapshot());
-    let (old, new) = (object("a", 1), object("a", 2));
+    let old = object("a", 1);
+    let new = object("a", 2);
     ring.push(Notification::Updated { old, new, cause: Cause::Watch });
-    let told: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|d| format!("{d:?}")).collect();
-    assert_eq!(told, ["Notification(added a@1 by List)", "Synced", "Notification(updated a@2 (was 1) by Watch)"]);
+    let delivered: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|d| format!("{d:?}")).collect();
+    assert_eq!(delivered, ["Notification(added a@1 by List)", "Synced", "Notification(updated a@2 (was 1) by Watch)"]);
 }
 
 #[test]
@@ -161,9 +165,9 @@ fn a_resync_queues_behind_changes_and_is_skipped_while_merging() {
     ring.push(update(2, 3));
     ring.push(update(3, 4));
     ring.resync(store.snapshot());
-    let told: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|d| format!("{d:?}")).collect();
+    let delivered: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|d| format!("{d:?}")).collect();
     assert_eq!(
-        told,
+        delivered,
         ["Notification(updated a@2 (was 1) by Watch)", "Notification(updated a@4 (was 2) by Watch)"],
         "two exact, the third merged; a resync in between would have gone back to version 2"
     );
@@ -182,24 +186,24 @@ fn a_handler_over_its_limit_can_be_disconnected() {
     assert!(ring.is_disconnected() && !ring.has_work());
 }
 
-/// The limit is the same whether the handler's thread woke up between two changes of a burst or not.
+/// The limit is the same whether or not the handler's thread wakes during a burst.
 #[test]
-fn a_burst_that_finds_the_handler_waiting_has_the_limit_of_one_whose_call_runs() {
+fn burst_limit_is_the_same_for_idle_and_running_handlers() {
     let updates = |old| Notification::Updated { old: object("a", old), new: object("a", old + 1), cause: Cause::Watch };
     for woke_up in [false, true] {
         let mut ring = Ring::new(Overflow::Coalesce { limit: 2 });
-        let mut told = Vec::new();
+        let mut delivered = Vec::new();
         ring.push(updates(0));
         if woke_up {
-            told.extend(ring.pop());
+            delivered.extend(ring.pop());
         }
         for old in 1..5 {
             ring.push(updates(old));
         }
-        told.extend(core::iter::from_fn(|| ring.pop()));
-        let told: Vec<_> = told.iter().map(|delivery| format!("{delivery:?}")).collect();
+        delivered.extend(core::iter::from_fn(|| ring.pop()));
+        let delivered: Vec<_> = delivered.iter().map(|delivery| format!("{delivery:?}")).collect();
         assert_eq!(
-            told,
+            delivered,
             [
                 "Notification(updated a@1 (was 0) by Watch)",
                 "Notification(updated a@2 (was 1) by Watch)",
@@ -213,31 +217,32 @@ fn a_burst_that_finds_the_handler_waiting_has_the_limit_of_one_whose_call_runs()
 #[test]
 fn a_stalled_ring_holds_no_batch_once_it_merges() {
     let mut ring = Ring::new(Overflow::Coalesce { limit: 4 });
-    let (mut world, mut batches) = (World::default(), Batches::new());
+    let mut world = World::default();
+    let mut batches = Batches::new();
     for _ in 0..10 {
-        let mut told = (0..3).filter_map(|key| world.change(key, false)).collect();
-        ring.push_batch(&batches.publish(&mut told).unwrap());
+        let mut delivered = (0..3).filter_map(|key| world.change(key, false)).collect();
+        ring.push_batch(&batches.publish(&mut delivered).unwrap());
     }
     let mut back = 0;
-    batches.reclaim(10, |told| back += told.count());
-    assert_eq!((back, ring.len()), (30, 3 + 2), "the first three keys, and one of them as good as running");
+    batches.reclaim(10, |delivered| back += delivered.count());
+    assert_eq!((back, ring.len()), (30, 3 + 2), "coalesced entries must not retain their batches");
 }
 
 #[test]
-fn what_a_handler_was_lent_is_merged_from_where_it_stands() {
+fn recalled_cursor_is_merged_from_its_position() {
     let mut ring = Ring::new(Overflow::Coalesce { limit: 3 });
     let update = |old| Notification::Updated { old: object("a", old), new: object("a", old + 1), cause: Cause::Watch };
     ring.push_batch(&Batch::from(Vec::from([update(0), update(1), update(2)])));
-    let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("there is something") };
+    let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("expected a cursor") };
     let place = walk.advance().unwrap();
-    assert!(ring.fits(1) && !ring.fits(3), "one waits already, as far as the ring was told two");
+    assert!(ring.fits(1) && !ring.fits(3), "one is left, but the ring still counts two");
     ring.walked(place);
     assert!(ring.fits(2) && !ring.fits(3));
     ring.recall(place);
     ring.push_batch(&Batch::from(Vec::from([update(3), update(4), update(5)])));
-    let told: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|delivery| format!("{delivery:?}")).collect();
+    let delivered: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|delivery| format!("{delivery:?}")).collect();
     assert_eq!(
-        told,
+        delivered,
         [
             "Notification(updated a@3 (was 2) by Watch)",
             "Notification(updated a@4 (was 3) by Watch)",
@@ -248,13 +253,13 @@ fn what_a_handler_was_lent_is_merged_from_where_it_stands() {
 }
 
 #[test]
-fn a_walk_shows_a_stretch_of_its_batch_and_goes_on_anywhere_in_it() {
+fn cursor_exposes_a_slice_and_seeks_within_it() {
     let mut ring = Ring::new(Overflow::default());
     let update = |old| Notification::Updated { old: object("a", old), new: object("a", old + 1), cause: Cause::Watch };
     ring.push_batch(&Batch::from((0..6).map(update).collect::<Vec<_>>()));
-    let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("there is something") };
+    let Some(Turn::Walk(mut walk)) = ring.turn() else { panic!("expected a cursor") };
     let to = walk.reach(3);
-    let seen = |walk: &Walk<u64>, to| walk.stretch(to).iter().map(|told| **told.object()).collect::<Vec<_>>();
+    let seen = |walk: &Walk<u64>, to| walk.stretch(to).iter().map(|delivered| **delivered.object()).collect::<Vec<_>>();
     assert_eq!((seen(&walk, to), seen(&walk, walk.place())), (Vec::from([1, 2, 3, 4]), Vec::from([1])));
     walk.go_to(2);
     assert_eq!((**walk.current().object(), seen(&walk, to)), (3, Vec::from([3, 4])));
@@ -263,39 +268,41 @@ fn a_walk_shows_a_stretch_of_its_batch_and_goes_on_anywhere_in_it() {
 }
 
 #[test]
-fn a_ring_is_full_above_its_limit_until_half_of_that_is_left() {
+fn pause_starts_above_limit_and_ends_at_half() {
     let mut ring = Ring::new(Overflow::Pause { limit: 4 });
     let update = |old| Notification::Updated { old: object("a", old), new: object("a", old + 1), cause: Cause::Watch };
     ring.push_batch(&Batch::from((0..5).map(update).collect::<Vec<_>>()));
-    assert!(!ring.is_full(), "one of five is as good as running");
+    assert!(!ring.is_full(), "one of five counts as running");
     ring.push(update(5));
     assert!(ring.is_full());
-    let mut told = Vec::new();
+    let mut delivered = Vec::new();
     while ring.is_full() {
-        told.extend(ring.pop());
+        delivered.extend(ring.pop());
     }
-    assert_eq!((told.len(), ring.len(), ring.stats().pauses), (4, 2, 1));
+    assert_eq!((delivered.len(), ring.len(), ring.stats().pauses), (4, 2, 1));
 }
 
 #[test]
-fn the_memory_of_a_batch_serves_a_later_one_and_nothing_is_kept_at_rest() {
-    let (mut world, mut batches) = (World::default(), Batches::new());
+fn batch_buffers_are_reused_and_released_at_rest() {
+    let mut world = World::default();
+    let mut batches = Batches::new();
     let mut memory = Vec::new();
     let mut publish = |batches: &mut Batches<u64>| {
         memory.extend((0..4).filter_map(|key| world.change(key, false)));
         batches.publish(&mut memory).unwrap()
     };
-    let (first, second) = (publish(&mut batches), publish(&mut batches));
+    let first = publish(&mut batches);
+    let second = publish(&mut batches);
     let place = first.as_ptr();
     drop(first);
     let mut back = Vec::new();
-    batches.reclaim(2, |told| back.extend(told.map(|notification| format!("{notification}"))));
+    batches.reclaim(2, |delivered| back.extend(delivered.map(|notification| format!("{notification}"))));
     assert_eq!(back, ["added k0@1", "added k1@2", "added k2@3", "added k3@4"], "the second is held");
-    // The third commit gets it back, and the fourth uses it.
+    // The third commit receives the buffer, and the fourth publishes it.
     drop(publish(&mut batches));
     assert!(core::ptr::eq(publish(&mut batches).as_ptr(), place));
     assert!(batches.publish(&mut Vec::new()).is_none());
     let mut left = 0;
-    batches.rest(|told| left += told.count());
-    assert_eq!((left, second.into_notifications().map(|told| told.len())), (8, Some(4)));
+    batches.rest(|delivered| left += delivered.count());
+    assert_eq!((left, second.into_notifications().map(|delivered| delivered.len())), (8, Some(4)));
 }

@@ -17,9 +17,9 @@ pub struct Limiter {
 }
 
 impl Limiter {
-    /// 5 ms, as client-go: a conflict with another writer is gone by then.
+    /// 5 ms, as in client-go. A conflict with another writer is usually over by then.
     pub const BASE: Duration = Duration::from_millis(5);
-    /// 1,000 s, as client-go: reached with the 19th failure in a row.
+    /// 1,000 s, as in client-go. The 19th consecutive failure reaches it.
     pub const CAP: Duration = Duration::from_secs(1_000);
 
     /// Backoff that starts at `base` and doubles with each failure, up to `cap`.
@@ -47,14 +47,15 @@ impl Limiter {
     /// ```
     pub fn backoff(&self, failures: u32) -> Duration {
         const SECOND: u128 = 1_000_000_000;
-        let (base, cap) = (self.base.as_nanos(), self.cap.as_nanos());
+        let base = self.base.as_nanos();
+        let cap = self.cap.as_nanos();
         let nanos = match base {
             0 => 0,
-            // A shift by the leading zeros loses no bit; a longer one would, and is beyond any cap.
+            // Shifting by up to the leading zeros loses no bit. A longer shift would exceed any cap.
             _ if failures <= base.leading_zeros() => (base << failures).min(cap),
             _ => cap,
         };
-        // Fits: the cap is a Duration, and nothing is longer.
+        // The cast is lossless, because `nanos` is at most the cap, which is a `Duration`.
         Duration::new((nanos / SECOND) as u64, (nanos % SECOND) as u32)
     }
 }
@@ -98,23 +99,23 @@ impl Bucket {
         self.every
     }
 
-    /// How many tokens are saved up at most.
+    /// The most tokens that the bucket holds.
     pub const fn burst(&self) -> u32 {
         self.burst
     }
 }
 
-/// A [`Bucket`] in use.
+/// The state of a [`Bucket`].
 ///
-/// One number says it all: when the token after the last one given out would be due if none were saved up. Saved
-/// tokens let that moment lie `burst - 1` spans in the future without a wait.
+/// `next` is when the next token would be due if none were saved up. Saved tokens allow it to be up to `burst - 1`
+/// intervals in the future without causing a delay.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tokens {
     next: Time,
 }
 
 impl Tokens {
-    /// Takes one token and says how long to wait for it.
+    /// Takes one token and returns the delay until it is available.
     pub(super) fn reserve(&mut self, bucket: &Bucket, now: Time) -> Duration {
         let saved = u64::try_from(bucket.every.saturating_mul(bucket.burst - 1).as_nanos()).unwrap_or(u64::MAX);
         let due = Time::from_nanos(self.next.as_nanos().saturating_sub(saved));
@@ -128,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn b142_the_wait_never_shrinks_never_overflows_and_never_passes_the_cap() {
+    fn b142_backoff_is_monotonic_capped_and_never_overflows() {
         let ms = Duration::from_millis;
         for (base, cap) in [
             (ms(5), Duration::from_secs(1_000)),
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wait_doubles_exactly() {
+    fn backoff_doubles_exactly() {
         let limiter = Limiter::exponential(Duration::from_nanos(3), Duration::MAX);
         for failures in 0..62 {
             assert_eq!(limiter.backoff(failures), Duration::from_nanos(3 << failures));
@@ -166,11 +167,12 @@ mod tests {
     #[test]
     fn a_bucket_gives_its_burst_and_then_one_token_at_a_time() {
         let bucket = Bucket::per_second(10.0, 3);
-        let (mut tokens, ms) = (Tokens::default(), Duration::from_millis);
+        let mut tokens = Tokens::default();
+        let ms = Duration::from_millis;
         let now = Time::from_millis(1_000);
         let waits: std::vec::Vec<_> = (0..5).map(|_| tokens.reserve(&bucket, now)).collect();
         assert_eq!(waits, [ms(0), ms(0), ms(0), ms(100), ms(200)]);
-        // Two spans later the debt is paid; after a long rest there is the burst again, and no more.
+        // Two intervals later the debt is paid. After a long pause the burst is available again, but no more.
         assert_eq!(tokens.reserve(&bucket, now + ms(200)), ms(100));
         let later = now + ms(60_000);
         let waits: std::vec::Vec<_> = (0..4).map(|_| tokens.reserve(&bucket, later)).collect();
@@ -179,7 +181,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "use a rate above 0")]
-    fn a_bucket_without_a_rate_is_refused() {
+    fn bucket_without_a_rate_panics() {
         Bucket::per_second(f64::NAN, 1);
     }
 

@@ -74,29 +74,29 @@ use ready::Ready;
 use slab::Slab;
 use timers::{NO_TIMER, NO_TOKEN, Timers};
 
-/// A queue that ever knew more keys than this at a time is not looked through after every call: that costs as much as
-/// it knew.
+/// Debug builds check every entry after each call only while the queue's capacity is at most this, because the check
+/// takes time proportional to the capacity.
 #[cfg(debug_assertions)]
 pub(crate) const CHECKED: usize = 64;
 
-/// How a [`WorkQueue`] is set up.
+/// The configuration of a [`WorkQueue`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct QueueConfig {
-    /// How long failed keys wait.
+    /// The retry delays for failed keys.
     pub limiter: Limiter,
-    /// Seed of the hash table. In production it should not be guessable: whoever can choose the names of objects could
-    /// slow the table down otherwise. The order of keys does not depend on it.
+    /// The seed of the hash table. In production it should be unpredictable, or chosen object names could slow the
+    /// table down. It does not affect the order of keys.
     pub seed: u64,
 }
 
 impl QueueConfig {
-    /// The default limiter, and a seed.
+    /// Creates a configuration with the default limiter.
     pub const fn new(seed: u64) -> Self {
         QueueConfig { limiter: Limiter::exponential(Limiter::BASE, Limiter::CAP), seed }
     }
 
-    /// The same with another limiter.
+    /// Sets the limiter.
     #[must_use]
     pub fn limiter(mut self, limiter: Limiter) -> Self {
         self.limiter = limiter;
@@ -104,11 +104,11 @@ impl QueueConfig {
     }
 }
 
-/// The right and the duty to say [`done`](WorkQueue::done): one for each key that was handed out.
+/// Proof that a key was handed out. Pass it to [`done`](WorkQueue::done) when processing ends.
 ///
-/// It cannot be cloned and `done` takes it, so a key that is not processed cannot be done, and none twice (B152). A
-/// ticket that is dropped leaves its key in processing for ever; whoever runs user code holds it so that `done` is
-/// called on every way out, also on a panic (B153).
+/// It cannot be cloned and `done` consumes it, so only a key in processing can be finished, and only once. Dropping a
+/// ticket leaves its key in processing forever. A caller that runs user code must therefore call `done` on every exit
+/// path, including a panic.
 #[derive(Debug, PartialEq, Eq)]
 #[must_use = "a key whose ticket is dropped is never handed out again: give it to `WorkQueue::done`"]
 pub struct Ticket {
@@ -116,29 +116,29 @@ pub struct Ticket {
     number: u32,
 }
 
-/// Where a key stands, its delays aside.
+/// A key's state, apart from any delay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Place {
-    /// Neither ready nor processed: it is delayed, or has failures that count.
+    /// Neither ready nor in processing. The key is tracked because it is delayed or has failures.
     Idle,
-    /// Waits to be handed out.
+    /// Waiting to be handed out.
     Ready,
-    /// Was handed out and is not done.
+    /// Handed out and not yet done.
     Processing,
-    /// The same, and it was added since: when it is done it is ready at once.
+    /// In processing and added again since. It becomes ready as soon as it is done.
     ProcessingAgain,
 }
 
-/// All that a queue knows of one key.
+/// The queue's state for one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeyState {
-    /// Where it stands.
+    /// Whether the key is idle, ready or in processing.
     pub place: Place,
-    /// When its delay is over, if it has one.
+    /// When its delay ends, if it has one.
     pub due: Option<Time>,
-    /// Failures since it was forgotten last.
+    /// The number of failures since the last [`forget`](WorkQueue::forget).
     pub retries: u32,
 }
 
@@ -149,7 +149,7 @@ pub struct WorkQueue<K> {
     /// The slots of `entries`, found by the hash of their keys.
     table: HashTable<u32>,
     hasher: FixedState,
-    /// The slots that are ready, in their order. Nothing but `get` takes one out, so none of them is stale.
+    /// The ready slots, in order. Only `get` removes one, so none is stale.
     ready: Ready,
     /// How often a key was queued, not counting adds that were merged.
     adds: u64,
@@ -157,7 +157,7 @@ pub struct WorkQueue<K> {
     limiter: Limiter,
     tokens: Tokens,
     processing: usize,
-    /// How many of those that are processing were added again.
+    /// The number of keys in [`Place::ProcessingAgain`].
     again: usize,
     /// The number of the last ticket.
     tickets: u32,
@@ -196,7 +196,7 @@ impl<K> Entry<K> {
 }
 
 impl<K> WorkQueue<K> {
-    /// The most keys that a queue can hold at a time: slots are numbers of 32 bits, and the last one says "none".
+    /// The most keys that a queue can hold. Slots are 32-bit numbers, and the highest is reserved for "none".
     pub const MAX_KEYS: usize = (NO_TIMER - 1) as usize;
 
     /// True after [`shut_down`](Self::shut_down) or [`shut_down_with_drain`](Self::shut_down_with_drain).
@@ -204,27 +204,27 @@ impl<K> WorkQueue<K> {
         self.phase != Phase::Open
     }
 
-    /// True if the last call to end the queue was [`shut_down_with_drain`](Self::shut_down_with_drain). Whoever waits
-    /// for a drain waits while this is true and [`is_drained`](Self::is_drained) is not: a
-    /// [`shut_down`](Self::shut_down) that comes in between ends the wait at once (B151).
+    /// True if the last shutdown call was [`shut_down_with_drain`](Self::shut_down_with_drain). To wait for a drain,
+    /// wait while this is true and [`is_drained`](Self::is_drained) is false. A later [`shut_down`](Self::shut_down)
+    /// then ends the wait immediately.
     pub fn is_draining(&self) -> bool {
         self.phase == Phase::Draining
     }
 
-    /// True once the queue is shutting down, nothing is ready and nothing is processed: queued keys count, too (B150,
-    /// where client-go waits only for those in flight).
+    /// True once the queue is shutting down and no key is ready or in processing. Unlike client-go, which waits only
+    /// for keys in flight, a drain includes the queued ones.
     pub fn is_drained(&self) -> bool {
         self.is_shutting_down() && self.ready.is_empty() && self.processing == 0
     }
 
-    /// True once no [`get`](Self::get) will return a key again: the queue is shutting down, nothing is ready and
-    /// nothing that is still processed was added again. A worker may end then.
+    /// True once [`get`](Self::get) will never return another key: the queue is shutting down, no key is ready, and no
+    /// key in processing was added again. Workers may then exit.
     pub fn is_exhausted(&self) -> bool {
         self.is_shutting_down() && self.ready.is_empty() && self.again == 0
     }
 
-    /// How many keys are ready, as of the last call with a time. Delayed keys and those in processing do not count
-    /// (B157).
+    /// The number of ready keys, as of the last call that passed a time. It excludes delayed keys and those in
+    /// processing.
     pub fn len(&self) -> usize {
         self.ready.len()
     }
@@ -244,22 +244,22 @@ impl<K> WorkQueue<K> {
         self.timers.len()
     }
 
-    /// How many keys the queue knows: those that are ready, processed or delayed, and those with failures (B143).
+    /// The number of keys that are ready, in processing, delayed or have failures.
     pub fn tracked(&self) -> usize {
         self.entries.len()
     }
 
-    /// When the next delayed key becomes ready: always later than the last time that went in.
+    /// When the next delayed key becomes ready. This is always later than the last time passed in.
     pub fn next_deadline(&self) -> Option<Deadline> {
         self.timers.first().map(|timer| Deadline { at: timer.at, why: "a delayed key" })
     }
 
-    /// Every key that the queue knows, in no particular but in a reproducible order.
+    /// Iterates over all tracked keys, in an unspecified but reproducible order.
     pub fn states(&self) -> impl Iterator<Item = (&K, KeyState)> {
         self.entries.iter().map(|(_, entry)| (&entry.key, self.state_of(entry)))
     }
 
-    /// The keys that a drain still waits for: ready or in processing (B150: the report of a drain that took too long).
+    /// The keys that are ready or in processing, for reporting a drain that takes too long.
     pub fn unfinished(&self) -> impl Iterator<Item = &K> {
         self.entries.iter().filter(|(_, entry)| entry.place != Place::Idle).map(|(_, entry)| &entry.key)
     }
@@ -269,14 +269,14 @@ impl<K> WorkQueue<K> {
         KeyState { place: entry.place, due, retries: entry.failures }
     }
 
-    /// Ends the queue: nothing is added any more, delayed keys are dropped, ready ones are still handed out. Ends a
-    /// wait for a drain.
+    /// Shuts the queue down. Further adds are ignored and delays are dropped, but ready keys are still handed out. It
+    /// also ends a wait for a drain.
     pub fn shut_down(&mut self) {
         self.end(Phase::ShutDown);
     }
 
-    /// Ends the queue as [`shut_down`](Self::shut_down) does, and has the caller wait until
-    /// [`is_drained`](Self::is_drained). What a failing worker adds again meanwhile is refused, so the end comes.
+    /// Like [`shut_down`](Self::shut_down), but the caller should wait until [`is_drained`](Self::is_drained). Retries
+    /// of failing workers are rejected, so the drain terminates.
     pub fn shut_down_with_drain(&mut self) {
         self.end(Phase::Draining);
     }
@@ -303,7 +303,7 @@ impl<K> WorkQueue<K> {
     }
 
     fn end_delays(&mut self, now: Time, until: Time) {
-        // Ends: each round takes one timer out and none sets one.
+        // The loop terminates, because each iteration removes a timer and sets none.
         loop {
             let entries = &mut self.entries;
             let Some(due) = self.timers.pop_due(until, |slot, at| entries[slot as usize].timer = at) else { break };
@@ -312,28 +312,33 @@ impl<K> WorkQueue<K> {
         }
     }
 
-    /// The add itself, by which a key in processing comes back and one that is ready is left where it is.
+    /// Queues a key. A key in processing is marked to run again, and a ready key keeps its position unless its priority
+    /// rises.
     fn make_ready(&mut self, slot: u32, priority: Priority, source: u16, at: Time) {
         let entry = &mut self.entries[slot as usize];
         match entry.place {
             Place::Idle => {
-                (entry.place, entry.priority) = (Place::Ready, priority);
+                entry.place = Place::Ready;
+                entry.priority = priority;
                 match priority {
                     Priority::Normal => self.ready.push(slot),
                     Priority::Low => entry.ticket = self.ready.push_low(slot),
                 }
             }
             Place::Processing => {
-                (entry.place, entry.priority) = (Place::ProcessingAgain, Priority::Normal);
+                entry.place = Place::ProcessingAgain;
+                entry.priority = Priority::Normal;
                 self.again += 1;
             }
             Place::Ready if (entry.priority, priority) == (Priority::Low, Priority::Normal) => {
-                (entry.priority, entry.source) = (priority, source);
+                entry.priority = priority;
+                entry.source = source;
                 return self.ready.promote(entry.ticket);
             }
             Place::Ready | Place::ProcessingAgain => return,
         }
-        (entry.source, entry.queued_at) = (source, at);
+        entry.source = source;
+        entry.queued_at = at;
         self.adds += 1;
     }
 
@@ -348,7 +353,8 @@ impl<K> WorkQueue<K> {
         self.adds
     }
 
-    /// Adds when `at` comes, or now if that is not later. `token` goes with the wait, if it is a token's.
+    /// Queues the key at `at`, or now if that time has come. `token` is when the bucket's token for this delay is
+    /// available, or [`NO_TOKEN`].
     fn add_at(&mut self, slot: u32, at: Time, token: Time) {
         if at <= self.clock.now() {
             return self.make_ready(slot, Priority::Normal, 0, self.clock.now());
@@ -365,18 +371,18 @@ impl<K> WorkQueue<K> {
         }
     }
 
-    /// The moment at which the bucket lets a key go on that fails now.
+    /// Returns when the bucket allows the retry of a key that fails now.
     fn token(&mut self, bucket: Bucket, slot: u32) -> Time {
         let now = self.clock.now();
         let position = self.entries[slot as usize].timer;
-        // One that it waits for, or has and did not use yet, is not asked for twice (B148).
+        // Reuse a token that the key has reserved but not used, so that repeated failures do not pile up delays.
         match self.timers.get_mut(position).map(|timer| core::mem::replace(&mut timer.token, NO_TOKEN)) {
             Some(token) if token != NO_TOKEN => token,
             _ => now + self.tokens.reserve(&bucket, now),
         }
     }
 
-    /// A key that nobody refers to leaves nothing behind.
+    /// Frees the entry of an idle key without a delay or failures.
     fn drop_if_vacant(&mut self, slot: u32) {
         let entry = &self.entries[slot as usize];
         if entry.is_vacant() {
@@ -389,8 +395,8 @@ impl<K> WorkQueue<K> {
     #[cfg(not(debug_assertions))]
     fn check_step(&self) {}
 
-    /// After every call of a debug build: what is counted, and of a queue that never knew more than [`CHECKED`] keys each
-    /// of them.
+    /// Runs after every call in debug builds. Checks the counters, and each entry if the capacity is at most
+    /// [`CHECKED`].
     #[cfg(debug_assertions)]
     fn check_step(&self) {
         self.check_counts();
@@ -400,9 +406,9 @@ impl<K> WorkQueue<K> {
     }
 
     fn check_counts(&self) {
-        assert_eq!(self.table.len(), self.entries.len(), "every key has one place in the table");
+        assert_eq!(self.table.len(), self.entries.len(), "every key must have one table entry");
         assert!(self.ready.len() + self.processing <= self.entries.len(), "a key is ready or processed once");
-        assert!(self.again <= self.processing, "only what is processed is to come again");
+        assert!(self.again <= self.processing, "only keys in processing can be marked to run again");
         assert!(self.timers.len() == 0 || !self.is_shutting_down(), "a delay outlives the queue");
         assert!(
             self.next_deadline().is_none_or(|deadline| deadline.at > self.clock.now()),
@@ -410,16 +416,18 @@ impl<K> WorkQueue<K> {
         );
     }
 
-    /// Each key against what is counted.
+    /// Checks each entry against the counters.
     fn check_entries(&self) {
         self.timers.check(|slot| self.entries[slot as usize].timer);
         let mut ready = alloc::vec![false; self.entries.iter().last().map_or(0, |(slot, _)| slot + 1)];
         for slot in self.ready.iter() {
             assert!(!core::mem::replace(&mut ready[*slot as usize], true), "slot {slot} is ready twice");
         }
-        let (mut processing, mut again, mut delayed) = (0, 0, 0);
+        let mut processing = 0;
+        let mut again = 0;
+        let mut delayed = 0;
         for (slot, entry) in &self.entries {
-            assert!(!entry.is_vacant(), "slot {slot} is kept for nothing");
+            assert!(!entry.is_vacant(), "slot {slot} is vacant but not freed");
             assert_eq!(entry.place == Place::Ready, ready[slot], "slot {slot} is {:?}", entry.place);
             let found = self.table.find(entry.hash, |at| *at as usize == slot);
             assert!(found.is_some(), "slot {slot} is not in the table");
@@ -432,7 +440,7 @@ impl<K> WorkQueue<K> {
 }
 
 impl<K: Clone + Eq + Hash> WorkQueue<K> {
-    /// An empty queue.
+    /// Creates an empty queue.
     pub fn new(config: QueueConfig) -> Self {
         WorkQueue {
             clock: Clock::default(),
@@ -446,15 +454,15 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             tokens: Tokens::default(),
             processing: 0,
             again: 0,
-            tickets: config.seed as u32, // so that a ticket of another queue is found out
+            tickets: config.seed as u32, // helps to detect another queue's ticket
             phase: Phase::Open,
         }
     }
 
-    /// Adds a key: it is handed out after those that are ready already. A key that is ready stays where it is, one in
-    /// processing is ready again when it is done.
+    /// Adds a key behind those that are already ready. A ready key keeps its position, and a key in processing becomes
+    /// ready again when it is done.
     ///
-    /// False if the queue is shutting down; then nothing has changed.
+    /// Returns false and ignores the key if the queue is shutting down.
     pub fn add(&mut self, now: Time, key: K) -> bool {
         self.add_with_priority(now, key, Priority::Normal)
     }
@@ -475,9 +483,10 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         true
     }
 
-    /// Adds a key when `delay` is over, at once if it is zero. If the key is delayed already, the earlier end counts.
+    /// Adds a key after `delay`, or immediately if that is zero. If the key is already delayed, the earlier time
+    /// applies.
     ///
-    /// False if the queue is shutting down; then nothing has changed.
+    /// Returns false and ignores the key if the queue is shutting down.
     pub fn add_after(&mut self, now: Time, key: K, delay: Duration) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
@@ -489,12 +498,11 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         true
     }
 
-    /// Counts a failure of the key and adds it when the [`Limiter`]'s wait is over.
+    /// Counts a failure of the key and adds it after the [`Limiter`]'s delay.
     ///
-    /// Waits do not pile up: while a key waits for a token of the bucket, or for its own backoff with a token in hand,
-    /// further calls use that token (B148).
+    /// Delays do not pile up: while a delayed key has reserved a token of the bucket, further calls reuse that token.
     ///
-    /// False if the queue is shutting down; then nothing has changed.
+    /// Returns false and ignores the key if the queue is shutting down.
     pub fn add_rate_limited(&mut self, now: Time, key: K) -> bool {
         self.add_rate_limited_after(now, key, Duration::ZERO)
     }
@@ -516,7 +524,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         true
     }
 
-    /// Resets the failures of a key. A delay that runs already goes on (trap 85 of client-go: it is not cancelled).
+    /// Resets the failure count of a key. As in client-go, it does not cancel a pending delay.
     pub fn forget(&mut self, key: &K) {
         let Some(slot) = self.find(key) else { return };
         self.entries[slot as usize].failures = 0;
@@ -524,19 +532,19 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.check_step();
     }
 
-    /// How often the key was added rate-limited since it was forgotten last.
+    /// The number of rate-limited adds of the key since the last [`forget`](Self::forget).
     pub fn retries(&self, key: &K) -> u32 {
         self.find(key).map_or(0, |slot| self.entries[slot as usize].failures)
     }
 
-    /// What the queue knows of a key, as of the last call with a time; `None` if nothing.
+    /// The key's state as of the last call that passed a time, or `None` if the key is not tracked.
     pub fn state(&self, key: &K) -> Option<KeyState> {
         self.find(key).map(|slot| self.state_of(&self.entries[slot as usize]))
     }
 
-    /// Hands out the key that has been ready for the longest time, with the [`Ticket`] that ends its processing.
+    /// Hands out the next ready key, with the [`Ticket`] that ends its processing.
     ///
-    /// `None` if none is ready; no more will come if the queue [is exhausted](Self::is_exhausted).
+    /// Returns `None` if no key is ready. If the queue [is exhausted](Self::is_exhausted), none ever will be.
     pub fn get(&mut self, now: Time) -> Option<(K, Ticket)> {
         self.advance(now);
         let slot = self.ready.pop()?;
@@ -572,7 +580,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
                 self.again -= 1;
             }
             Place::Idle | Place::Ready => {
-                panic!("WorkQueue::done: this ticket is of another queue; give it to the queue whose `get` returned it")
+                panic!(
+                    "WorkQueue::done: this ticket belongs to another queue; pass it to the queue whose `get` returned it"
+                )
             }
         }
         self.processing -= 1;
@@ -584,9 +594,10 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.table.find(hash, |slot| self.entries[*slot as usize].key == *key).copied()
     }
 
-    /// The slot of a key; a new one if the queue does not know it.
+    /// Returns the slot of a key, creating an entry if necessary.
     fn slot(&mut self, key: K) -> u32 {
-        let (entries, hash) = (&mut self.entries, self.hasher.hash_one(&key));
+        let entries = &mut self.entries;
+        let hash = self.hasher.hash_one(&key);
         let found =
             self.table.entry(hash, |slot| entries[*slot as usize].key == key, |slot| entries[*slot as usize].hash);
         match found {
@@ -611,11 +622,11 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         }
     }
 
-    /// Asserts everything that holds between two calls. It looks at every key: for tests.
+    /// Asserts all invariants. It visits every key, so it is meant for tests.
     ///
     /// # Panics
     ///
-    /// If the queue is broken, with a message that names the rule.
+    /// If an invariant is violated. The message names it.
     pub fn check(&self) {
         self.check_counts();
         self.check_entries();

@@ -1,4 +1,4 @@
-//! The queue against a naive one: plain lists, searched from end to end, under random operations.
+//! Compares the queue with a naive model built on plain lists, under random operations.
 
 use super::{Bucket, Limiter, Place, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Duration, Time};
@@ -13,11 +13,11 @@ enum Op {
     AddRateLimited(u8),
     Forget(u8),
     Get,
-    /// The ticket of that number, counted round the ones at hand.
+    /// Finishes the outstanding ticket with this index, modulo their number.
     Done(usize),
     /// Time passes, in microseconds.
     Pass(u64),
-    /// A driver wakes at the deadline that the queue named.
+    /// Time advances to the queue's next deadline.
     Wake,
     ShutDown,
     Drain,
@@ -30,16 +30,16 @@ struct Delay {
     token: Option<Time>,
 }
 
-/// What the queue should do, as simply as it can be said.
+/// The simplest implementation of the queue's semantics.
 struct Model {
     now: Time,
     limiter: Limiter,
     ready: Vec<u8>,
     /// The keys in processing, and whether they were added again.
-    hands: Vec<(u8, bool)>,
+    in_flight: Vec<(u8, bool)>,
     delays: Vec<Delay>,
     failures: BTreeMap<u8, u32>,
-    /// The bucket's contents in nanoseconds of its span, negative in debt, as of `filled`.
+    /// The bucket's contents as of `filled`, where one token is its interval in nanoseconds. Negative in debt.
     credit: i128,
     filled: Time,
     orders: usize,
@@ -53,7 +53,7 @@ impl Model {
             now: Time::ZERO,
             limiter,
             ready: Vec::new(),
-            hands: Vec::new(),
+            in_flight: Vec::new(),
             delays: Vec::new(),
             failures: BTreeMap::new(),
             credit,
@@ -77,7 +77,7 @@ impl Model {
     }
 
     fn add(&mut self, key: u8) {
-        if let Some((_, again)) = self.hands.iter_mut().find(|(hand, _)| *hand == key) {
+        if let Some((_, again)) = self.in_flight.iter_mut().find(|(other, _)| *other == key) {
             *again = true;
         } else if !self.ready.contains(&key) {
             self.ready.push(key);
@@ -129,13 +129,13 @@ impl Model {
             return None;
         }
         let key = self.ready.remove(0);
-        self.hands.push((key, false));
+        self.in_flight.push((key, false));
         Some(key)
     }
 
     fn done(&mut self, key: u8) {
-        let at = self.hands.iter().position(|(hand, _)| *hand == key).unwrap();
-        if self.hands.remove(at).1 {
+        let at = self.in_flight.iter().position(|(other, _)| *other == key).unwrap();
+        if self.in_flight.remove(at).1 {
             self.ready.push(key);
         }
     }
@@ -144,7 +144,7 @@ impl Model {
         (0..=u8::MAX)
             .filter(|key| {
                 self.ready.contains(key)
-                    || self.hands.iter().any(|(hand, _)| hand == key)
+                    || self.in_flight.iter().any(|(other, _)| other == key)
                     || self.delays.iter().any(|delay| delay.key == *key)
                     || self.failures.contains_key(key)
             })
@@ -275,16 +275,16 @@ fn run(limiter: Limiter, seed: u64, ops: &[Op]) {
 fn compare(queue: &WorkQueue<u8>, model: &Model) {
     queue.check();
     assert_eq!(queue.len(), model.ready.len());
-    assert_eq!(queue.processing(), model.hands.len());
+    assert_eq!(queue.processing(), model.in_flight.len());
     assert_eq!(queue.delayed(), model.delays.len());
     assert_eq!(queue.tracked(), model.tracked());
     assert_eq!(queue.next_deadline().map(|deadline| deadline.at), model.delays.iter().map(|delay| delay.at).min());
-    assert_eq!(queue.is_drained(), model.down && model.ready.is_empty() && model.hands.is_empty());
-    let again = model.hands.iter().any(|(_, again)| *again);
+    assert_eq!(queue.is_drained(), model.down && model.ready.is_empty() && model.in_flight.is_empty());
+    let again = model.in_flight.iter().any(|(_, again)| *again);
     assert_eq!(queue.is_exhausted(), model.down && model.ready.is_empty() && !again);
     for key in 0..6 {
         let state = queue.state(&key);
-        let place = match model.hands.iter().find(|(hand, _)| *hand == key) {
+        let place = match model.in_flight.iter().find(|(other, _)| *other == key) {
             Some((_, false)) => Place::Processing,
             Some((_, true)) => Place::ProcessingAgain,
             None if model.ready.contains(&key) => Place::Ready,
@@ -302,18 +302,19 @@ fn compare(queue: &WorkQueue<u8>, model: &Model) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
     #[test]
-    fn the_queue_does_what_plain_lists_do(limiter in limiters(), seed in any::<u64>(), ops in ops()) {
+    fn queue_matches_naive_model(limiter in limiters(), seed in any::<u64>(), ops in ops()) {
         run(limiter, seed, &ops);
     }
 }
 
 #[test]
-fn b157_a_million_random_steps_leave_the_queue_whole() {
+fn b157_invariants_hold_over_a_million_random_steps() {
     use crate::rng::Rng;
     let mut rng = Rng::new(157);
     let mut queue = WorkQueue::new(QueueConfig::new(157));
-    let (mut now, mut tickets) = (Time::ZERO, Vec::new());
-    let mut hands = [false; 500];
+    let mut now = Time::ZERO;
+    let mut tickets = Vec::new();
+    let mut in_flight = [false; 500];
     for step in 0..1_000_000 {
         let key = rng.below(500) as u16;
         match rng.below(8) {
@@ -324,13 +325,13 @@ fn b157_a_million_random_steps_leave_the_queue_whole() {
             4 => now = now + rng.span(Duration::from_millis(2)),
             5 if !tickets.is_empty() => {
                 let (key, ticket) = tickets.swap_remove(rng.below(tickets.len() as u64) as usize);
-                hands[usize::from(key)] = false;
+                in_flight[usize::from(key)] = false;
                 queue.done(now, ticket);
             }
             _ => {
                 if let Some((key, ticket)) = queue.get(now) {
-                    let in_hand = core::mem::replace(&mut hands[usize::from(key)], true);
-                    assert!(!in_hand, "key {key} is in two hands");
+                    let was_in_flight = core::mem::replace(&mut in_flight[usize::from(key)], true);
+                    assert!(!was_in_flight, "key {key} was handed out twice");
                     tickets.push((key, ticket));
                 }
             }

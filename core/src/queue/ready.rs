@@ -121,7 +121,9 @@ mod tests {
         fn priorities_match_two_plain_lists(steps in prop::collection::vec((0..3, 0..12u32), 0..200)) {
             let mut queue = WorkQueue::new(QueueConfig::new(1));
             queue.ready.low_front = u32::MAX - 5;
-            let (mut normal, mut low, mut turns) = (Vec::new(), Vec::new(), 0);
+            let mut normal = Vec::new();
+            let mut low = Vec::new();
+            let mut turns = 0;
             for (operation, key) in steps {
                 if operation == 0 {
                     queue.add(Time::ZERO, key);

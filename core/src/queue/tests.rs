@@ -1,5 +1,6 @@
-//! What client-go's queue does (traps 78 to 86 of its reference), and what users of other queues have run into
-//! (B147 to B157).
+//! Tests of client-go's work queue semantics, and of bugs that were reported against other queues.
+//!
+//! A prefix such as `trap_78` or `b147` is the rule in `conformance/rules.tsv` that the test covers.
 
 use super::{Bucket, Limiter, Place, QueueConfig, WorkQueue};
 use crate::object::Key;
@@ -19,7 +20,7 @@ fn secs(secs: u64) -> Duration {
     Duration::from_secs(secs)
 }
 
-/// Takes and finishes all that is ready.
+/// Takes and finishes all ready keys.
 fn drain<K: Clone + Eq + core::hash::Hash>(queue: &mut WorkQueue<K>, now: Time) -> Vec<K> {
     let mut keys = Vec::new();
     while let Some((key, ticket)) = queue.get(now) {
@@ -30,7 +31,7 @@ fn drain<K: Clone + Eq + core::hash::Hash>(queue: &mut WorkQueue<K>, now: Time) 
     keys
 }
 
-/// Follows the deadlines for as long as there are any up to `end`; what became ready, and when.
+/// Advances through every deadline up to `end`, and returns when each key became ready.
 fn follow(queue: &mut WorkQueue<&'static str>, end: Time) -> Vec<(u64, &'static str)> {
     let mut seen = Vec::new();
     while let Some(deadline) = queue.next_deadline().filter(|deadline| deadline.at <= end) {
@@ -77,7 +78,7 @@ fn trap_80_a_shut_down_queue_hands_out_what_it_has() {
     assert_eq!(queue.get(ms(0)).map(|(key, a)| (key, queue.done(ms(0), a))), Some(("a", ())));
     assert!(!queue.is_exhausted());
     let (_, b) = queue.get(ms(0)).unwrap();
-    assert!(queue.get(ms(0)).is_none() && !queue.is_exhausted(), "x is still to come");
+    assert!(queue.get(ms(0)).is_none() && !queue.is_exhausted(), "x will be ready again");
     queue.done(ms(0), x);
     queue.done(ms(0), b);
     assert_eq!(drain(&mut queue, ms(0)), ["x"]);
@@ -101,14 +102,14 @@ fn trap_83_the_earliest_delay_counts_and_an_add_leaves_it_alone() {
 }
 
 #[test]
-fn a_zero_delay_is_an_add_and_an_endless_one_is_no_overflow() {
+fn zero_delay_adds_immediately_and_maximum_delay_does_not_overflow() {
     let mut queue = queue();
     queue.add_after(ms(1), "a", Duration::ZERO);
     queue.add_after(ms(1), "b", Duration::MAX);
     assert_eq!(drain(&mut queue, ms(1)), ["a"]);
     assert_eq!(queue.next_deadline().unwrap().at, Time::from_nanos(u64::MAX));
     assert_eq!(drain(&mut queue, Time::from_nanos(u64::MAX)), ["b"]);
-    queue.add_after(Time::from_nanos(u64::MAX), "c", secs(1)); // the end of time: there is no later
+    queue.add_after(Time::from_nanos(u64::MAX), "c", secs(1)); // the due time saturates
     assert_eq!(drain(&mut queue, Time::from_nanos(u64::MAX)), ["c"]);
 }
 
@@ -122,7 +123,7 @@ fn a_delay_is_never_early_and_time_never_runs_backward() {
 }
 
 #[test]
-fn what_is_due_goes_before_what_is_added_later() {
+fn due_keys_precede_later_adds() {
     let mut queue = queue();
     queue.add_after(ms(0), "late", secs(3));
     queue.add_after(ms(0), "first", secs(1));
@@ -202,7 +203,7 @@ fn b148_waits_of_one_key_do_not_pile_up() {
     let limiter = Limiter::default().with_bucket(Bucket::per_second(1.0, 1));
     let mut queue = WorkQueue::new(QueueConfig::new(1).limiter(limiter));
     let mut seen = Vec::new();
-    // One add each millisecond for a minute, and the key forgotten whenever it was worked on.
+    // Add the key every millisecond for a minute, and forget it whenever it is processed.
     for now in (0..60_000).map(ms) {
         queue.add_rate_limited(now, "x");
         if let Some((key, ticket)) = queue.get(now) {
@@ -238,7 +239,7 @@ fn b150_a_drain_waits_for_queued_and_processed_keys() {
     queue.shut_down_with_drain();
     assert!(queue.is_draining() && !queue.is_drained());
     assert_eq!(queue.unfinished().copied().collect::<Vec<_>>(), ["busy", "a", "b", "c"]);
-    // The busy worker fails and wants another try: refused, or the drain would never end.
+    // The busy worker's retry is rejected, or the drain would never end.
     assert!(!queue.add_rate_limited(ms(1), "busy"));
     assert_eq!(queue.retries(&"busy"), 0);
     queue.done(ms(1), busy);
@@ -266,9 +267,10 @@ fn b151_a_shut_down_ends_the_wait_for_a_drain() {
 }
 
 #[test]
-#[should_panic(expected = "this ticket is of another queue")]
-fn b152_a_ticket_of_another_queue_is_found_out() {
-    let (mut ours, mut theirs) = (queue(), WorkQueue::new(QueueConfig::new(2)));
+#[should_panic(expected = "this ticket belongs to another queue")]
+fn b152_done_panics_on_ticket_of_another_queue() {
+    let mut ours = queue();
+    let mut theirs = WorkQueue::new(QueueConfig::new(2));
     ours.add(ms(0), "a");
     theirs.add(ms(0), "a");
     let (_, _ours) = ours.get(ms(0)).unwrap();
@@ -277,7 +279,7 @@ fn b152_a_ticket_of_another_queue_is_found_out() {
 }
 
 #[test]
-fn b154_nothing_comes_after_the_end_that_was_only_delayed() {
+fn b154_shutdown_drops_delayed_keys() {
     let mut queue = queue();
     queue.add_after(ms(0), "x", secs(5));
     queue.add_rate_limited(ms(0), "y");
@@ -327,7 +329,7 @@ fn a_hot_key_does_not_starve_the_others() {
 }
 
 #[test]
-fn the_seed_does_not_show() {
+fn order_is_independent_of_seed() {
     let order = |seed| {
         let mut queue = WorkQueue::new(QueueConfig::new(seed));
         for n in 0..1_000_u64 {

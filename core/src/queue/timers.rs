@@ -1,8 +1,8 @@
-//! The delayed keys: a heap of due times in which every slot can be found.
+//! An indexed min-heap of the delayed keys' due times.
 //!
-//! The heap tells each slot where its timer stands (the `place` functions below), so that a timer can be made earlier
-//! or taken out, and no dead one is left behind to outlive its key. Four children to a node: a million timers are ten
-//! levels deep, and a sift reads one cache line or two per level.
+//! The heap reports each timer's position through the `place` callbacks. A timer can thus be moved earlier or removed,
+//! and no stale timer outlives its key. Each node has four children, so a million timers are ten levels deep, and a
+//! sift reads one or two cache lines per level.
 
 use crate::time::Time;
 use alloc::vec::Vec;
@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 /// The position of a slot that has no timer.
 pub(super) const NO_TIMER: u32 = u32::MAX;
 
-/// The token of a wait that has none: it never comes.
+/// Marks a delay that has reserved no token.
 pub(super) const NO_TOKEN: Time = Time::from_nanos(u64::MAX);
 
 const CHILDREN: usize = 4;
@@ -19,10 +19,10 @@ const CHILDREN: usize = 4;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timer {
     pub(super) at: Time,
-    /// When the bucket's token that was taken for this wait comes, which may be sooner than `at`.
+    /// When the bucket's token for this delay is available, which may be before `at`.
     pub(super) token: Time,
-    /// Timers that are due at one time fire in the order in which they were set. It starts anew after 2^32 of them:
-    /// two that are due at the same nanosecond may then change places, for half the memory.
+    /// Breaks ties in the order in which timers were set. It wraps after 2^32 timers, when two that are due in the same
+    /// nanosecond may swap. That is accepted to halve the field's size.
     order: u32,
     pub(super) slot: u32,
 }
@@ -127,7 +127,7 @@ impl Timers {
         place(timer.slot, at as u32);
     }
 
-    /// Asserts that no timer stands before its parent, and that each slot knows where its timer is.
+    /// Asserts the heap order, and that each slot has the position of its timer.
     pub(super) fn check(&self, position: impl Fn(u32) -> u32) {
         for (at, timer) in self.heap.iter().enumerate() {
             let parent = &self.heap[at.saturating_sub(1) / CHILDREN];

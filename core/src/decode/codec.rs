@@ -11,7 +11,7 @@ use core::fmt;
 /// The bytes are protobuf if there is a schema, and JSON otherwise.
 type Build<T> = dyn Fn(&[u8], Option<Schema>, &Resource) -> Result<T, DecodeError> + Send + Sync;
 
-/// How the JSON of one resource becomes what the cache stores: decoding and a transform.
+/// Turns the objects of one resource into cached values, by decoding and an optional transform.
 ///
 /// ```
 /// use informer_core::decode::Codec;
@@ -75,11 +75,11 @@ impl<T: 'static> Codec<T> {
         Codec { build: Arc::new(build), ..self }.json_only()
     }
 
-    /// Adds a transform: it runs once for each object that the server sends, before anyone sees the object, and never
-    /// on a resync or for a deletion that was missed. It may change the type. Identity and version stand
-    /// beside the value, out of its reach.
+    /// Adds a transform, which may change the value's type. It runs once on each object that is decoded, before the
+    /// object is cached, and not on a resync or a missed deletion. It cannot change the key, uid or version, which are
+    /// stored separately.
     ///
-    /// An error quarantines the one object.
+    /// An error quarantines only that object.
     pub fn map<U>(self, transform: impl Fn(T) -> Result<U, DecodeError> + Send + Sync + 'static) -> Codec<U> {
         let build = self.build;
         Codec {
@@ -87,7 +87,7 @@ impl<T: 'static> Codec<T> {
             build: Arc::new(move |bytes: &[u8], schema, resource: &Resource| {
                 transform(build(bytes, schema, resource)?)
             }),
-            // What a transform makes need not be comparable.
+            // A transform's result need not be comparable.
             same: |_, _| false,
             options: self.options,
         }
@@ -136,7 +136,7 @@ impl<T> Codec<T> {
     ///
     /// # Errors
     ///
-    /// If the JSON does not fit the type, or the transform refuses it.
+    /// If the JSON does not fit the type, or the transform rejects it.
     pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
         let stripped = if self.options.keep_managed_fields { None } else { strip_json(json) };
         (self.build)(stripped.as_deref().unwrap_or(json), None, &self.resource)

@@ -11,32 +11,38 @@ use core::fmt;
 use core::ops::Range;
 use smallvec::SmallVec;
 
-/// Raw items that wait to be decoded. Made by the machine, carried out by the driver.
+/// A batch of raw items that the informer asks its driver to decode.
 pub struct DecodeJob {
     pub(crate) ticket: Ticket,
     pub(crate) batch: RawBatch,
-    /// What the store has of each item; inside for the few that a watch brings at a time.
+    /// The probe's result for each item. Inline for the few items that a watch delivers at a time.
     known: SmallVec<[Known; 8]>,
-    /// How many of them are not built, and their bytes.
-    unchanged: (usize, usize),
+    /// The items that need no decoding.
+    unchanged: Unchanged,
     hash_seed: u64,
 }
 
-/// Which attempt of which informer a job belongs to: an answer for a stale attempt is dropped.
+#[derive(Clone, Copy, Debug, Default)]
+struct Unchanged {
+    items: usize,
+    bytes: usize,
+}
+
+/// Identifies the attempt that a job belongs to. The result of a stale attempt is dropped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Ticket {
     pub(crate) attempt: u64,
-    /// Part of a list that is staged, and not an event of a watch.
+    /// True for items of a list, false for watch events.
     pub(crate) staged: bool,
     pub(crate) trust: Trust,
 }
 
-/// What it takes for an object of a list to be the one that the store has.
+/// When a listed object counts as equal to the cached one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Trust {
     /// The same uid, version and content. If the content hash differs, the object is decoded and compared.
     Contents,
-    /// Nothing makes it the same: a refresh tells handlers of every object.
+    /// Never. A refresh notifies handlers of every object.
     Nothing,
 }
 
@@ -44,7 +50,7 @@ pub(crate) enum Trust {
 enum Known {
     No,
     Other(Slot),
-    /// With the same uid, version and content hash: it stays.
+    /// The store has the same uid, version and content hash.
     Same(Slot),
 }
 
@@ -54,17 +60,17 @@ impl DecodeJob {
             ticket,
             batch,
             known: SmallVec::new(),
-            unchanged: (0, 0),
+            unchanged: Unchanged::default(),
             hash_seed: ContentHash::seed(&resource.version),
         }
     }
 
-    /// How many items wait.
+    /// The number of items.
     pub fn len(&self) -> usize {
         self.batch.len()
     }
 
-    /// True if none waits.
+    /// True if there are no items.
     pub fn is_empty(&self) -> bool {
         self.batch.is_empty()
     }
@@ -74,19 +80,19 @@ impl DecodeJob {
         self.ticket.staged
     }
 
-    /// How many bytes wait.
+    /// The size of the batch in bytes.
     pub fn bytes(&self) -> usize {
         self.batch.bytes_len()
     }
 
-    /// How many items are to be built: those that wait, but for what [`probe`](Self::probe) has found unchanged.
+    /// The number of items to decode, which excludes those that [`probe`](Self::probe) found unchanged.
     pub fn unbuilt(&self) -> usize {
-        self.len() - self.unchanged.0
+        self.len() - self.unchanged.items
     }
 
-    /// The part of [`bytes`](Self::bytes) that these are: whether a batch is worth a thread.
+    /// The size in bytes of the items to decode. A driver uses it to decide whether to use a thread pool.
     pub fn unbuilt_bytes(&self) -> usize {
-        self.bytes() - self.unchanged.1
+        self.bytes() - self.unchanged.bytes
     }
 
     /// Makes the content hashes depend on whether `codec` keeps `managedFields`, so that objects which were saved with the
@@ -96,11 +102,11 @@ impl DecodeJob {
         self.hash_seed ^= u64::from(!codec.keeps_managed_fields());
     }
 
-    /// Looks up every item in the store: what has the same uid, version and content need not be built again. Call it
-    /// under the read lock; it runs no user code.
+    /// Looks up every item in the store. A listed item with the cached uid, version and content is not decoded again.
+    /// Call it under the read lock; it runs no user code.
     pub fn probe<T>(&mut self, store: &Store<T>) {
         let trusted = self.ticket.staged && self.ticket.trust == Trust::Contents;
-        let mut unchanged = (0, 0);
+        let mut unchanged = Unchanged::default();
         self.known.clear();
         self.known.extend(self.batch.iter().enumerate().map(
             |(at, item)| match store.slot_of(item.namespace, item.name) {
@@ -114,7 +120,8 @@ impl DecodeJob {
                     if !same {
                         return Known::Other(slot);
                     }
-                    unchanged = (unchanged.0 + 1, unchanged.1 + item.bytes_len());
+                    unchanged.items += 1;
+                    unchanged.bytes += item.bytes_len();
                     Known::Same(slot)
                 }
             },
@@ -122,7 +129,8 @@ impl DecodeJob {
         self.unchanged = unchanged;
     }
 
-    /// Builds what is new. Runs user code (deserialise, transform, index functions): call it under no lock.
+    /// Decodes the new and changed items. This runs user code (deserialization, the transform and index functions), so
+    /// call it under no lock.
     ///
     /// # Panics
     ///
@@ -132,8 +140,8 @@ impl DecodeJob {
         self.join([all])
     }
 
-    /// Builds the items in `range`: for drivers that share a batch among threads. `maker` is the number of the calling
-    /// thread, 0 for the driver's; it is only noted. What [`decode`](Self::decode) says holds here too.
+    /// Like [`decode`](Self::decode) for the items in `range`, so that a driver can split a batch among threads.
+    /// `maker` is the calling thread's number, 0 for the driver. It is only recorded in the objects.
     ///
     /// # Panics
     ///
@@ -147,7 +155,8 @@ impl DecodeJob {
         guard: &dyn Guard,
     ) -> DecodedPart<T> {
         assert_eq!(self.known.len(), self.batch.len(), "probe the batch before decoding it");
-        let (from, trust) = (range.start, self.ticket.trust);
+        let from = range.start;
+        let trust = self.ticket.trust;
         let with_kind = self.batch.default_kind.as_ref().and_then(|kind| codec.with_default_kind(kind));
         let items = range.map(|at| {
             let known = match self.known[at] {
@@ -165,11 +174,11 @@ impl DecodeJob {
         DecodedPart { from, items: items.collect() }
     }
 
-    /// Puts the parts of this job together, in whatever order they come.
+    /// Joins the parts of this job, which may be in any order.
     ///
     /// # Panics
     ///
-    /// If an item is in none of them, or in two.
+    /// If an item is missing from the parts, or is in two of them.
     pub fn join<T>(&self, parts: impl IntoIterator<Item = DecodedPart<T>>) -> Decoded<T> {
         let mut parts: SmallVec<[DecodedPart<T>; 1]> = parts.into_iter().collect();
         parts.sort_unstable_by_key(|part| part.from);
@@ -197,7 +206,8 @@ fn decode_item<T>(
     indexes: &Indexers<T>,
     guard: &dyn Guard,
 ) -> Item<T> {
-    let (raw, is_protobuf) = (job.batch.get(at), job.batch.is_protobuf(at));
+    let raw = job.batch.get(at);
+    let is_protobuf = job.batch.is_protobuf(at);
     let hash = job.batch.content_hash(at, job.hash_seed);
     let salvage = if is_protobuf { salvage::protobuf_metadata } else { salvage::metadata };
     let is_listed = raw.kind == ItemKind::Listed;
@@ -205,33 +215,35 @@ fn decode_item<T>(
         let reason = if is_listed { "an item of the list has no readable name" } else { "no readable name" };
         return Item::Bad { known, bad: BadItem::new(None, Version::new(raw.version), reason).into() };
     }
-    // Only what has no object needs texts of its own.
-    let (key, version) = (|| Key::new(raw.namespace, raw.name), || Version::new(raw.version));
+    // Lazy, because only an item without an object needs its own copy of the key and version.
+    let key = || Key::new(raw.namespace, raw.name);
+    let version = || Version::new(raw.version);
     let bad = |reason: &dyn fmt::Display| Item::Bad {
         known,
         bad: Rejected::new(BadItem::new(Some(key()), version(), reason), salvage(&raw)),
     };
-    let built = match unfit(&raw, codec.resource()) {
+    let built = match precheck(&raw, codec.resource()) {
         Some(reason) => Err(DecodeError::new(reason)),
         None => {
-            // Out here, so that an index function that panics does not drop the object while it unwinds: a second panic then
-            // would end the process.
-            let (mut made, mut values) = (None, AllValues::new());
+            // The object is stored outside the closure, so that a panicking index function does not drop it while
+            // unwinding. A second panic in that drop would abort the process.
+            let mut outcome = None;
+            let mut values = AllValues::new();
             let ran = guard.run(&mut || {
                 let uid = UidRef::of(raw.uid);
                 let built = if is_protobuf { codec.build_protobuf(raw.json) } else { codec.build(raw.json) };
                 let built =
                     built.map(|value| Obj::made(maker, raw.namespace, raw.name, uid, raw.version, Some(hash), value));
-                if let Ok(object) = made.insert(built) {
+                if let Ok(object) = outcome.insert(built) {
                     indexes.values(object, &mut values);
                 }
             });
-            match (ran, made) {
+            match (ran, outcome) {
                 (Ok(()), Some(Ok(object))) => Ok(indexes.fresh_with(object, values)),
                 (Ok(()), Some(Err(error))) => Err(error),
                 (Ok(()), None) => Err(DecodeError::new("the guard did not run the decoder")),
-                (Err(panic), Some(made)) => {
-                    drop_guarded(guard, made);
+                (Err(panic), Some(outcome)) => {
+                    drop_guarded(guard, outcome);
                     Err(DecodeError::new(indexes.panicked(&values, &panic)))
                 }
                 (Err(panic), None) => Err(DecodeError::new(format_args!("user code panicked: {panic}"))),
@@ -251,30 +263,30 @@ fn decode_item<T>(
     }
 }
 
-/// Why an item is not even given to the decoder, if it is not.
-fn unfit(raw: &RawItem<'_>, resource: &Resource) -> Option<String> {
+/// Returns the reason to reject an item without decoding it, if there is one.
+fn precheck(raw: &RawItem<'_>, resource: &Resource) -> Option<String> {
     let too_deep = || raw.too_deep.then(|| "it is nested too deeply (Limits::depth)".into());
     foreign(raw, resource).or_else(too_deep)
 }
 
-/// A quiet watch brings one event at a time.
+/// Stores one item inline, because a quiet watch delivers one event at a time.
 type Items<T> = SmallVec<[Item<T>; 1]>;
 
 /// Some items of a job, decoded by one thread of several.
 pub struct DecodedPart<T> {
-    /// The place of the first one in the job.
+    /// The index of the first item in the job.
     from: usize,
     items: Items<T>,
 }
 
-/// A decoded batch, on its way back to the machine. The order is that of the wire.
+/// A decoded batch in wire order, to pass back to the informer.
 pub struct Decoded<T> {
     pub(crate) ticket: Ticket,
     pub(crate) items: Items<T>,
 }
 
 impl<T> Decoded<T> {
-    /// How many items were decoded, recognised or found to be bad.
+    /// The number of items, including unchanged and bad ones.
     pub fn len(&self) -> usize {
         self.items.len()
     }
@@ -296,7 +308,7 @@ mod tests {
 
     const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
-    /// What becomes of these items: a key and version, or a sentence.
+    /// Decodes `items` and describes each by its key and version, or by its error.
     fn decode<T: Object>(kind: ItemKind, items: &[&str]) -> Vec<String> {
         let mut batch = RawBatch::new();
         items.iter().for_each(|json| batch.push(kind, json.as_bytes()));
@@ -344,9 +356,9 @@ mod tests {
         format!(r#"{{"metadata":{{"namespace":"n","name":"a","resourceVersion":"7"}},"size":{size}}}"#)
     }
 
-    /// B029: each bad item names itself and says what is wrong; its neighbours are decoded.
+    /// The items around a bad one are still decoded.
     #[test]
-    fn a_bad_item_is_put_aside_with_key_version_and_reason() {
+    fn bad_item_is_quarantined_with_key_version_and_reason() {
         let seen = decode::<Sized>(ItemKind::Listed, &[&item("1"), &item("\"big\""), &item("-1"), &item("2")]);
         assert_eq!((seen[0].as_str(), seen[3].as_str()), ("n/a@7", "n/a@7"));
         for (bad, why) in [(&seen[1], "invalid type: string, expected u32"), (&seen[2], "invalid value")] {
@@ -354,9 +366,9 @@ mod tests {
         }
     }
 
-    /// F41, B057, B063: everything that makes an item unusable, in the words that a user sees.
+    /// Checks the user-visible message for each way in which an item can be unusable.
     #[test]
-    fn each_way_to_be_unusable_has_its_own_words() {
+    fn each_unusable_item_has_a_specific_message() {
         let deep = format!(
             r#"{{"metadata":{{"name":"a","resourceVersion":"7"}},"spec":{}{}}}"#,
             "[".repeat(200),
@@ -426,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_of_another_version_is_told_from_a_resource_whose_kind_is_not_known() {
+    fn other_api_version_is_rejected_even_if_kind_is_unknown() {
         let widgets: Resource = "widgets.v1.example.com".parse().unwrap();
         let json = br#"{"kind":"Widget","apiVersion":"example.com/v2","metadata":{"name":"a","resourceVersion":"7"}}"#;
         let mut batch = RawBatch::new();
@@ -435,9 +447,9 @@ mod tests {
         assert_eq!(reason, "it is a Widget of example.com/v2, not an object of example.com/v1");
     }
 
-    /// C10: a deletion needs no body, only a name.
+    /// A deletion needs only a name.
     #[test]
-    fn a_deletion_counts_although_its_object_cannot_be_used() {
+    fn deletion_applies_even_if_its_object_is_undecodable() {
         for (json, expected) in [
             (item("1"), "gone n/a@7 true"),
             (item("\"big\""), "gone n/a@7 false"),
@@ -471,7 +483,6 @@ mod tests {
         assert!(Codec::<Sized>::new(PODS).build(b"{\"metadata\":{},\"size\":1\xff}").is_err(), "outside a string");
     }
 
-    /// B037
     #[test]
     fn items_of_a_list_need_no_kind() {
         let json = r#"{"metadata":{"name":"a","resourceVersion":"7"}}"#;
@@ -497,7 +508,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_store_has_at_the_same_version_is_not_to_be_built() {
+    fn unchanged_items_are_not_decoded() {
         let (first, codec, mut store) = job(3);
         for item in first.decode(&codec, &store.indexers(), &NoGuard).items {
             store.upsert(item.into_object().expect("each was built"));
@@ -513,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_come_in_any_order_are_the_whole() {
+    fn parts_join_in_any_order() {
         let (job, codec, store) = job(5);
         let part = |range| job.part(range, 0, &codec, &store.indexers(), &NoGuard);
         let joined = job.join([part(3..5), part(0..1), part(1..3)]);
@@ -523,7 +534,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "each item is in one part")]
-    fn a_missing_part_is_noticed() {
+    fn join_panics_on_missing_part() {
         let (job, codec, store) = job(5);
         let part = |range| job.part(range, 0, &codec, &store.indexers(), &NoGuard);
         let _ = job.join(vec![part(0..2), part(3..5)]);
@@ -531,14 +542,14 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "each item is in one part")]
-    fn an_item_in_two_parts_is_noticed() {
+    fn join_panics_on_overlapping_parts() {
         let (job, codec, store) = job(5);
         let part = |range| job.part(range, 0, &codec, &store.indexers(), &NoGuard);
         let _ = job.join([part(0..3), part(2..5)]);
     }
 
     #[test]
-    fn an_empty_batch_is_whole() {
+    fn empty_batch_decodes_to_nothing() {
         let (job, codec, store) = job(0);
         assert!(job.decode(&codec, &store.indexers(), &NoGuard).is_empty());
     }

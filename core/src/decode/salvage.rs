@@ -29,7 +29,7 @@ pub(super) fn metadata(raw: &RawItem<'_>) -> LossyObjectMeta {
     }
 }
 
-/// The same for a protobuf item. If its metadata is malformed, only the identity remains.
+/// Like [`metadata`], for a protobuf item. If its metadata is malformed, only the identity remains.
 pub(super) fn protobuf_metadata(raw: &RawItem<'_>) -> LossyObjectMeta {
     let mut rest = raw.json;
     let metadata = field(&mut rest).map_or(raw.json, |_| &raw.json[..raw.json.len() - rest.len()]);

@@ -1,7 +1,7 @@
-//! [`RawBatch`]: items as they came over the wire, with the ranges of their identity.
+//! [`RawBatch`]: undecoded items as received, with the positions of their identity fields.
 //!
-//! What a decoder puts in and a store takes out: the JSON of each object, not parsed, and beside it the few fields
-//! that say which object it is, found in the one pass that found its end. A batch owns its bytes in one allocation.
+//! The parsers fill a batch with each object's unparsed JSON. They find the identity fields in the same pass that finds
+//! the object's end. A batch keeps all of its bytes in one allocation.
 //!
 //! ```
 //! use informer_core::object::Key;
@@ -28,23 +28,23 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Range;
 
-/// The longest value that is copied where its buffer could be taken, and what a large batch grows by.
-const COPIED: usize = 256 << 10;
+/// A longer value takes over its buffer instead of being copied. It is also the step by which a large batch grows.
+const MAX_COPIED: usize = 256 << 10;
 
-/// What the server says of an object.
+/// How the server reported an object.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ItemKind {
-    /// It is in the list.
+    /// As an item of a list.
     Listed,
-    /// It entered what is watched.
+    /// It was created or started to match the watch's selectors.
     Added,
     /// It changed.
     Modified,
-    /// It left what is watched; the JSON is its last state.
+    /// It was deleted or stopped matching. The JSON is its last state.
     Deleted,
 }
 
-/// Items in the order of the wire.
+/// Undecoded items in the order received.
 #[derive(Clone, Default)]
 pub struct RawBatch {
     bytes: Vec<u8>,
@@ -63,7 +63,7 @@ struct Entry {
     too_deep: bool,
     /// Never set in a batch that a user can see.
     protobuf: bool,
-    /// From `start`; a text with escapes is kept, decoded, behind the JSON.
+    /// The identity fields, relative to `start`. A string with escapes is stored unescaped after the JSON.
     spans: [Span; OF_ITEM.end],
 }
 
@@ -83,7 +83,7 @@ impl RawBatch {
         self.items.is_empty()
     }
 
-    /// The bytes of all items together, with what is noted of each: what this batch counts for in a budget.
+    /// The size of all items and their bookkeeping, which is what the batch counts for in a memory budget.
     pub fn bytes_len(&self) -> usize {
         self.bytes.len() + self.items.len() * size_of::<Entry>()
     }
@@ -122,7 +122,7 @@ impl RawBatch {
         self.item(&self.items[index])
     }
 
-    /// The items, in the order of the wire.
+    /// The items, in the order received.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = RawItem<'_>> {
         self.items.iter().map(|entry| self.item(entry))
     }
@@ -153,17 +153,17 @@ impl RawBatch {
         self.default_kind = None;
     }
 
-    /// Appends one object, and scans it for its identity. For preloaded lists and tests: decoders have scanned before.
-    /// Something that is no object is appended all the same, without identity; what is beyond 1 GiB is cut off.
+    /// Appends one object and scans it for its identity. This is for preloaded lists and tests; the parsers scan as
+    /// they read. Input that is not an object is appended without an identity, and input beyond 1 GiB is truncated.
     pub fn push(&mut self, kind: ItemKind, json: &[u8]) {
         let json = json.trim_ascii();
         let json = &json[..json.len().min(MAX_FRAME_BYTES)];
         let mut scanner = Scanner::new(Shape::Item, DEPTH);
         let is_whole = scanner.scan(json).is_ok_and(|end| end == Some(json.len()));
-        self.append(kind, Json::Lent(json), 0..json.len(), if is_whole { scanner.marks() } else { &Marks::NONE });
+        self.append(kind, Json::Borrowed(json), 0..json.len(), if is_whole { scanner.marks() } else { &Marks::NONE });
     }
 
-    /// Makes room for what a part of a body of `bytes` may bring, so that the batch does not grow step by step.
+    /// Reserves room for the items of a body chunk of this size, to avoid growing repeatedly.
     pub(crate) fn reserve(&mut self, bytes: usize) {
         self.bytes.reserve(bytes);
     }
@@ -172,17 +172,18 @@ impl RawBatch {
     pub(crate) fn extend(&mut self, other: &RawBatch) {
         self.default_kind = self.default_kind.take().or_else(|| other.default_kind.clone());
         self.metadata_only |= other.metadata_only;
-        let behind = self.bytes.len();
+        let offset = self.bytes.len();
         self.bytes.extend_from_slice(&other.bytes);
-        self.items.extend(other.items.iter().map(|entry| Entry { start: entry.start + behind, ..entry.clone() }));
+        self.items.extend(other.items.iter().map(|entry| Entry { start: entry.start + offset, ..entry.clone() }));
     }
 
-    /// Appends the part `object` of a value that was scanned, with its marks.
+    /// Appends the range `object` of a scanned value, with its marks.
     pub(crate) fn append(&mut self, kind: ItemKind, value: Json<'_>, object: Range<usize>, marks: &Marks) {
-        let (base, length) = (object.start as u32, object.len());
+        let base = object.start as u32;
+        let length = object.len();
         let start = match value {
-            // A copy of a long value would for a moment cost as much as the value.
-            Json::Held(buffer) if self.bytes.is_empty() && length > COPIED => {
+            // Take the buffer, because copying a long value would briefly double its memory.
+            Json::Buffered(buffer) if self.bytes.is_empty() && length > MAX_COPIED => {
                 self.bytes = core::mem::take(buffer);
                 self.bytes.truncate(object.end);
                 if self.bytes.capacity() > 2 * self.bytes.len() {
@@ -190,7 +191,7 @@ impl RawBatch {
                 }
                 object.start
             }
-            Json::Held(_) | Json::Lent(_) => {
+            Json::Buffered(_) | Json::Borrowed(_) => {
                 let start = self.bytes.len();
                 self.grow(length);
                 self.bytes.extend_from_slice(&value[object]);
@@ -204,9 +205,9 @@ impl RawBatch {
             let raw = span.of(&self.bytes[json.clone()]);
             if marks.is_escaped(index) || !raw.is_ascii() {
                 let text = unescape(repair_utf8(raw).as_bytes()).unwrap_or_default();
-                let behind = self.bytes.len() - start;
+                let offset = self.bytes.len() - start;
                 self.bytes.extend_from_slice(text.as_bytes());
-                *span = Span::new(behind, self.bytes.len() - start);
+                *span = Span::new(offset, self.bytes.len() - start);
             }
         }
         self.items.push(Entry {
@@ -242,8 +243,8 @@ impl RawBatch {
 
     /// Makes room for `length` more bytes. A large batch grows in steps instead of doubling.
     fn grow(&mut self, length: usize) {
-        if self.bytes.len() > COPIED && self.bytes.capacity() - self.bytes.len() < length {
-            self.bytes.reserve_exact(length.max(COPIED));
+        if self.bytes.len() > MAX_COPIED && self.bytes.capacity() - self.bytes.len() < length {
+            self.bytes.reserve_exact(length.max(MAX_COPIED));
         }
         self.bytes.reserve(length);
     }
@@ -273,16 +274,16 @@ impl fmt::Debug for RawBatch {
     }
 }
 
-/// One object as it came. A field is empty if it is missing or not a string. Invalid UTF-8 in it becomes U+FFFD.
+/// One object as received. A field is empty if it is missing or not a string. Invalid UTF-8 in it becomes U+FFFD.
 ///
-/// If a field stands twice, the last one counts, and a second `metadata` replaces the first with all that was in it: what
-/// serde_json makes of a map, and what `k8s-openapi`'s types make of it (types that derive `Deserialize` refuse the object).
-/// Go's decoder would merge the two; an API server writes neither. So identity and body cannot disagree.
+/// If a field is duplicated, the last one wins, and a second `metadata` replaces the first entirely. serde_json's maps
+/// and `k8s-openapi`'s types do the same, and types that derive `Deserialize` reject the object, so the identity and
+/// the decoded value cannot disagree. Go's decoder would merge the two, but an API server writes no duplicates.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct RawItem<'a> {
-    /// What the server says of it.
+    /// How the server reported the object.
     pub kind: ItemKind,
-    /// The object, byte for byte. Brackets match and strings end; nothing else is promised.
+    /// The object's exact bytes. Brackets are balanced and strings are terminated; nothing else is validated.
     pub json: &'a [u8],
     /// `metadata.namespace`.
     pub namespace: &'a str,
@@ -292,21 +293,21 @@ pub struct RawItem<'a> {
     pub uid: &'a str,
     /// `metadata.resourceVersion`.
     pub version: &'a str,
-    /// `apiVersion`; the items of a typed list have none (W1).
+    /// `apiVersion`. The items of a typed list have none.
     pub api_version: &'a str,
-    /// `kind` of the object; the items of a typed list have none (W1).
+    /// The object's `kind`. The items of a typed list have none.
     pub object_kind: &'a str,
     /// It is nested deeper than [`Limits::depth`](super::Limits::depth) allows.
     pub too_deep: bool,
 }
 
 impl RawItem<'_> {
-    /// What it adds to [`RawBatch::bytes_len`], but for its texts with escapes.
+    /// The item's share of [`RawBatch::bytes_len`], excluding unescaped copies of its strings.
     pub(crate) fn bytes_len(&self) -> usize {
         self.json.len() + size_of::<Entry>()
     }
 
-    /// Which object this is. `None` if it has no name, or if a slash in a name would make its key another one's.
+    /// The object's key. `None` if it has no name, or if a slash in its name or namespace would make the key ambiguous.
     pub fn key(&self) -> Option<Key> {
         self.has_key().then(|| Key::new(self.namespace, self.name))
     }
@@ -317,14 +318,14 @@ impl RawItem<'_> {
 }
 
 impl fmt::Debug for RawItem<'_> {
-    /// Identity only: the JSON may hold a Secret's data.
+    /// Prints only the identity, because the JSON may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?} {}/{}@{} ({} bytes)", self.kind, self.namespace, self.name, self.version, self.json.len())
     }
 }
 
-/// Why an item that names its kind is not of this resource, if it is not (B063). A resource whose kind is unknown takes
-/// any.
+/// Returns the reason if the item's kind or API version is not that of `resource`. A resource without a known kind
+/// accepts any kind.
 pub(crate) fn foreign(raw: &RawItem<'_>, resource: &Resource) -> Option<String> {
     let wrong_kind = !raw.object_kind.is_empty() && !resource.kind.is_empty() && raw.object_kind != resource.kind;
     let wrong_version = !raw.api_version.is_empty() && !resource.is_api_version(raw.api_version);
@@ -348,8 +349,9 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_is_added_to_another_keeps_its_items() {
-        let (mut first, mut second) = (RawBatch::new(), RawBatch::new());
+    fn extend_preserves_items() {
+        let mut first = RawBatch::new();
+        let mut second = RawBatch::new();
         first.push(ItemKind::Added, br#"{"metadata":{"name":"a"}}"#);
         second.push(ItemKind::Modified, br#"{"metadata":{"name":"b\u0063"}}"#);
         second.push(ItemKind::Deleted, br#"{"metadata":{"name":"d"}}"#);
@@ -419,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_object_has_no_identity() {
+    fn non_object_has_no_identity() {
         for json in ["", "null", "[{\"metadata\":{\"name\":\"a\"}}]", "{\"metadata\":{\"name\":\"a\"}", "{}{}", "<p>"] {
             assert_eq!(batch(json).get(1).key(), None, "{json}");
             assert_eq!(batch(json).get(1).json, json.as_bytes());

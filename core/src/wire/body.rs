@@ -18,7 +18,7 @@ use super::error::WireError;
 use super::excerpt::excerpt;
 use super::gzip::Gunzip;
 
-/// Undoes the content encoding of one answer.
+/// Decodes the content encoding of one response.
 #[derive(Debug)]
 pub struct Body(Encoding);
 
@@ -29,11 +29,11 @@ enum Encoding {
 }
 
 impl Body {
-    /// The layer for the value of a `content-encoding` header: none, `identity`, `gzip` or `x-gzip`, in any case.
+    /// Creates the decoder for a `content-encoding` header: none, `identity`, `gzip` or `x-gzip`, ignoring case.
     ///
     /// # Errors
     ///
-    /// [`WireError::ContentEncoding`] for another one, or several.
+    /// [`WireError::ContentEncoding`] for any other encoding, or for several.
     pub fn new(content_encoding: Option<&str>) -> Result<Body, WireError> {
         let encoding = content_encoding.unwrap_or("").trim();
         let is = |name: &str| encoding.eq_ignore_ascii_case(name);
@@ -46,9 +46,9 @@ impl Body {
         }
     }
 
-    /// Takes bytes from the front of `input` until there is a piece of content; `None` when there is no more to be had
-    /// from it. A piece is the whole input if there is no encoding (nothing is copied), and at most 64 KiB with gzip, so
-    /// that a small input that decompresses to a huge one can be dealt with step by step.
+    /// Consumes bytes from the front of `input` and returns the next chunk of content, or `None` if it needs more
+    /// input. Without an encoding, the chunk is the whole input and nothing is copied. With gzip it is at most 64 KiB,
+    /// so that a decompression bomb is processed incrementally.
     ///
     /// # Errors
     ///
@@ -61,7 +61,7 @@ impl Body {
         }
     }
 
-    /// True if more may come out, although nothing but `input` goes in any more.
+    /// True if `pull` may return more content without any input beyond `input`.
     pub(crate) fn may_have_more(&self, input: &[u8]) -> bool {
         match &self.0 {
             Encoding::Identity => !input.is_empty(),
@@ -69,11 +69,11 @@ impl Body {
         }
     }
 
-    /// Gives all that can be had from `bytes` to `sink`, in pieces as [`pull`](Self::pull) makes them.
+    /// Decodes `bytes` and passes each chunk from [`pull`](Self::pull) to `sink`.
     ///
     /// # Errors
     ///
-    /// As `pull`; or what `sink` returned, which ends the reading: the rest of `bytes` is lost.
+    /// As `pull`, or the first error of `sink`. The rest of `bytes` is then discarded.
     pub fn feed(
         &mut self,
         bytes: &[u8],
@@ -86,7 +86,7 @@ impl Body {
         Ok(())
     }
 
-    /// The body has ended.
+    /// Checks that the body may end here.
     ///
     /// # Errors
     ///
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_encoding_the_bytes_are_lent_as_they_are() {
+    fn identity_encoding_borrows_the_input() {
         for encoding in [None, Some(""), Some("identity"), Some("Identity")] {
             let mut body = Body::new(encoding).unwrap();
             let bytes = b"abc";
@@ -153,14 +153,14 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_passed_on() {
+    fn gzip_errors_are_reported() {
         let mut body = Body::new(Some("gzip")).unwrap();
         assert_eq!(read(&mut body, b"{}"), Err(WireError::Gzip(GzipError::NotGzip)));
         assert_eq!(body.finish(), Err(WireError::Truncated));
     }
 
     #[test]
-    fn what_the_sink_returns_ends_the_reading() {
+    fn sink_error_stops_reading() {
         let mut body = Body::new(Some("gzip")).unwrap();
         let mut calls = 0;
         let result = body.feed(&[HELLO, HELLO].concat(), &mut |_| {

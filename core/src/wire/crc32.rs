@@ -27,7 +27,7 @@ impl Crc32 {
         sum.value()
     }
 
-    /// Goes on with `bytes`.
+    /// Adds `bytes` to the checksum.
     pub fn update(&mut self, bytes: &[u8]) {
         let mut hasher = crc32fast::Hasher::new_with_initial(self.0);
         hasher.update(bytes);
@@ -52,7 +52,7 @@ mod tests {
     use alloc::vec::Vec;
 
     #[test]
-    fn the_checksum_is_the_known_one_however_the_bytes_are_cut() {
+    fn checksum_matches_reference_in_any_chunks() {
         assert_eq!(Crc32::of(b"123456789"), 0xcbf4_3926);
         assert_eq!(Crc32::of(b""), 0);
         let bytes: Vec<u8> = (0..=255).cycle().take(1000).collect();

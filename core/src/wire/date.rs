@@ -1,22 +1,23 @@
-//! [`rfc3339`], [`rfc3339_seconds`] and [`unix_seconds`]: the dates that the API writes, and the dates of HTTP in the three forms that a
-//! recipient must read (RFC 9110, 5.6.7).
+//! Formats and parses the API's RFC 3339 timestamps, and parses the three HTTP date formats (RFC 9110, 5.6.7).
 
 use crate::time::civil;
 use alloc::format;
 use alloc::string::String;
 
-/// The moment `unix_seconds` after the beginning of 1970 as the API writes it: RFC 3339 with whole seconds, in UTC.
+/// Formats a Unix time as the API does: RFC 3339 in UTC, with whole seconds.
 ///
 /// ```
 /// assert_eq!(informer_core::wire::rfc3339(1_767_225_599), "2025-12-31T23:59:59Z");
 /// ```
 pub fn rfc3339(unix_seconds: u64) -> String {
-    let (days, rest) = (unix_seconds / 86_400, unix_seconds % 86_400);
+    let days = unix_seconds / 86_400;
+    let rest = unix_seconds % 86_400;
     let (year, month, day) = civil(days);
     format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}Z", rest / 3_600, rest / 60 % 60, rest % 60)
 }
 
-/// Seconds since 1970 of what [`rfc3339`] writes; `None` of anything else, other zones and parts of seconds included.
+/// Parses the output of [`rfc3339`] to a Unix time. Returns `None` for anything else, including other time zones and
+/// fractional seconds.
 ///
 /// ```
 /// assert_eq!(informer_core::wire::rfc3339_seconds("2025-12-31T23:59:59Z"), Some(1_767_225_599));
@@ -25,14 +26,16 @@ pub fn rfc3339(unix_seconds: u64) -> String {
 pub fn rfc3339_seconds(text: &str) -> Option<u64> {
     let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
     let mut parts = date.split('-');
-    let (year, month, day) = (parts.next()?, parts.next()?, parts.next()?);
+    let year = parts.next()?;
+    let month = parts.next()?;
+    let day = parts.next()?;
     let is_whole = year.len() == 4 && month.len() == 2 && day.len() == 2 && time.len() == 8 && parts.next().is_none();
     let month = number(month, 2)?.checked_sub(1).filter(|month| (0..12).contains(month))?;
     seconds_at(number(year, 4)?, month, number(day, 2)?, time).filter(|_| is_whole)?.try_into().ok()
 }
 
-/// Seconds since 1970 of a date, or `None` if it is none: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37
-/// GMT` or `Sun Nov  6 08:49:37 1994`. The day of the week is not checked. Two digits of a year mean 1970 to 2069.
+/// Parses an HTTP date to a Unix time: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT` or
+/// `Sun Nov  6 08:49:37 1994`. The day of the week is not checked. A two-digit year means 1970 to 2069.
 pub(crate) fn unix_seconds(text: &str) -> Option<i64> {
     let mut parts = text.split([' ', ',']).filter(|part| !part.is_empty());
     let _day_of_week = parts.next()?;
@@ -42,10 +45,13 @@ pub(crate) fn unix_seconds(text: &str) -> Option<i64> {
         let year = number(year, 2)?;
         (number(day, 2)?, month, if year < 70 { 2000 + year } else { 1900 + year }, parts.next()?)
     } else if first.as_bytes()[0].is_ascii_digit() {
-        let (month, year) = (parts.next()?, parts.next()?);
+        let month = parts.next()?;
+        let year = parts.next()?;
         (number(first, 2)?, month, number(year, 4)?, parts.next()?)
     } else {
-        let (day, time, year) = (parts.next()?, parts.next()?, parts.next()?);
+        let day = parts.next()?;
+        let time = parts.next()?;
+        let year = parts.next()?;
         // The only form without a zone.
         return seconds(number(year, 4)?, first, number(day, 2)?, time).filter(|_| parts.next().is_none());
     };
@@ -57,10 +63,12 @@ fn seconds(year: i64, month: &str, day: i64, time: &str) -> Option<i64> {
     seconds_at(year, MONTHS.iter().position(|&known| known == month)? as i64, day, time)
 }
 
-/// The same for a month that is counted from 0.
+/// Like [`seconds`], with a zero-based month.
 fn seconds_at(year: i64, month: i64, day: i64, time: &str) -> Option<i64> {
     let mut clock = time.split(':').map(|part| number(part, 2));
-    let (hour, minute, second) = (clock.next()??, clock.next()??, clock.next()??);
+    let hour = clock.next()??;
+    let minute = clock.next()??;
+    let second = clock.next()??;
     // A leap second counts as the first one of the next minute.
     let is_time = clock.next().is_none() && hour < 24 && minute < 60 && second <= 60;
     let is_date = year >= 1601 && (1..=days_of(month, year)).contains(&day);
@@ -116,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_api_does_not_write_is_no_date_of_it() {
+    fn rfc3339_rejects_other_formats() {
         for text in [
             "",
             "2026-01-01",
@@ -150,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_date_is_none() {
+    fn invalid_http_dates_are_rejected() {
         for text in [
             "",
             " , ",

@@ -6,7 +6,7 @@ use crate::escape::Escaped;
 use alloc::string::String;
 use core::fmt;
 
-/// Why a body could not be read to its end. The reader that said so is of no use any more, and says it again if asked.
+/// Why a response body could not be parsed. The decoder stays failed, and returns the same error on further calls.
 ///
 /// Positions count the bytes of the body, after decompression, from 0.
 ///
@@ -19,26 +19,26 @@ use core::fmt;
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WireError {
-    /// Something else than a JSON object: HTML, plain text, another encoding.
+    /// The body is not a JSON object. It may be HTML, plain text or another encoding.
     NotJson {
-        /// What it begins with: at most 200 bytes of what has arrived, control characters escaped.
+        /// The first 200 bytes at most, with control characters escaped.
         prefix: String,
     },
     /// A byte order mark, which JSON must not have.
     ByteOrderMark,
     /// Invalid JSON or protobuf.
     Malformed {
-        /// Where the first byte stands that should not be there.
+        /// The position of the first unexpected byte.
         at: u64,
-        /// What should be there.
+        /// What was expected there.
         expected: &'static str,
     },
-    /// JSON in good order that is neither an event nor a Status.
+    /// Well-formed JSON that is neither a watch event nor a Status.
     NotAnEvent {
-        /// What it begins with, as in [`NotJson`](WireError::NotJson).
+        /// The start of the frame, as in [`NotJson`](WireError::NotJson).
         prefix: String,
     },
-    /// The body ended in the middle.
+    /// The body ended prematurely.
     Truncated,
     /// A frame or an item is longer than [`Limits::frame_bytes`](super::Limits::frame_bytes).
     TooLarge {
@@ -50,14 +50,14 @@ pub enum WireError {
         /// The limit, in brackets.
         limit: usize,
     },
-    /// In the place of a list stands a Status, although the status code said that all is well.
+    /// A successful list response contains a Status instead of a list.
     Status(Status),
-    /// An object of the API that is no list.
+    /// An API object that is not a list.
     NotAList {
         /// Its kind; empty if it has none.
         kind: String,
     },
-    /// A `content-encoding` that nobody asked for.
+    /// A `content-encoding` that was not requested.
     ContentEncoding {
         /// The value of the header; at most 200 bytes.
         encoding: String,
@@ -106,7 +106,7 @@ impl WireError {
             WireError::ContentEncoding { encoding } => write!(
                 f,
                 "the content encoding {encoding:?} is not supported: only \"gzip\" and \"identity\" are, and no other was \
-                 asked for; a proxy may have added it"
+                 requested; a proxy may have added it"
             ),
             WireError::Gzip(error) => write!(f, "the gzip body is damaged: {error}"),
         }
@@ -115,7 +115,7 @@ impl WireError {
 
 crate::debug_is_display!(WireError);
 
-/// No source: Display says what the Status and the [`GzipError`] say.
+/// Has no source, because `Display` includes the Status or the [`GzipError`].
 impl core::error::Error for WireError {}
 
 impl From<GzipError> for WireError {
@@ -130,7 +130,7 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn each_error_names_the_thing_the_place_and_the_way_out() {
+    fn errors_name_cause_position_and_remedy() {
         let table = WireError::NotAList { kind: "Table".into() };
         assert!(table.to_string().contains("Table") && table.to_string().contains("as=Table"));
         assert_eq!(

@@ -5,7 +5,7 @@ use alloc::string::String;
 use core::fmt::Write;
 use memchr::memmem;
 
-/// Bytes of a foreign body that an error quotes: a line of text, not a page of HTML (B022).
+/// The most bytes of an unexpected body that an error quotes: a line of text, not a page of HTML.
 pub(crate) const EXCERPT_BYTES: usize = 200;
 
 /// An excerpt ends after one of these, because the contents of an object follow. The last one starts a protobuf body.
@@ -26,12 +26,12 @@ pub(crate) fn excerpt(body: &[u8]) -> String {
     while let Some(chunk) = chunks.next() {
         for character in chunk.valid().chars() {
             if Escaped::applies_to(character) {
-                let _ = write!(text, "{}", character.escape_default()); // a String takes everything
+                let _ = write!(text, "{}", character.escape_default()); // writing to a String cannot fail
             } else {
                 text.push(character);
             }
         }
-        // A character that we cut in two ourselves is not the server's fault.
+        // A character that the truncation split is not invalid input, so it gets no replacement character.
         let is_ours = is_cut && chunks.peek().is_none() && chunk.invalid().len() < 4;
         if !chunk.invalid().is_empty() && !is_ours {
             text.push(char::REPLACEMENT_CHARACTER);

@@ -1,8 +1,8 @@
 //! Incremental gzip decompression.
 //!
-//! Servers that compress a watch write one gzip member per flush (C20), so each byte must come out as soon as its
-//! input is there, and one member may follow another. Checksums and sizes are verified: a damaged list must not
-//! become a cache.
+//! A server that compresses a watch writes one gzip member per flush. The decoder therefore emits each byte as soon as
+//! its input arrives, and accepts concatenated members. It verifies checksums and sizes, so that a damaged list does
+//! not reach the cache.
 //!
 //! ```text
 //! Header ─► Extra, Name, Comment, HeaderSum (those that the flags announce) ─► Deflate ─► Trailer ─► Boundary
@@ -32,26 +32,27 @@ use miniz_oxide::inflate::TINFLStatus;
 use miniz_oxide::inflate::core::inflate_flags::{TINFL_FLAG_HAS_MORE_INPUT, TINFL_FLAG_IGNORE_ADLER32};
 use miniz_oxide::inflate::core::{DecompressorOxide, decompress};
 
-/// The window, and so the largest piece that comes out at once: twice what deflate looks back, a power of two.
+/// The size of the window and of the largest output chunk. It is twice deflate's look-back distance, and a power of
+/// two.
 const WINDOW: usize = 64 << 10;
 
 /// Why gzip could not be read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum GzipError {
-    /// It does not begin as gzip does.
+    /// The body does not start with the gzip magic number.
     NotGzip,
     /// A method of compression other than deflate, or flags that no standard defines.
     Unsupported,
     /// The checksum of the header is wrong.
     HeaderChecksum,
-    /// The compressed data break the rules of deflate.
+    /// The deflate stream is invalid.
     Deflate,
     /// The checksum of the content is wrong.
     Checksum,
     /// The length of the content is wrong.
     Length,
-    /// Behind a member stands something that is no other member.
+    /// A member is followed by bytes that are not another member.
     TrailingGarbage,
 }
 
@@ -59,11 +60,13 @@ impl fmt::Display for GzipError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             GzipError::NotGzip => "it does not begin with the bytes 1f 8b",
-            GzipError::Unsupported => "its header asks for something that gzip (RFC 1952) does not define",
+            GzipError::Unsupported => {
+                "its header has a compression method or flag that gzip (RFC 1952) does not define"
+            }
             GzipError::HeaderChecksum => "the checksum of the header is wrong",
             GzipError::Deflate => "the compressed data are invalid",
             GzipError::Checksum => "the checksum of the content is wrong",
-            GzipError::Length => "the length of the content is not what its trailer says",
+            GzipError::Length => "the length of the content does not match the trailer",
             GzipError::TrailingGarbage => "bytes that are not gzip follow its end",
         })
     }
@@ -80,7 +83,7 @@ const NAME: u8 = 1 << 3;
 const COMMENT: u8 = 1 << 4;
 const RESERVED: u8 = 0b1110_0000;
 
-/// What is read next. Numbers count the bytes of that part that have been read.
+/// The part that is read next. A number counts the bytes of that part that are already read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Part {
     /// Between two members, or before the first one.
@@ -113,7 +116,7 @@ pub struct Gunzip {
 }
 
 impl Gunzip {
-    /// A decoder of one body; allocates about 75 KB.
+    /// Creates a decoder for one body. It allocates about 75 KB.
     pub fn new() -> Self {
         Gunzip {
             part: Part::Boundary,
@@ -129,18 +132,18 @@ impl Gunzip {
         }
     }
 
-    /// Takes bytes from the front of `input` until there is a piece of content: 1 byte to 64 KiB, however large the
-    /// whole becomes. `None` when `input` is empty and all that could be made of it has come out.
+    /// Consumes bytes from the front of `input` and returns the next chunk of content, of 1 byte to 64 KiB. Returns
+    /// `None` when `input` is empty and all of its content has been returned.
     ///
     /// # Errors
     ///
-    /// If the input is damaged; what has come out before is not to be trusted. The decoder then stays failed.
+    /// If the input is damaged. Earlier output must not be trusted, and the decoder stays failed.
     pub fn pull(&mut self, input: &mut &[u8]) -> Result<Option<&[u8]>, GzipError> {
         let pulled = self.advance(input).inspect_err(|&error| self.part = Part::Failed(error))?;
         Ok(pulled.map(|piece| &self.window[piece]))
     }
 
-    /// True if the body may end here: before the first member or behind one.
+    /// True if the body may end here: before the first member or after a complete one.
     pub fn is_complete(&self) -> bool {
         self.part == Part::Boundary
     }
@@ -174,7 +177,7 @@ impl Gunzip {
         }
     }
 
-    /// One byte outside of the compressed data; says what comes next.
+    /// Consumes one header or trailer byte and returns the next state.
     fn byte(&mut self, byte: u8) -> Result<Part, GzipError> {
         if !matches!(self.part, Part::HeaderSum(_) | Part::Trailer(_)) {
             if self.part == Part::Boundary {
@@ -196,23 +199,23 @@ impl Gunzip {
                 self.flags = byte;
                 Part::Header(4)
             }
-            // Time, level and system are of no use here.
-            Part::Header(9) => self.behind(Part::Header(9)),
+            // The timestamp, level and operating system are ignored.
+            Part::Header(9) => self.next_part(Part::Header(9)),
             Part::Header(read) => Part::Header(read + 1),
             Part::ExtraLength(read) => {
                 self.collected = collect(self.collected, read);
                 match (read, self.collected) {
                     (0, _) => Part::ExtraLength(1),
-                    (_, 0) => self.behind(Part::Extra),
+                    (_, 0) => self.next_part(Part::Extra),
                     _ => Part::Extra,
                 }
             }
             Part::Extra => {
                 self.collected -= 1;
-                if self.collected == 0 { self.behind(Part::Extra) } else { Part::Extra }
+                if self.collected == 0 { self.next_part(Part::Extra) } else { Part::Extra }
             }
-            Part::Name if byte == 0 => self.behind(Part::Name),
-            Part::Comment if byte == 0 => self.behind(Part::Comment),
+            Part::Name if byte == 0 => self.next_part(Part::Name),
+            Part::Comment if byte == 0 => self.next_part(Part::Comment),
             Part::HeaderSum(read) => {
                 self.collected = collect(self.collected, read);
                 match read {
@@ -220,7 +223,7 @@ impl Gunzip {
                     _ if self.collected != u64::from(self.header_sum.value() & 0xffff) => {
                         return Err(GzipError::HeaderChecksum);
                     }
-                    _ => self.behind(Part::HeaderSum(1)),
+                    _ => self.next_part(Part::HeaderSum(1)),
                 }
             }
             Part::Trailer(read) => {
@@ -239,8 +242,8 @@ impl Gunzip {
         })
     }
 
-    /// What follows behind `part` of a header: the next part that the flags announce.
-    fn behind(&mut self, part: Part) -> Part {
+    /// Returns the next header part that the flags announce after `part`, or starts decompression.
+    fn next_part(&mut self, part: Part) -> Part {
         self.collected = 0;
         let parts = [
             (EXTRA, Part::Extra, Part::ExtraLength(0)),
@@ -261,7 +264,7 @@ impl Gunzip {
         Part::Deflate
     }
 
-    /// Makes the next piece of content; empty if more input is needed or the data have ended.
+    /// Decompresses the next chunk. It is empty if more input is needed or the deflate stream has ended.
     fn inflate(&mut self, input: &mut &[u8]) -> Result<core::ops::Range<usize>, GzipError> {
         let flags = TINFL_FLAG_HAS_MORE_INPUT | TINFL_FLAG_IGNORE_ADLER32;
         let (status, read, written) = decompress(&mut self.inflate, input, &mut self.window, self.at, flags);
@@ -270,7 +273,7 @@ impl Gunzip {
         self.content_sum.update(&self.window[piece.clone()]);
         self.length = self.length.wrapping_add(written as u32);
         self.at = piece.end % WINDOW;
-        // All else is a failure, whatever features of that crate add to the enum.
+        // Any other status is a failure, including variants that miniz_oxide's features add.
         if status == TINFLStatus::Done {
             self.part = Part::Trailer(0);
         } else if status != TINFLStatus::NeedsMoreInput && status != TINFLStatus::HasMoreOutput {
@@ -301,7 +304,7 @@ pub(crate) mod tests {
     use miniz_oxide::{DataFormat, MZFlush};
     use proptest::prelude::*;
 
-    /// A member whose header has the parts that `flags` announce. Says where each of `pieces`, flushed, ends.
+    /// Builds a member with the header parts that `flags` announce. Also returns where each flushed piece ends.
     pub(crate) fn member(flags: u8, pieces: &[&[u8]]) -> (Vec<u8>, Vec<usize>) {
         let mut gzip = vec![0x1f, 0x8b, 8, flags, 1, 2, 3, 4, 0, 255];
         if flags & EXTRA != 0 {
@@ -355,7 +358,7 @@ pub(crate) mod tests {
         Ok((content, gunzip.is_complete()))
     }
     #[test]
-    fn each_header_is_read_however_it_is_cut() {
+    fn every_header_parses_in_any_chunks() {
         for flags in (0..32).filter(|flags| flags % 2 == 0) {
             let (gzip, _) = member(flags, &[b"hello, hello, hello"]);
             let expected = Ok((b"hello, hello, hello".to_vec(), true));
@@ -372,9 +375,8 @@ pub(crate) mod tests {
         assert_eq!(gunzip(&[&gzip]), Ok((b"x".to_vec(), true)));
     }
 
-    /// C20
     #[test]
-    fn a_flushed_piece_comes_out_with_its_last_byte_of_input() {
+    fn flushed_content_is_emitted_with_its_last_input_byte() {
         let pieces: [&[u8]; 4] = [b"{\"type\":\"ADDED\"}", b"", b"{\"type\":\"ADDED\"}{}", b"end"];
         let (gzip, ends) = member(NAME, &pieces);
         let mut decoder = Gunzip::new();
@@ -390,7 +392,6 @@ pub(crate) mod tests {
         }
     }
 
-    /// C20
     #[test]
     fn members_follow_one_another() {
         let mut gzip = Vec::new();
@@ -403,7 +404,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_body_that_is_cut_is_not_complete() {
+    fn truncated_body_is_incomplete() {
         let gzip = member(NAME | HEADER_SUM, &[b"hello"]).0;
         for cut in 1..gzip.len() {
             let (_, is_complete) = gunzip(&[&gzip[..cut]]).unwrap();
@@ -411,9 +412,8 @@ pub(crate) mod tests {
         }
     }
 
-    /// F41
     #[test]
-    fn each_damage_has_a_name() {
+    fn each_corruption_has_a_specific_error() {
         let (gzip, ends) = member(HEADER_SUM, &[b"hello, hello"]);
         let damaged = |at: usize| {
             let mut gzip = gzip.clone();
@@ -444,11 +444,13 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_bomb_comes_out_in_small_pieces() {
+    fn decompression_bomb_yields_small_chunks() {
         let zeros = vec![0; 8 << 20];
         let gzip = member(0, &[&zeros]).0;
         assert!(gzip.len() < 20_000);
-        let (mut decoder, mut input, mut total) = (Gunzip::new(), &gzip[..], 0);
+        let mut decoder = Gunzip::new();
+        let mut input = &gzip[..];
+        let mut total = 0;
         while let Some(piece) = decoder.pull(&mut input).unwrap() {
             assert!(!piece.is_empty() && piece.len() <= WINDOW);
             total += piece.len();
@@ -458,7 +460,7 @@ pub(crate) mod tests {
 
     proptest! {
         #[test]
-        fn what_was_compressed_comes_out_however_it_is_cut(
+        fn compression_round_trips_in_any_chunks(
             pieces in prop::collection::vec(prop_oneof![
                 prop::collection::vec(any::<u8>(), 0..300),
                 "(a|bc|\"name\":){0,300}".prop_map(|text| text.into_bytes()),
@@ -473,7 +475,7 @@ pub(crate) mod tests {
         }
 
         #[test]
-        fn any_bytes_are_read_without_panic_and_however_cut_alike(
+        fn arbitrary_bytes_parse_the_same_in_any_chunks(
             bytes in prop::collection::vec(any::<u8>(), 0..300),
             flags in any::<u8>(),
             size in 1..50usize,
@@ -486,7 +488,7 @@ pub(crate) mod tests {
         }
 
         #[test]
-        fn a_changed_bit_never_passes_for_other_content(
+        fn flipped_bit_never_yields_other_content(
             text in "[a-z]{1,200}",
             at in any::<prop::sample::Index>(),
             bit in 0..8u8,

@@ -15,7 +15,7 @@ use super::status::seconds;
 use alloc::string::String;
 use core::time::Duration;
 
-/// Status code and headers of an answer.
+/// The status code and headers of a response.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Head {
     /// The status code.
@@ -24,7 +24,7 @@ pub struct Head {
     pub content_type: Option<String>,
     /// `content-encoding`, for [`Body`](super::Body).
     pub content_encoding: Option<String>,
-    /// `retry-after`, as it came; [`retry_after`](Head::retry_after) reads it.
+    /// The raw `retry-after` header. [`retry_after`](Head::retry_after) parses it.
     pub retry_after: Option<String>,
     /// `date`: the server's clock.
     pub date: Option<String>,
@@ -36,7 +36,7 @@ impl Head {
         Head { status, ..Head::default() }
     }
 
-    /// Keeps the header if the core wants it; its name in any case. The first one counts if it comes twice.
+    /// Stores the header if the core uses it. Names are case-insensitive, and the first of duplicate headers wins.
     pub fn set(&mut self, name: &str, value: &str) {
         let fields = [
             ("content-type", &mut self.content_type),
@@ -51,19 +51,19 @@ impl Head {
         }
     }
 
-    /// How long the server asks to be left alone: `retry-after` in seconds, or as a date that is read against the
-    /// answer's own `date`, so that our clock does not matter. `None` if it is absent, 0, negative, unreadable, in the
-    /// past, or a date in an answer without one (F19). Without a cap; the caller has one.
+    /// The delay that `retry-after` requests. A date is compared with the response's `date` header, so the local clock
+    /// does not matter. Returns `None` if the value is absent, zero, negative, invalid or in the past, or is a date and
+    /// there is no `date` header. The caller must cap the result.
     pub fn retry_after(&self) -> Option<Duration> {
         self.retry_after_at(None)
     }
 
-    /// The same; a date in an answer without a `date` of its own is read against our wall clock, so long after the
-    /// beginning of 1970, if we know it. The caller's cap bounds what a wrong clock can do.
+    /// Like [`retry_after`](Self::retry_after), but without a `date` header it compares a date with `unix`, the local
+    /// Unix time. The caller's cap limits the effect of a wrong clock.
     pub fn retry_after_at(&self, unix: Option<Duration>) -> Option<Duration> {
         let text = self.retry_after.as_deref()?.trim();
-        let span = if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
-            text.parse().unwrap_or(u64::MAX) // more digits than fit are a long time
+        let delay = if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+            text.parse().unwrap_or(u64::MAX) // saturate on overflow
         } else {
             let until = unix_seconds(text)?;
             let now = match (&self.date, unix) {
@@ -72,7 +72,7 @@ impl Head {
             };
             u64::try_from(until.checked_sub(now)?).ok()?
         };
-        (span > 0).then(|| seconds(span))
+        (delay > 0).then(|| seconds(delay))
     }
 }
 
@@ -88,7 +88,7 @@ mod tests {
         if let Some(date) = date {
             head.set("DATE", date);
         }
-        head.retry_after().map(|span| span.as_secs())
+        head.retry_after().map(|delay| delay.as_secs())
     }
 
     #[test]
@@ -100,17 +100,17 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_read_against_the_answers_own_date() {
+    fn retry_after_date_uses_response_date() {
         assert_eq!(retry_after("Sun, 06 Nov 1994 08:50:37 GMT", Some(DATE)), Some(60));
         assert_eq!(retry_after("Sunday, 06-Nov-94 08:49:40 GMT", Some(DATE)), Some(3));
         assert_eq!(retry_after("Mon Nov  7 08:49:37 1994", Some(DATE)), Some(86_400));
     }
 
     #[test]
-    fn a_date_without_one_to_read_it_against_is_read_against_our_clock() {
+    fn retry_after_date_falls_back_to_local_clock() {
         let mut head = Head::new(503);
         head.set("retry-after", "Sun, 06 Nov 1994 08:50:37 GMT");
-        let at = |head: &Head, unix| head.retry_after_at(unix).map(|span| span.as_secs());
+        let at = |head: &Head, unix| head.retry_after_at(unix).map(|delay| delay.as_secs());
         assert_eq!(at(&head, Some(Duration::from_millis(784_111_777_900))), Some(60));
         assert_eq!(at(&head, Some(Duration::from_secs(784_111_837))), None, "now");
         assert_eq!(at(&head, Some(Duration::from_secs(900_000_000))), None, "long past");
@@ -118,11 +118,11 @@ mod tests {
         head.set("date", DATE);
         assert_eq!(at(&head, Some(Duration::ZERO)), Some(60), "the server's own clock comes first");
         head.date = Some("today".into());
-        assert_eq!(at(&head, Some(Duration::ZERO)), None, "it has one, and it is of no use");
+        assert_eq!(at(&head, Some(Duration::ZERO)), None, "an invalid date header disables the fallback");
     }
 
     #[test]
-    fn anything_else_is_none() {
+    fn invalid_retry_after_is_none() {
         for retry in ["", "0", "-1", "1.5", "+5", "soon", "0x10", DATE, "Sun, 06 Nov 1994 08:49:36 GMT"] {
             assert_eq!(retry_after(retry, Some(DATE)), None, "{retry:?}");
         }

@@ -2,10 +2,10 @@
 
 use super::error::WireError;
 
-/// The largest frame or item: five times what etcd stores (F41), so that nothing legal is refused.
+/// The default limit on a frame or item. It is five times what etcd stores, so that no valid object is rejected.
 const FRAME_BYTES: usize = 16 << 20;
 
-/// The deepest nesting: what serde_json reads, so that whatever passes here can be decoded.
+/// The maximum nesting depth. It equals serde_json's limit, so that anything accepted here can be decoded.
 pub(crate) const DEPTH: usize = 128;
 
 /// Bounds on one watch frame, one list item, and every other member of a list.
@@ -28,11 +28,11 @@ pub struct Limits {
     pub depth: usize,
 }
 
-/// What `frame_bytes` is cut to, so that each position within an item, and in what is decoded beside it, fits in 32 bits.
+/// The cap on `frame_bytes`, so that every offset into an item and its unescaped strings fits in 32 bits.
 pub(crate) const MAX_FRAME_BYTES: usize = 1 << 30;
 
 impl Limits {
-    /// The bound on bytes that counts.
+    /// The effective size limit.
     pub(crate) fn bytes(self) -> usize {
         self.frame_bytes.min(MAX_FRAME_BYTES)
     }
@@ -43,7 +43,7 @@ impl Limits {
         usize::try_from(length).ok().filter(|length| *length <= limit).ok_or(WireError::TooLarge { limit })
     }
 
-    /// The error of a value that is nested too deeply and is no object.
+    /// The error for a value other than an API object that is nested too deeply.
     pub(crate) fn too_deep(self) -> WireError {
         WireError::TooDeep { limit: self.depth.min(DEPTH) }
     }

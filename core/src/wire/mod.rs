@@ -12,13 +12,13 @@
 //!
 //! | file | holds |
 //! |---|---|
-//! | `request`, `percent` | what is sent, and how its target is encoded |
-//! | `head`, `date` | the head of what comes back, and the dates in it |
+//! | `request`, `percent` | requests and percent-encoding |
+//! | `head`, `date` | response headers and dates |
 //! | `body`, `gzip`, `crc32` | the content encoding |
 //! | `json`, `protobuf` | list and watch bodies |
 //! | `accept` | the choice between them |
-//! | `batch` | objects as they came, with their identity |
-//! | `status`, `error`, `excerpt`, `limits` | what can go wrong, in words |
+//! | `batch` | undecoded objects with their identity |
+//! | `status`, `error`, `excerpt`, `limits` | errors and limits |
 //!
 //! ```
 //! use informer_core::wire::{Body, FrameDecoder, Limits, Progress, RawBatch};

@@ -3,15 +3,15 @@
 use alloc::string::String;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-/// Encodes all but the unreserved characters of RFC 3986. A space becomes `%20`, which is right in a query and in a form
-/// alike; `+` is right only in one of them.
+/// Encodes all but the unreserved characters of RFC 3986. A space becomes `%20`, which is valid in both a query and a
+/// form, unlike `+`.
 pub(super) fn encode(out: &mut String, text: &str) {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     out.extend(utf8_percent_encode(text, RESERVED));
 }
 
-/// Undoes the encoding of a part of a path, where a plus is a plus. A `%` without two hexadecimal digits stands for
-/// itself; what is no UTF-8 then becomes U+FFFD.
+/// Percent-decodes a path segment. A `+` stays a `+`, a `%` without two hexadecimal digits is kept literally, and
+/// invalid UTF-8 becomes U+FFFD.
 ///
 /// ```
 /// use informer_core::wire::percent_decode;
@@ -22,8 +22,8 @@ pub fn percent_decode(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
-/// The names and values of a query, decoded as [`percent_decode`] does, but a plus is a space. A name without `=` has an
-/// empty value; one that comes twice stands there twice.
+/// Splits a query into names and values, decoded as by [`percent_decode`] except that `+` is a space. A name without
+/// `=` has an empty value, and a repeated name is returned each time.
 ///
 /// ```
 /// use informer_core::wire::query_pairs;
@@ -45,7 +45,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_broken_escape_stands_for_itself() {
+    fn invalid_escape_is_kept_literally() {
         for (text, plain) in [
             ("a%3Db+c%2", "a=b+c%2"),
             ("%zz%C3%A9%e2%82%ac", "%zzé€"),
@@ -68,7 +68,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_encoded_decodes_to_the_same(text in "\\PC{0,20}|[%+&=0-9a-f ]{0,20}") {
+        fn encoding_round_trips(text in "\\PC{0,20}|[%+&=0-9a-f ]{0,20}") {
             let mut encoded = String::new();
             encode(&mut encoded, &text);
             prop_assert_eq!(&percent_decode(&encoded), &text);

@@ -37,17 +37,17 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// What a request does to the API, in the words of its authorisation rules.
+/// The API verb of a request, as named in RBAC rules.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum Verb {
     /// Reads a collection once.
     List,
-    /// Follows a collection.
+    /// Watches a collection.
     Watch,
     /// Reads one object.
     Get,
-    /// Makes an object.
+    /// Creates an object.
     Create,
     /// Replaces an object.
     Update,
@@ -58,7 +58,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// The method of HTTP for it.
+    /// The HTTP method for this verb.
     pub const fn method(self) -> &'static str {
         match self {
             Verb::List | Verb::Watch | Verb::Get => "GET",
@@ -71,7 +71,7 @@ impl Verb {
 }
 
 impl fmt::Display for Verb {
-    /// As a role grants it: `list`, `watch`, and so on.
+    /// Prints the RBAC name: `list`, `watch`, and so on.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Verb::List => "list",
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn verbs_have_the_words_of_roles_and_the_methods_of_http() {
+    fn verbs_have_rbac_names_and_http_methods() {
         let words = [Verb::List, Verb::Watch, Verb::Get, Verb::Create, Verb::Update, Verb::Patch, Verb::Delete]
             .map(|verb| alloc::format!("{verb} {}", verb.method()));
         assert_eq!(

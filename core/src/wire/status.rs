@@ -21,13 +21,14 @@ use core::fmt;
 use core::time::Duration;
 use serde_json::Value;
 
-/// What a message and a name are cut to, in bytes: the longest that a server writes lists a few hundred causes.
+/// The length in bytes to which a message or name is truncated. The server's longest messages list a few hundred
+/// causes.
 const MESSAGE_BYTES: usize = 4096;
 
-/// What a reason is cut to, in bytes: it is one word.
+/// The length in bytes to which a reason is truncated. A reason is a single word.
 const REASON_BYTES: usize = 200;
 
-/// What old servers say in place of the cause `ResourceVersionTooLarge` (W5).
+/// The message that old servers send instead of the cause `ResourceVersionTooLarge`.
 const TOO_LARGE_VERSION: &str = "Too large resource version";
 
 /// Messages of the watch cache, the storage layer and etcd for an expired version. Aggregated servers and proxies can
@@ -54,9 +55,9 @@ const REJECTED_WITH_500: [&str; 6] = [
 /// An error as the server describes it. `Display` escapes control characters; the fields hold the original text.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Status {
-    /// The status code; 0 if the server did not say.
+    /// The status code, or 0 if the server sent none.
     pub code: u16,
-    /// One word for programs, as in `Expired`; empty if the server did not say.
+    /// A machine-readable reason such as `Expired`, or empty if the server sent none.
     pub reason: String,
     /// A human-readable description, truncated to 4 KiB.
     pub message: String,
@@ -115,7 +116,7 @@ impl Status {
     pub fn from_response(http_code: u16, body: &[u8]) -> Status {
         let mut status =
             Status::from_json(body).unwrap_or_else(|| Status { message: excerpt(body), ..Status::default() });
-        // The status line is what intermediaries saw too; a Status that claims success under it says nothing.
+        // A missing or successful code in the body does not override the status line, which intermediaries also saw.
         if status.code < 400 {
             status.code = http_code;
         }
@@ -153,12 +154,12 @@ fn says_expired(message: &str) -> bool {
     EXPIRED_MESSAGES.iter().any(|known| message.contains(known))
 }
 
-/// A whole number, or a text that is one.
+/// Reads an unsigned integer, or a string that contains one.
 fn number(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// A span of whole seconds that cannot overflow what is later added to it.
+/// Converts seconds to a duration, capped so that later additions cannot overflow.
 pub(crate) fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds.min(u64::from(u32::MAX)))
 }
@@ -213,9 +214,9 @@ mod tests {
         Status::from_json(json.as_bytes()).expect(json)
     }
 
-    /// W2 to W16: each row as the server writes it, and what we make of it.
+    /// Parses each error response as the server writes it. The labels are rule codes of `conformance/rules.tsv`.
     #[test]
-    fn each_row_of_the_wire_table_is_understood() {
+    fn known_error_responses_are_classified() {
         struct Row(&'static str, u16, &'static str, &'static str, bool, bool, Option<u64>);
         #[rustfmt::skip]
         let rows = [
@@ -270,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_status_that_names_the_object_says_that_it_is_missing() {
+    fn is_missing_requires_the_objects_name() {
         let missing = |code, body: &str| Status::from_response(code, body.as_bytes()).is_missing("a");
         assert!(missing(
             404,
@@ -292,14 +293,14 @@ mod tests {
     }
 
     #[test]
-    fn other_things_are_no_status() {
+    fn other_json_is_not_a_status() {
         for json in ["", "null", "[]", "{}", "404 page not found", r#"{"kind":"Pod","code":410}"#, r#"{"a":1}"#] {
             assert_eq!(Status::from_json(json.as_bytes()), None, "{json}");
         }
     }
 
     #[test]
-    fn the_status_line_fills_in_what_the_body_does_not_say() {
+    fn status_line_supplies_missing_code_and_reason() {
         let status = Status::from_response(410, br#"{"kind":"Status","status":"Success","code":200}"#);
         assert_eq!((status.code, status.reason.as_str()), (410, "Gone"));
         let status = Status::from_response(504, br#"{"status":"Failure","message":"x"}"#);
@@ -308,7 +309,8 @@ mod tests {
 
     #[test]
     fn texts_are_bounded() {
-        let (reason, long) = ("r".repeat(999), "m".repeat(9999));
+        let reason = "r".repeat(999);
+        let long = "m".repeat(9999);
         let body =
             format!(r#"{{"kind":"Status","reason":"{reason}","message":"{long}","details":{{"name":"{long}"}}}}"#);
         let status = read(&body);

@@ -1,4 +1,4 @@
-//! Lists and watch streams as servers write them, and every way to cut them.
+//! Tests of JSON lists and watch streams, split into chunks in every way.
 
 use super::*;
 use crate::object::Version;
@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use proptest::prelude::*;
 
-/// Everything a watch body turns into, in order, and how it ended.
+/// Parses a watch body. Returns its frames in order, and whether it ended cleanly.
 fn watch(chunks: &[&[u8]], limits: Limits) -> (Vec<String>, Result<bool, WireError>) {
     let mut decoder = FrameDecoder::new(limits);
     let mut seen = Vec::new();
@@ -30,7 +30,7 @@ fn watch(chunks: &[&[u8]], limits: Limits) -> (Vec<String>, Result<bool, WireErr
     (seen, Ok(decoder.is_clean()))
 }
 
-/// Everything a list body turns into.
+/// Parses a list body. Returns its items and its metadata.
 fn list(chunks: &[&[u8]], limits: Limits) -> (Vec<String>, Result<ListEnd, WireError>) {
     let mut decoder = ListDecoder::new(limits);
     let mut batch = RawBatch::new();
@@ -98,9 +98,8 @@ const LIST: &str = r#"{"kind":"PodList","apiVersion":"v1","metadata":{"resourceV
 mod frames {
     use super::*;
 
-    /// W0
     #[test]
-    fn events_and_bookmarks_come_in_the_order_of_the_wire() {
+    fn events_and_bookmarks_keep_their_order() {
         let stream = format!(
             "{}\n{END_BOOKMARK}\n{}\n{}\n",
             event("ADDED", "a", 8467),
@@ -117,7 +116,6 @@ mod frames {
         assert!(seen[0].ends_with(r#""spec":{"a":["{",1,null]}}"#), "the object without its frame: {}", seen[0]);
     }
 
-    /// W2, W6, B033
     #[test]
     fn an_error_frame_is_a_status() {
         assert!(status_of(EXPIRED).is_expired());
@@ -127,7 +125,6 @@ mod frames {
         assert_eq!(status.retry_after, Some(core::time::Duration::from_secs(2)));
     }
 
-    /// B023, B030, B032, F27
     #[test]
     fn an_error_is_seen_in_every_form() {
         for (text, code) in [
@@ -149,7 +146,6 @@ mod frames {
         assert_eq!(status_of(r#"{"type":"ERROR","object":{"a":"b"}}"#).message, r#"{"a":"b"}"#);
     }
 
-    /// C12, C13, F25, F26
     #[test]
     fn only_the_annotation_true_ends_the_initial_events() {
         let bookmark = |metadata: &str| {
@@ -173,7 +169,6 @@ mod frames {
         );
     }
 
-    /// B036
     #[test]
     fn an_unknown_type_leaves_its_neighbours_alone() {
         let stream = format!(
@@ -189,19 +184,18 @@ mod frames {
         assert!(matches!(control(&long), Control::Unknown { event_type } if event_type.len() < 210));
     }
 
-    /// B026
     #[test]
     fn a_frame_counts_with_its_closing_brace() {
         let frame = event("ADDED", "a", 1);
         let (body, brace) = frame.as_bytes().split_at(frame.len() - 1);
-        let (mut decoder, mut batch) = (FrameDecoder::new(Limits::default()), RawBatch::new());
+        let mut decoder = FrameDecoder::new(Limits::default());
+        let mut batch = RawBatch::new();
         assert_eq!(decoder.feed(body, &mut batch), Ok(Progress::All));
         assert!(batch.is_empty() && !decoder.is_clean());
         assert_eq!(decoder.feed(brace, &mut batch), Ok(Progress::All));
         assert!(batch.len() == 1 && decoder.is_clean());
     }
 
-    /// B012
     #[test]
     fn an_empty_stream_is_clean() {
         assert_eq!(watch(&[], Limits::default()), (Vec::new(), Ok(true)));
@@ -216,7 +210,7 @@ mod frames {
         assert!(seen[1].starts_with("Added  a  "), "{}", seen[1]);
     }
 
-    /// F41, k/k#76624
+    /// See kubernetes/kubernetes#76624.
     #[test]
     fn an_event_without_an_object_in_it_has_no_key() {
         for object in ["null", "5", "\"x\"", "[]", "{}", r#"{"metadata":null}"#] {
@@ -236,7 +230,7 @@ mod frames {
     }
 
     #[test]
-    fn what_is_no_event_fails_and_keeps_the_events_before_it() {
+    fn non_event_fails_after_delivering_earlier_events() {
         for bad in ["{}", r#"{"a":1}"#, r#"{"type":"ADDED"}"#, r#"{"object":{}}"#, r#"{"type":null,"object":{}}"#] {
             let (seen, end) = watch_text(&format!("{}{bad}", event("ADDED", "a", 1)));
             assert_eq!((seen.len(), end), (1, Err(WireError::NotAnEvent { prefix: bad.into() })));
@@ -272,7 +266,7 @@ mod frames {
     }
 
     #[test]
-    fn a_byte_order_mark_is_named_however_it_is_cut() {
+    fn byte_order_mark_is_reported_in_any_chunks() {
         let body = b"\xef\xbb\xbf{}";
         for cut in 0..body.len() {
             let (head, tail) = body.split_at(cut);
@@ -284,7 +278,7 @@ mod frames {
     }
 
     #[test]
-    fn a_frame_over_the_bound_is_found_while_it_arrives() {
+    fn oversized_frame_is_rejected_while_it_arrives() {
         let limits = Limits::default();
         assert_eq!(limits.frame_bytes, 16 << 20);
         let mut decoder = FrameDecoder::new(limits);
@@ -299,7 +293,7 @@ mod frames {
     }
 
     #[test]
-    fn the_bound_is_exact() {
+    fn frame_limit_is_exact() {
         let frame = event("ADDED", "a", 1);
         let limits = |frame_bytes| Limits { frame_bytes, ..Limits::default() };
         for size in 1..4 {
@@ -315,13 +309,14 @@ mod frames {
         batch.iter().map(|item| item.too_deep).collect()
     }
 
-    /// F41: one object must not stop a kind, so it is marked, and its neighbours come as they are.
+    /// One object must not stop the whole watch.
     #[test]
-    fn an_object_that_is_too_deep_is_marked_and_the_stream_goes_on() {
+    fn too_deep_object_is_marked_and_stream_continues() {
         for (open, close) in [("[", "]"), (r#"{"a":"#, "}"), (r#"[{"a":"#, "}]")] {
             let brackets = open.matches(['[', '{']).count();
             let bomb = |depth: usize| {
-                let (open, close) = (open.repeat(depth / brackets), close.repeat(depth / brackets));
+                let open = open.repeat(depth / brackets);
+                let close = close.repeat(depth / brackets);
                 let object = format!(r#"{{"x":{open}1{close},"metadata":{{"name":"deep"}}}}"#);
                 format!(
                     "{}{{\"type\":\"ADDED\",\"object\":{object}}}{}",
@@ -332,9 +327,9 @@ mod frames {
             assert_eq!(too_deep(&bomb(126)), [false; 3], "{open}");
             assert_eq!(too_deep(&bomb(128)), [false, true, false], "{open}");
             assert_eq!(too_deep(&bomb(100_000)), [false, true, false], "{open}");
-            assert!(watch_text(&bomb(100_000)).0[1].starts_with("Added  deep "), "it has its identity all the same");
+            assert!(watch_text(&bomb(100_000)).0[1].starts_with("Added  deep "), "its identity is still found");
         }
-        // What an object may be does not depend on whether it is listed or watched.
+        // The depth limit is the same for listed and watched objects.
         let nested = |depth: usize| format!(r#"{{"x":{}{}}}"#, "[".repeat(depth - 1), "]".repeat(depth - 1));
         for (depth, expected) in [(128, false), (129, true)] {
             assert_eq!(too_deep(&format!(r#"{{"type":"ADDED","object":{}}}"#, nested(depth))), [expected]);
@@ -354,7 +349,7 @@ mod frames {
         assert_eq!((batch.get(0).too_deep, batch.get(1).too_deep), (false, true));
     }
 
-    /// F41: metadata of an object too, and brackets that do not match below the bound are the decoder's to refuse.
+    /// The limit also applies in metadata. Mismatched brackets beyond it are left to the object's decoder.
     #[test]
     fn depth_in_metadata_is_depth_of_the_object() {
         let object = format!(r#"{{"metadata":{{"x":{}{},"name":"a"}}}}"#, "[".repeat(200), "]".repeat(200));
@@ -363,9 +358,9 @@ mod frames {
         assert_eq!(too_deep(&crossed), [true]);
     }
 
-    /// F41: a frame about the stream, and what a list says of itself, are small; there depth is damage.
+    /// Control frames and a list's own members are small, so excessive depth there means a damaged body.
     #[test]
-    fn what_is_no_object_is_refused_if_it_is_too_deep() {
+    fn too_deep_control_frame_or_list_member_is_rejected() {
         let deep = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
         for head in [r#""type":"BOOKMARK","#, r#""type":"ERROR","#, ""] {
             let frame = format!(r#"{{{head}"code":410,"object":{{"x":{}}}}}"#, deep(130));
@@ -375,19 +370,23 @@ mod frames {
             let list = format!(r#"{{"{member}":{},"items":[]}}"#, deep(129));
             assert_eq!(list_text(&list).1, Err(WireError::TooDeep { limit: 128 }), "{member}");
             let endless = format!(r#"{{"{member}":{}"#, "[{\"a\":".repeat(1 << 19));
-            assert_eq!(list_text(&endless).1, Err(WireError::TooDeep { limit: 128 }), "{member}: before it is whole");
+            assert_eq!(
+                list_text(&endless).1,
+                Err(WireError::TooDeep { limit: 128 }),
+                "{member}: rejected before it is complete"
+            );
         }
         assert!(list_text(&format!(r#"{{"x":{},"items":[]}}"#, deep(128))).1.is_ok());
     }
 }
 
-/// What stands between tokens and what stands in texts.
+/// Bytes between tokens and inside strings.
 mod bytes {
     use super::*;
 
-    /// C19, B024: any white space between frames, or none; no newline behind the last.
+    /// The last frame needs no trailing newline either.
     #[test]
-    fn frames_come_alike_whatever_stands_between_them() {
+    fn frames_accept_any_whitespace_between_them() {
         let events = [event("ADDED", "a", 1), event("MODIFIED", "b", 2), event("DELETED", "c", 3)];
         let plain = watch_text(&events.concat());
         assert_eq!((plain.0.len(), &plain.1), (3, &Ok(true)));
@@ -397,9 +396,8 @@ mod bytes {
         }
     }
 
-    /// F41: what is no white space for JSON is none.
     #[test]
-    fn other_bytes_between_frames_are_foreign() {
+    fn non_json_whitespace_between_values_is_rejected() {
         for byte in ["\0", "\u{b}", "\u{a0}", "\u{feff}", ",", "]"] {
             let stream = format!("{}{byte}{}", event("ADDED", "a", 1), event("ADDED", "b", 2));
             let (seen, end) = watch_text(&stream);
@@ -413,10 +411,10 @@ mod bytes {
         }
     }
 
-    /// F41: bytes in a text are not the scanner's to judge, so one odd object leaves its neighbours alone. In a name,
-    /// each invalid byte becomes U+FFFD, as in Go.
+    /// The scanner does not validate strings, so one invalid object does not affect the others. In a name, each invalid
+    /// byte becomes U+FFFD, as in Go.
     #[test]
-    fn odd_bytes_in_texts_stay_with_their_object() {
+    fn invalid_utf8_affects_only_its_object() {
         for odd in [&b"\xff"[..], b"\xc0\x80", b"\xed\xa0\x80", b"\xf0\x9f", b"\x80"] {
             let item = |name: &[u8], value: &[u8]| {
                 [br#"{"metadata":{"name":""#, name, br#"","uid":"u"},"x":""#, value, b"\"}"].concat()
@@ -438,7 +436,7 @@ mod bytes {
     }
 
     #[test]
-    fn escapes_are_decoded_where_they_are_text_and_nowhere_else() {
+    fn escapes_in_names_are_decoded() {
         for (name, expected) in [
             (r"\u0061", "a"),
             (r"\ud83d\ude00", "😀"),
@@ -458,7 +456,7 @@ mod bytes {
     }
 
     #[test]
-    fn numbers_and_literals_end_where_they_end() {
+    fn numbers_and_literals_parse_in_any_chunks() {
         let scalars = ["0", "-0", "1E400", "-1.5e-300", "12345678901234567890123", "true", "false", "null"];
         let values: Vec<_> = scalars.iter().map(|scalar| format!("\"x\":{scalar}")).collect();
         let body =
@@ -489,9 +487,8 @@ mod bytes {
         assert!(watch_text(&frame).0[0].starts_with("Added  a "));
     }
 
-    /// F41
     #[test]
-    fn an_object_of_three_mebibytes_comes_whole_however_it_is_cut() {
+    fn three_mebibyte_object_parses_in_any_chunks() {
         let json = format!(r#"{{"data":"{}","metadata":{{"name":"a"}}}}"#, "x\\n\\u00e9".repeat((3 << 20) / 9));
         let stream = format!(r#"{{"type":"ADDED","object":{json}}}"#).repeat(2);
         let body = format!(r#"{{"kind":"L","items":[{json},{json}]}}"#);
@@ -507,7 +504,7 @@ mod bytes {
     }
 }
 
-/// Fields that stand twice: what the scanner takes for the identity is what a decoder finds in the body.
+/// With duplicate fields, the scanner must find the same identity as a decoder.
 mod duplicates {
     use super::*;
     use crate::object::{DynamicObject, Object, Resource};
@@ -538,7 +535,7 @@ mod duplicates {
                 .map(|field| tree["metadata"][field].as_str().unwrap_or(""));
             assert_eq!(seen, in_tree, "{json}");
 
-            // A type may refuse the object, then it is quarantined; it may not find another identity in it.
+            // A type may reject the object, which quarantines it, but must not find another identity.
             if let Ok(pod) = serde_json::from_str::<Pod>(json) {
                 let meta = pod.metadata;
                 let typed = [meta.name, meta.namespace, meta.uid, meta.resource_version];
@@ -554,11 +551,11 @@ mod duplicates {
                 );
             }
         }
-        assert!(serde_json::from_str::<Pod>(CASES[3]).is_ok(), "the typed half of this test says something");
+        assert!(serde_json::from_str::<Pod>(CASES[3]).is_ok(), "at least one case must exercise the typed decoder");
     }
 
     #[test]
-    fn of_a_list_the_last_metadata_and_kind_count_and_items_may_not_come_twice() {
+    fn last_list_metadata_and_kind_win() {
         let text = r#"{"kind":"X","kind":"PodList","metadata":{"resourceVersion":"4","continue":"t"},"metadata":{"resourceVersion":"5"},"items":null,"items":[{}]}"#;
         let (items, end) = list_text(text);
         let end = end.unwrap();
@@ -580,7 +577,6 @@ mod lists {
         ListEnd { kind: kind.into(), version: Version::new(version), ..ListEnd::default() }
     }
 
-    /// W1
     #[test]
     fn a_page_has_items_a_version_and_a_token() {
         let (items, end) = list_text(LIST);
@@ -597,7 +593,6 @@ mod lists {
         assert_eq!(end, Ok(expected));
     }
 
-    /// B068, B069, F41
     #[test]
     fn empty_lists_have_many_forms() {
         for items in [r#","items":[]"#, r#","items": [ ] "#, r#","items":null"#, ""] {
@@ -630,7 +625,7 @@ mod lists {
     }
 
     #[test]
-    fn an_item_that_is_no_object_is_handed_on_without_a_key() {
+    fn non_object_item_is_emitted_without_a_key() {
         let text = r#"{"items":[null,{"metadata":{"name":"a"}},3,"x",[]]}"#;
         let (items, end) = list_text(text);
         assert_eq!(items[0], "Listed       null");
@@ -638,14 +633,14 @@ mod lists {
     }
 
     #[test]
-    fn a_list_that_is_cut_is_truncated_wherever_it_is_cut() {
+    fn every_prefix_of_a_list_is_truncated() {
         for cut in 0..LIST.len() {
             assert_eq!(list_text(&LIST[..cut]).1, Err(WireError::Truncated), "{cut}");
         }
     }
 
     #[test]
-    fn garbage_behind_the_list_fails() {
+    fn trailing_garbage_after_list_fails() {
         let text = format!("{LIST}\n{{");
         assert_eq!(list_text(&text).1, Err(WireError::Malformed { at: LIST.len() as u64 + 1, expected: "the end" }));
         assert!(list_text(&format!("{LIST} \r\n\t")).1.is_ok());
@@ -689,19 +684,18 @@ mod lists {
     }
 
     #[test]
-    fn what_is_no_list_is_named() {
+    fn non_list_error_names_the_kind() {
         let not_a_list = |kind: &str| Err(WireError::NotAList { kind: kind.into() });
         let table = r#"{"kind":"Table","apiVersion":"meta.k8s.io/v1","columnDefinitions":["#;
         assert_eq!(list_text(table).1, not_a_list("Table"), "before its rows arrive");
         assert_eq!(list_text(r#"{"rows":[{}],"kind":"Table"}"#).1, not_a_list("Table"));
         assert_eq!(list_text(r#"{"kind":"Pod","metadata":{"name":"a"}}"#).1, not_a_list("Pod"));
         assert_eq!(list_text("{}").1, not_a_list(""));
-        assert!(list_text(r#"{"kind":"Gizmos","items":[]}"#).1.is_ok(), "the kind of a custom list is free");
+        assert!(list_text(r#"{"kind":"Gizmos","items":[]}"#).1.is_ok(), "a custom list may have any kind");
     }
 
-    /// B022
     #[test]
-    fn what_is_no_json_is_quoted() {
+    fn non_json_body_is_quoted_in_error() {
         let page = format!("<html>\n{}", "x".repeat(1 << 20));
         let Err(WireError::NotJson { prefix }) = list_text(&page).1 else { panic!() };
         assert!(prefix.starts_with("<html>\\nxxx") && prefix.len() < 210);
@@ -712,9 +706,8 @@ mod lists {
         assert_eq!(list_text("[]").1, Err(WireError::NotJson { prefix: "[]".into() }));
     }
 
-    /// B074
     #[test]
-    fn a_member_that_nobody_wants_is_not_held() {
+    fn ignored_list_member_is_not_buffered() {
         let limits = Limits { frame_bytes: 64, ..Limits::default() };
         let text = format!(r#"{{"kind":"PodList","x":["{}"],"items":[]}}"#, "x".repeat(1000));
         let chunks: Vec<_> = text.as_bytes().chunks(7).collect();
@@ -729,9 +722,9 @@ mod lists {
 mod cuts {
     use super::*;
 
-    /// B024: one byte per chunk, all in one, every single cut, empty chunks between.
+    /// Covers one byte per chunk, a single chunk, every split point, and empty chunks.
     #[test]
-    fn every_cut_gives_the_same_list() {
+    fn list_parses_the_same_at_every_split() {
         let whole = list_text(LIST);
         assert!(whole.1.is_ok());
         let bytes: Vec<_> = LIST.as_bytes().chunks(1).collect();
@@ -743,7 +736,7 @@ mod cuts {
     }
 
     #[test]
-    fn every_cut_gives_the_same_stream() {
+    fn stream_parses_the_same_at_every_split() {
         let stream = format!(
             "{}\r\n{END_BOOKMARK}\n{}{}\n{EXPIRED}",
             event("ADDED", "\\u0061\\ud83d\\ude00grüße", 1),
@@ -777,25 +770,26 @@ mod cuts {
         "{}{}",
     ];
 
-    /// B024: whatever the body, it makes no difference where it is cut, compressed or not.
+    /// The result does not depend on where a body is split, whether or not it is compressed.
     #[test]
-    fn every_cut_of_every_tricky_body_gives_the_same() {
-        // What an error quotes depends on what had arrived.
-        let blur = |error| {
+    fn tricky_bodies_parse_the_same_at_every_split() {
+        // The quoted prefix depends on the chunk boundaries.
+        let without_prefix = |error| {
             let is_foreign = matches!(error, WireError::NotJson { .. });
             if is_foreign { WireError::NotJson { prefix: String::new() } } else { error }
         };
         let list = |chunks: &[&[u8]]| {
             let (seen, end) = list(chunks, Limits::default());
-            (seen, end.map_err(blur))
+            (seen, end.map_err(without_prefix))
         };
         let watch = |chunks: &[&[u8]]| {
             let (seen, end) = watch(chunks, Limits::default());
-            (seen, end.map_err(blur))
+            (seen, end.map_err(without_prefix))
         };
         for text in TRICKY {
             let body = text.as_bytes();
-            let (listed, watched) = (list(&[body]), watch(&[body]));
+            let listed = list(&[body]);
+            let watched = watch(&[body]);
             let bytes: Vec<_> = body.chunks(1).collect();
             assert_eq!((list(&bytes), watch(&bytes)), (listed.clone(), watched.clone()), "{text}");
             let gzip = gzip_member(0, &[body]).0;
@@ -824,9 +818,9 @@ mod cuts {
         }
     }
 
-    /// A member that nobody wants is passed over without a copy, also when a piece ends behind a backslash in it.
+    /// An ignored member is skipped without copying, even if a chunk ends after a backslash inside it.
     #[test]
-    fn a_piece_may_end_within_an_escape_that_nobody_wants() {
+    fn chunk_may_end_inside_escape_of_ignored_member() {
         for text in [r#"{"x":"\\","items":[]}"#, r#"{"x":["a\"b",{"\u00e9":1}],"items":[]}"#] {
             let whole = list_text(text);
             assert!(whole.1.is_ok());
@@ -837,9 +831,9 @@ mod cuts {
         }
     }
 
-    /// B026, C20: an event is there with its last byte, also from within a gzip member that goes on.
+    /// An event is emitted with its last byte, even in the middle of a gzip member.
     #[test]
-    fn each_event_comes_with_the_last_byte_of_its_flush() {
+    fn gzip_event_is_emitted_with_last_byte_of_its_flush() {
         let events =
             [event("ADDED", "a", 1), event("ADDED", "b", 2), END_BOOKMARK.to_string(), event("DELETED", "a", 3)];
         let pieces: Vec<_> = events.iter().map(String::as_bytes).collect();
@@ -849,7 +843,8 @@ mod cuts {
             ends.iter().scan(0, |from, &end| Some(&one_member[core::mem::replace(from, end)..end])).collect();
         let members: Vec<_> = members.iter().map(Vec::as_slice).collect();
         for chunks in [flushes, members] {
-            let (mut body, mut decoder) = (Body::new(Some("gzip")).unwrap(), FrameDecoder::new(Limits::default()));
+            let mut body = Body::new(Some("gzip")).unwrap();
+            let mut decoder = FrameDecoder::new(Limits::default());
             let mut seen = 0;
             for (index, chunk) in chunks.iter().enumerate() {
                 let mut input = *chunk;
@@ -900,7 +895,7 @@ mod cuts {
         })
     }
 
-    /// What the scanner should find, by way of a tree.
+    /// The expected result, computed from a parsed `Value`.
     fn expected(kind: &str, object: &serde_json::Value, json: &str) -> String {
         let text = |value: Option<&serde_json::Value>| value.and_then(|value| value.as_str()).unwrap_or("").to_string();
         let metadata = |name: &str| text(object.get("metadata").and_then(|metadata| metadata.get(name)));
@@ -916,9 +911,9 @@ mod cuts {
     }
 
     proptest! {
-        /// The naive oracle: a tree of each object.
+        /// serde_json's `Value` is the oracle.
         #[test]
-        fn any_list_gives_the_items_that_a_tree_gives(
+        fn list_items_match_serde_json(
             items in prop::collection::vec((json(), "\\PC{0,6}", json()), 0..6),
             pretty: bool,
             cuts in cuts(),
@@ -938,7 +933,7 @@ mod cuts {
         }
 
         #[test]
-        fn any_stream_gives_the_events_that_a_tree_gives(
+        fn watch_events_match_serde_json(
             objects in prop::collection::vec((json(), "\\PC{0,6}"), 0..6),
             cuts in cuts(),
         ) {
@@ -956,7 +951,7 @@ mod cuts {
         }
 
         #[test]
-        fn any_bytes_are_read_without_panic_and_however_cut_alike(
+        fn arbitrary_bytes_parse_the_same_in_any_chunks(
             bytes in prop_oneof![
                 prop::collection::vec(any::<u8>(), 0..200),
                 "([{}\\[\\]\",:\\\\ n1]|\"type\":|\"object\":|\"metadata\":|\"name\":|\"items\":|\"ADDED\"|null){0,40}".prop_map(String::into_bytes),
@@ -968,14 +963,14 @@ mod cuts {
         ) {
             let limits = Limits { frame_bytes, depth };
             let body = [opening.as_bytes(), &bytes].concat();
-            // What an error quotes depends on what had arrived.
-            let blur = |error| if matches!(error, WireError::NotJson { .. }) { WireError::NotJson { prefix: String::new() } } else { error };
+            // The quoted prefix depends on the chunk boundaries.
+            let without_prefix = |error| if matches!(error, WireError::NotJson { .. }) { WireError::NotJson { prefix: String::new() } } else { error };
             let (seen, end) = list(&[&body], limits);
             let (seen_cut, end_cut) = list(&cut(&body, &cuts), limits);
-            prop_assert_eq!((seen, end.map_err(blur)), (seen_cut, end_cut.map_err(blur)));
+            prop_assert_eq!((seen, end.map_err(without_prefix)), (seen_cut, end_cut.map_err(without_prefix)));
             let (seen, end) = watch(&[&body], limits);
             let (seen_cut, end_cut) = watch(&cut(&body, &cuts), limits);
-            prop_assert_eq!((seen, end.map_err(blur)), (seen_cut, end_cut.map_err(blur)));
+            prop_assert_eq!((seen, end.map_err(without_prefix)), (seen_cut, end_cut.map_err(without_prefix)));
             let mut batch = RawBatch::new();
             batch.push(ItemKind::Listed, &body);
             let _ = (batch.get(0).key(), Status::from_response(500, &body), Status::from_json(&body));

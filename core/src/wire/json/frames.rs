@@ -1,9 +1,8 @@
 //! [`FrameDecoder`]: the body of a WATCH, frame by frame.
 //!
-//! Frames are JSON objects, one behind the other, with any white space between and within them, cut anywhere (C19). A
-//! frame counts when its closing brace is there, without waiting for what comes next (B026). Events are appended to a
-//! batch, many frames to one; a frame that says something about the stream itself stops the decoder, so that the
-//! order stays visible: what the batch holds then came before it.
+//! Frames are consecutive JSON objects with optional whitespace, and chunks may split them anywhere. A frame is emitted
+//! at its closing brace, without waiting for the next byte. Events are appended to a batch. A control frame stops the
+//! decoder, which preserves the order: everything in the batch preceded it.
 //!
 //! ```
 //! use informer_core::object::Version;
@@ -27,7 +26,7 @@
 
 use super::scan::{Field, Marks, Shape, is_space};
 use super::sniff::{Opening, foreign};
-use super::value_buffer::{Json, Unit};
+use super::value_buffer::{Json, ValueBuffer};
 use crate::object::Version;
 use crate::wire::batch::{ItemKind, RawBatch};
 use crate::wire::error::WireError;
@@ -38,20 +37,20 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 use serde_json::Value;
 
-/// What an unknown event type is cut to, in bytes.
+/// The length in bytes to which an unknown event type is truncated.
 const EVENT_TYPE_BYTES: usize = 200;
 
-/// How far a feed went.
+/// The result of feeding bytes to a [`FrameDecoder`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[must_use = "the bytes behind a control frame have not been read"]
+#[must_use = "the bytes after a control frame have not been read"]
 pub enum Progress {
     /// All bytes were read.
     All,
-    /// A control frame came. Feed the bytes from `consumed` on to go on behind it.
+    /// A control frame was read. To continue, feed the bytes from `consumed` on.
     Control {
-        /// How many of the bytes were read: up to the end of the control frame.
+        /// The number of bytes read, up to the end of the control frame.
         consumed: usize,
-        /// What it says.
+        /// The control frame.
         control: Control,
     },
 }
@@ -60,17 +59,17 @@ pub enum Progress {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Control {
-    /// Everything up to this version was sent (C13). Its object is never one of the collection.
+    /// The server has sent every change up to this version. The frame's object is not a member of the collection.
     Bookmark {
-        /// `metadata.resourceVersion`; empty if the server sent none (F25).
+        /// `metadata.resourceVersion`; empty if the server sent none.
         version: Version,
-        /// True if it ends the initial events of a streaming list (C12): the annotation
-        /// `k8s.io/initial-events-end` is `"true"`.
+        /// True if it ends the initial events of a streaming list: the annotation `k8s.io/initial-events-end` is
+        /// `"true"`.
         initial_events_end: bool,
     },
-    /// The server gave up on this stream (C18). Everything is 0 or empty in the status if the frame said nothing.
+    /// The server ended the stream with an error. The status is the default one if the frame had no details.
     Error(Status),
-    /// An event of a type that is not known (B036); its object is passed over.
+    /// An event of an unknown type. Its object is ignored.
     Unknown {
         /// The type; at most 200 bytes.
         event_type: String,
@@ -81,7 +80,7 @@ pub enum Control {
 #[derive(Debug)]
 pub struct FrameDecoder {
     limits: Limits,
-    unit: Unit,
+    buffer: ValueBuffer,
     opening: Opening,
     is_open: bool,
     /// Bytes of the body before the current feed.
@@ -90,19 +89,18 @@ pub struct FrameDecoder {
 }
 
 impl FrameDecoder {
-    /// A decoder of one body.
+    /// Creates a decoder for one body.
     pub fn new(limits: Limits) -> Self {
-        let (unit, opening) = (Unit::new(), Opening::default());
-        FrameDecoder { limits, unit, opening, is_open: false, offset: 0, failed: None }
+        let buffer = ValueBuffer::new();
+        let opening = Opening::default();
+        FrameDecoder { limits, buffer, opening, is_open: false, offset: 0, failed: None }
     }
 
-    /// Reads the next bytes, cut anywhere: appends each event that is complete to `out`, and stops behind a control
-    /// frame.
+    /// Parses the next chunk and appends each complete event to `out`. Stops after a control frame.
     ///
     /// # Errors
     ///
-    /// If the body is no sequence of watch frames; events before that place have been appended. The decoder then stays
-    /// failed.
+    /// If the body is not a sequence of watch frames. Earlier events have been appended, and the decoder stays failed.
     pub fn feed(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<Progress, WireError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -120,14 +118,14 @@ impl FrameDecoder {
         }
     }
 
-    /// True if the body may end here: no frame has been begun.
+    /// True if the body may end here, because no frame is incomplete.
     pub fn is_clean(&self) -> bool {
-        !self.unit.is_partial() && self.opening.at_the_end().is_none()
+        !self.buffer.is_partial() && self.opening.at_the_end().is_none()
     }
 
     fn read(&mut self, bytes: &[u8], at: &mut usize, out: &mut RawBatch) -> Result<Option<Control>, WireError> {
         while let Some(&byte) = bytes.get(*at) {
-            if !self.unit.is_partial() {
+            if !self.buffer.is_partial() {
                 if is_space(byte) && self.opening.at_the_end().is_none() {
                     *at += 1;
                     continue;
@@ -141,8 +139,8 @@ impl FrameDecoder {
                     return Err(foreign(&bytes[*at..]));
                 }
             }
-            let Some(frame) = self.unit.read(Shape::Frame, bytes, at, self.offset, self.limits)? else { break };
-            if let Some(control) = take(frame.json, &frame.marks, self.limits, out)? {
+            let Some(frame) = self.buffer.read(Shape::Frame, bytes, at, self.offset, self.limits)? else { break };
+            if let Some(control) = handle_frame(frame.json, &frame.marks, self.limits, out)? {
                 return Ok(Some(control));
             }
         }
@@ -150,8 +148,13 @@ impl FrameDecoder {
     }
 }
 
-/// Appends the event of a frame, or says what it is instead.
-fn take(frame: Json<'_>, marks: &Marks, limits: Limits, out: &mut RawBatch) -> Result<Option<Control>, WireError> {
+/// Appends a frame's event to `out`, or returns it if it is a control frame.
+fn handle_frame(
+    frame: Json<'_>,
+    marks: &Marks,
+    limits: Limits,
+    out: &mut RawBatch,
+) -> Result<Option<Control>, WireError> {
     let not_an_event = || WireError::NotAnEvent { prefix: excerpt(&frame) };
     let event_type = marks.text(Field::Type, &frame);
     let is_event = matches!(event_type.as_deref(), Some("ADDED" | "MODIFIED" | "DELETED"));
@@ -159,7 +162,7 @@ fn take(frame: Json<'_>, marks: &Marks, limits: Limits, out: &mut RawBatch) -> R
         return Err(limits.too_deep());
     }
     let Some(event_type) = event_type else {
-        // Some servers send a Status as it is (B023).
+        // Some servers send a bare Status, without an ERROR event around it.
         return Status::from_json(&frame).map(|status| Some(Control::Error(status))).ok_or_else(not_an_event);
     };
     let object = marks.span(Field::Object);
@@ -182,9 +185,9 @@ fn take(frame: Json<'_>, marks: &Marks, limits: Limits, out: &mut RawBatch) -> R
     Ok(None)
 }
 
-/// The object may be null or absent: then there is no version in it, which is for the caller to judge.
+/// Parses a bookmark. A null or absent object gives an empty version, which the caller handles.
 fn bookmark(object: &[u8], version: Option<Cow<'_, str>>) -> Result<Control, WireError> {
-    // Rare (one a minute), so a tree costs nothing; annotations of any form pass.
+    // Bookmarks arrive about once a minute, so a `Value` is cheap enough. It also tolerates malformed annotations.
     let object: Value = if object.is_empty() {
         Value::Null
     } else {
@@ -195,7 +198,7 @@ fn bookmark(object: &[u8], version: Option<Cow<'_, str>>) -> Result<Control, Wir
     Ok(Control::Bookmark { version, initial_events_end: end == Some("true") })
 }
 
-/// What an ERROR frame says; if that is no Status, its message quotes what it is (F27).
+/// Parses the object of an ERROR frame. If it is not a Status, the message quotes it.
 fn error(object: &[u8]) -> Status {
     Status::from_json(object).unwrap_or_else(|| {
         let is_empty = matches!(serde_json::from_slice(object), Ok(Value::Null))

@@ -1,6 +1,6 @@
 //! [`ListDecoder`]: the body of a LIST, item by item.
 //!
-//! Items are handed on as their bytes arrive; of the page itself only kind, version and token are kept (B074). The
+//! Items are emitted as their bytes arrive, so a page is never held whole. Only the fields of [`ListEnd`] are kept. The
 //! members may come in any order.
 //!
 //! ```text
@@ -28,7 +28,7 @@
 
 use super::scan::{Shape, is_space, unescape};
 use super::sniff::Opening;
-use super::value_buffer::Unit;
+use super::value_buffer::ValueBuffer;
 use crate::object::Version;
 use crate::wire::batch::{ItemKind, RawBatch};
 use crate::wire::error::WireError;
@@ -38,18 +38,18 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
 
-/// What a list says about itself.
+/// A list's own metadata.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ListEnd {
     /// Kind of the list, as in `PodList`; empty if the server sent none.
     pub kind: String,
     /// `apiVersion` of the list; empty if the server sent none.
     pub api_version: String,
-    /// `metadata.resourceVersion`, from which a watch starts (C3); empty if the server sent none.
+    /// `metadata.resourceVersion`, from which the watch starts; empty if the server sent none.
     pub version: Version,
-    /// `metadata.continue`: the token of the next page; empty on the last one (C5).
+    /// `metadata.continue`: the token of the next page; empty on the last one.
     pub continue_token: String,
-    /// `metadata.remainingItemCount`: an estimate, absent with selectors (C5).
+    /// `metadata.remainingItemCount`: an estimate, absent with selectors.
     pub remaining: Option<u64>,
 }
 
@@ -58,14 +58,14 @@ pub struct ListEnd {
 pub struct ListDecoder {
     limits: Limits,
     phase: Phase,
-    unit: Unit,
+    buffer: ValueBuffer,
     opening: Opening,
     /// Bytes of the body before the current feed.
     offset: u64,
     member: Member,
     has_items: bool,
     end: ListEnd,
-    /// The members of a Status, as the inside of an object.
+    /// The Status members seen so far, as JSON without the enclosing braces.
     status: Vec<u8>,
     failed: Option<WireError>,
 }
@@ -84,7 +84,7 @@ enum Phase {
     Finished,
 }
 
-/// The members of a list that are wanted.
+/// The top-level member that is being read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Member {
     Kind,
@@ -97,12 +97,12 @@ enum Member {
 }
 
 impl ListDecoder {
-    /// A decoder of one body.
+    /// Creates a decoder for one body.
     pub fn new(limits: Limits) -> Self {
         ListDecoder {
             limits,
             phase: Phase::Start,
-            unit: Unit::new(),
+            buffer: ValueBuffer::new(),
             opening: Opening::default(),
             offset: 0,
             member: Member::Other,
@@ -113,11 +113,11 @@ impl ListDecoder {
         }
     }
 
-    /// Reads the next bytes, cut anywhere, and appends each item that is complete to `out`.
+    /// Parses the next chunk, which may end anywhere, and appends each complete item to `out`.
     ///
     /// # Errors
     ///
-    /// If the body is not a list; items before that place have been appended. The decoder then stays failed.
+    /// If the body is not a list. Earlier items have been appended, and the decoder stays failed.
     pub fn feed(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<(), WireError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -130,13 +130,12 @@ impl ListDecoder {
         result.inspect_err(|error| self.failed = Some(error.clone()))
     }
 
-    /// The body has ended.
+    /// Ends the body and returns the list's metadata.
     ///
     /// # Errors
     ///
-    /// [`WireError::Truncated`] if it ended too soon, [`WireError::NotAList`] if it is an object without items whose
-    /// kind is that of no list, and what [`feed`](Self::feed) has said if that failed. `items` may be null or absent
-    /// in a list: then it is empty.
+    /// [`WireError::Truncated`] if the body is incomplete, [`WireError::NotAList`] if it has no items and its kind does
+    /// not end in `List`, or the earlier error of [`feed`](Self::feed). A list with null or absent `items` is empty.
     pub fn finish(self) -> Result<ListEnd, WireError> {
         if let Some(error) = self.failed {
             return Err(error);
@@ -147,7 +146,7 @@ impl ListDecoder {
         if self.phase != Phase::Finished {
             return Err(WireError::Truncated);
         }
-        // The kind of a custom list is free, but then it has items.
+        // A custom resource's list kind can be any name, but such a list has `items`.
         if !self.has_items && !self.end.kind.ends_with("List") {
             return Err(WireError::NotAList { kind: self.end.kind });
         }
@@ -157,16 +156,17 @@ impl ListDecoder {
     fn read(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<(), WireError> {
         let mut at = 0;
         while let Some(&byte) = bytes.get(at) {
-            if !self.unit.is_partial() && is_space(byte) {
+            if !self.buffer.is_partial() && is_space(byte) {
                 at += 1;
                 continue;
             }
             match (self.phase, byte) {
                 (Phase::Value, _) => self.value(bytes, &mut at)?,
-                (Phase::FirstItem, b']') if !self.unit.is_partial() => self.step(&mut at, Phase::CommaOrEnd),
+                (Phase::FirstItem, b']') if !self.buffer.is_partial() => self.step(&mut at, Phase::CommaOrEnd),
                 (Phase::FirstItem | Phase::Item, _) => {
-                    let item = self.unit.read(Shape::Item, bytes, &mut at, self.offset, self.limits)?;
-                    // A cut item may not be taken for an empty list when its rest arrives.
+                    let item = self.buffer.read(Shape::Item, bytes, &mut at, self.offset, self.limits)?;
+                    // Leave `FirstItem` even if the item is incomplete, so that a `]` in its remainder does not end the
+                    // list.
                     self.phase = if item.is_some() { Phase::NextItem } else { Phase::Item };
                     if let Some(item) = item {
                         let whole = 0..item.json.len();
@@ -176,7 +176,7 @@ impl ListDecoder {
                 (Phase::NextItem, b',') => self.step(&mut at, Phase::Item),
                 (Phase::NextItem, b']') => self.step(&mut at, Phase::CommaOrEnd),
                 (Phase::KeyOrEnd | Phase::Key, b'"') => self.key(bytes, &mut at)?,
-                (Phase::Key, _) if self.unit.is_partial() => self.key(bytes, &mut at)?,
+                (Phase::Key, _) if self.buffer.is_partial() => self.key(bytes, &mut at)?,
                 (Phase::Colon, b':') => self.step(&mut at, Phase::Value),
                 (Phase::CommaOrEnd, b',') => self.step(&mut at, Phase::Key),
                 (Phase::KeyOrEnd | Phase::CommaOrEnd, b'}') => {
@@ -214,7 +214,7 @@ impl ListDecoder {
     }
 
     fn key(&mut self, bytes: &[u8], at: &mut usize) -> Result<(), WireError> {
-        let key = self.unit.read(Shape::Any, bytes, at, self.offset, self.limits)?;
+        let key = self.buffer.read(Shape::Any, bytes, at, self.offset, self.limits)?;
         self.phase = if key.is_some() { Phase::Colon } else { Phase::Key };
         let Some(key) = key else { return Ok(()) };
         self.member = match text(&key.json).as_str() {
@@ -234,13 +234,13 @@ impl ListDecoder {
 
     fn value(&mut self, bytes: &[u8], at: &mut usize) -> Result<(), WireError> {
         if self.member == Member::Other {
-            if self.unit.pass_over(bytes, at, self.offset, self.limits)? {
+            if self.buffer.skip(bytes, at, self.offset, self.limits)? {
                 self.phase = Phase::CommaOrEnd;
             }
             return Ok(());
         }
-        if self.member == Member::Items && !self.unit.is_partial() {
-            // The first ones have been handed on, so the last ones cannot replace them.
+        if self.member == Member::Items && !self.buffer.is_partial() {
+            // The first `items` are already emitted, so a duplicate cannot replace them.
             if self.has_items {
                 let at = self.offset + *at as u64;
                 return Err(WireError::Malformed { at, expected: "no second \"items\"" });
@@ -251,7 +251,7 @@ impl ListDecoder {
                 return Ok(());
             }
         }
-        let Some(value) = self.unit.read(Shape::Any, bytes, at, self.offset, self.limits)? else { return Ok(()) };
+        let Some(value) = self.buffer.read(Shape::Any, bytes, at, self.offset, self.limits)? else { return Ok(()) };
         self.phase = Phase::CommaOrEnd;
         match self.member {
             Member::Kind => {
@@ -284,7 +284,7 @@ impl ListDecoder {
         Ok(())
     }
 
-    /// The object is complete. A Status where a list should be is found now, when all of it is there.
+    /// Handles the closing brace. Only now is it certain whether the body is a Status instead of a list.
     fn closed(&mut self) -> Result<(), WireError> {
         let is_status = self.end.kind == "Status" || self.end.kind.is_empty() && !self.has_items;
         if !is_status {
@@ -294,14 +294,14 @@ impl ListDecoder {
         let json = [b"{", self.status.as_slice(), b"\"kind\":", kind, b"}"].concat();
         match Status::from_json(&json) {
             Some(status) => Err(WireError::Status(status)),
-            // Its members are no JSON: it is still a Status, of which nothing is known.
+            // Its members are invalid JSON, so report a Status without details.
             None if self.end.kind == "Status" => Err(WireError::Status(Status::default())),
             None => Ok(()),
         }
     }
 }
 
-/// The text in a JSON string; empty if this is none.
+/// The contents of a JSON string, or an empty string for any other value.
 fn text(json: &[u8]) -> String {
     match json {
         [b'"', inside @ .., b'"'] => unescape(inside).unwrap_or_default(),

@@ -1,32 +1,32 @@
 //! An incremental JSON scanner that finds the end of a value and the object's identity fields in one pass.
 //!
-//! One pass over the bytes, so that neither list items nor watch events are scanned a second time for their metadata.
-//! Most of an object (spec, status, managedFields) has nothing of interest: there only strings and brackets are
-//! followed. The few places that matter (the frame, the object, its metadata) are read by the grammar.
+//! List items and watch events are therefore not scanned again for their metadata. In most of an object (spec, status,
+//! managedFields) the scanner only tracks strings and brackets. It follows the grammar in the frame, the object and its
+//! metadata.
 //!
 //! ```text
 //! Value ─ { ─► KeyOrEnd ─ " ─► KeyString ─ " ─► Colon ─ : ─► Value
-//!   │              ▲ Key ◄──────────── , ──────── CommaOrEnd ◄─┘ ValueString, Scalar, Skip: the value is over
-//!   └ other { [ ─► Skip ⇄ SkipString                  └ } ─► the place around it
+//!   │              ▲ Key ◄──────────── , ──────── CommaOrEnd ◄─┘ ValueString, Scalar, Skip: end of the value
+//!   └ other { [ ─► Skip ⇄ SkipString                  └ } ─► the enclosing object
 //! ```
 //!
-//! What it does not check: numbers, literals, escapes and UTF-8 within strings, commas and colons in skipped parts. The
-//! decoder of the object does. What it finds itself: brackets that do not match, and bytes that JSON never has
-//! outside of strings. A value that is nested too deeply is scanned to its end and marked as such: one object of that kind
-//! must not stop a whole collection. Below that depth brackets are only counted.
+//! The scanner rejects mismatched brackets, and bytes that JSON never has outside strings. It leaves numbers, literals,
+//! escapes, UTF-8, and the commas and colons of skipped parts to the object's decoder. An object that is nested too
+//! deeply is scanned to its end and marked, so that it does not stop the whole collection. Beyond [`TRACKED`] levels,
+//! brackets are only counted.
 //!
-//! The scanner stops where the bytes end and goes on when it is called with more: the buffer must then begin with the
-//! same bytes. A value is read in time linear to its length however it is cut.
+//! The scanner pauses at the end of the buffer and resumes when called with a longer one, which must start with the
+//! same bytes. It takes linear time however the value is split.
 
 use crate::wire::limits::DEPTH;
 use alloc::borrow::Cow;
 use alloc::string::String;
 use memchr::memchr2;
 
-/// Which value is scanned, and so which fields are noted.
+/// The kind of value that is scanned, which determines the fields to mark.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Shape {
-    /// Any value; nothing is noted.
+    /// Any value. No field is marked.
     Any,
     /// An object of the API.
     Item,
@@ -34,7 +34,7 @@ pub(crate) enum Shape {
     Frame,
 }
 
-/// A field whose place is noted.
+/// A field whose position is marked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Field {
     Namespace,
@@ -60,7 +60,7 @@ const OF_METADATA: core::ops::Range<usize> = 0..4;
 /// The fields of an object, in the order of [`Field`].
 pub(crate) const OF_ITEM: core::ops::Range<usize> = 0..6;
 
-/// Of how many open brackets the kind is known.
+/// The nesting depth up to which the kind of each open bracket is tracked.
 const TRACKED: usize = u128::BITS as usize;
 
 /// A range of bytes, from the start of the scanned value. `end` is 0 if the field is absent.
@@ -86,17 +86,17 @@ impl Span {
     }
 }
 
-/// Where the noted fields stand.
+/// The positions of the marked fields.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Marks {
     spans: [Span; MARKED],
-    /// One bit per field: there is a backslash in it.
+    /// One bit per field, set if it contains a backslash.
     escaped: u8,
     too_deep: bool,
 }
 
 impl Marks {
-    /// Nothing noted.
+    /// No field is marked.
     pub(crate) const NONE: Marks = Marks { spans: [Span { start: 0, end: 0 }; MARKED], escaped: 0, too_deep: false };
 
     pub(crate) fn span(&self, field: Field) -> Span {
@@ -107,7 +107,7 @@ impl Marks {
         self.escaped >> index & 1 != 0
     }
 
-    /// More open brackets than allowed.
+    /// True if the value exceeds the depth limit.
     pub(crate) fn is_too_deep(&self) -> bool {
         self.too_deep
     }
@@ -117,7 +117,7 @@ impl Marks {
         [namespace, name, uid, version, api_version, kind]
     }
 
-    /// The noted string, its escapes decoded; `None` if it is absent or no valid UTF-8.
+    /// The marked string, unescaped. `None` if it is absent or not valid UTF-8.
     pub(crate) fn text<'a>(&self, field: Field, buf: &'a [u8]) -> Option<Cow<'a, str>> {
         let span = self.span(field);
         if !span.is_present() {
@@ -156,9 +156,9 @@ pub(crate) fn unescape(inside: &[u8]) -> Option<String> {
 /// Why a value cannot be scanned.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ScanError {
-    /// At `at` (from the start of the value) stands a byte that is not `expected`.
+    /// The byte at `at`, counted from the start of the value, is not `expected`.
     Unexpected { at: usize, expected: &'static str },
-    /// More open brackets than allowed, in a value without objects of the API.
+    /// A [`Shape::Any`] value exceeds the depth limit.
     TooDeep,
 }
 
@@ -177,7 +177,7 @@ enum State {
     Done,
 }
 
-/// The object that is being read by the grammar.
+/// The object whose members are being parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Place {
     Top,
@@ -198,13 +198,13 @@ pub(crate) struct Scanner {
     /// Start of the inside of the string that is being read.
     token: usize,
     escaped: bool,
-    /// The bytes ended behind a backslash.
+    /// The buffer ended after a backslash.
     in_escape: bool,
     depth: usize,
     max_depth: usize,
     /// The depth at which a skipped part began.
     skip_from: usize,
-    /// One bit per open bracket, the innermost lowest: 1 for `{`, 0 for `[`. Of the outermost [`TRACKED`] brackets.
+    /// One bit for each of the outermost [`TRACKED`] open brackets, innermost lowest: 1 for `{`, 0 for `[`.
     stack: u128,
     marks: Marks,
 }
@@ -222,7 +222,7 @@ impl Scanner {
             escaped: false,
             in_escape: false,
             depth: 0,
-            // An object may be as deep in a frame as it may be in a list: what happens to it must not depend on the way.
+            // The frame's own brace does not count, so an object has the same limit in a watch as in a list.
             max_depth: max_depth.min(DEPTH) + usize::from(shape == Shape::Frame),
             skip_from: 0,
             stack: 0,
@@ -230,8 +230,8 @@ impl Scanner {
         }
     }
 
-    /// Goes on in `buf`, which begins with the value. `Some(end)` when the value is over: a number or literal ends at
-    /// the first byte behind it, so it needs one byte more.
+    /// Continues scanning `buf`, which starts with the value. Returns `Some(end)` once the value is complete. A number
+    /// or literal needs one further byte to show that it has ended.
     pub(crate) fn scan(&mut self, buf: &[u8]) -> Result<Option<usize>, ScanError> {
         loop {
             match self.state {
@@ -240,7 +240,7 @@ impl Scanner {
                     if !self.skip(buf)? {
                         return Ok(None);
                     }
-                    self.value_is_over();
+                    self.end_value();
                 }
                 State::KeyString => {
                     let Some(end) = self.string(buf) else { return Ok(None) };
@@ -250,7 +250,7 @@ impl Scanner {
                 State::ValueString => {
                     let Some(end) = self.string(buf) else { return Ok(None) };
                     self.marks.set(self.marked_string(), self.token, end, self.escaped);
-                    self.value_is_over();
+                    self.end_value();
                 }
                 State::Scalar => {
                     let rest = buf.get(self.pos..).unwrap_or(&[]);
@@ -259,7 +259,7 @@ impl Scanner {
                         return Ok(None);
                     };
                     self.pos += length;
-                    self.value_is_over();
+                    self.end_value();
                 }
                 State::Value | State::KeyOrEnd | State::Key | State::Colon | State::CommaOrEnd => {
                     let Some(&byte) = buf.get(self.pos) else { return Ok(None) };
@@ -272,19 +272,19 @@ impl Scanner {
         }
     }
 
-    /// Where the noted fields stand, when the value is over.
+    /// The positions of the marked fields, once the value is complete.
     pub(crate) fn marks(&self) -> &Marks {
         &self.marks
     }
 
-    /// Forgets the bytes before the current position, so that the next buffer begins there. Only for
-    /// [`Shape::Any`], which notes nothing. Says how many bytes were forgotten.
+    /// Discards the scanned bytes, so that the next buffer starts at the current position, and returns their number.
+    /// Only valid for [`Shape::Any`], which has no marks.
     pub(crate) fn forget(&mut self) -> usize {
         debug_assert!(self.shape == Shape::Any);
         core::mem::take(&mut self.pos)
     }
 
-    /// One byte of structure at `pos`, in a place that is read by the grammar.
+    /// Handles one structural byte at `pos`, outside a skipped part.
     fn token_at(&mut self, byte: u8) -> Result<(), ScanError> {
         let unexpected = |expected| Err(ScanError::Unexpected { at: self.pos, expected });
         match (self.state, byte) {
@@ -300,7 +300,7 @@ impl Scanner {
                     Place::Item | Place::Frame | Place::Top => (Place::Top, Field::Other),
                 };
                 self.pos += 1;
-                self.value_is_over();
+                self.end_value();
                 self.pos -= 1; // the caller steps over the bracket
             }
             (State::KeyOrEnd, _) => return unexpected("a key in quotes or \"}\""),
@@ -354,7 +354,7 @@ impl Scanner {
         self.escaped = false;
     }
 
-    /// Goes on inside a string; the position of the closing quote if it is there.
+    /// Continues inside a string. Returns the position of the closing quote once it has arrived.
     fn string(&mut self, buf: &[u8]) -> Option<usize> {
         if self.in_escape && self.pos < buf.len() {
             self.in_escape = false;
@@ -372,7 +372,8 @@ impl Scanner {
             }
             self.escaped = true;
             if at + 1 == rest.len() {
-                // What is escaped has not arrived. All bytes are read here too: who waits for that would wait for ever.
+                // The escaped byte has not arrived. Still consume the whole buffer, or a caller that waits for that
+                // would loop forever.
                 self.in_escape = true;
                 self.pos = buf.len();
                 return None;
@@ -381,8 +382,8 @@ impl Scanner {
         }
     }
 
-    /// The value that ended at `pos` was the whole, or a member of an object that is read by the grammar.
-    fn value_is_over(&mut self) {
+    /// Finishes the value that ended at `pos`: the top-level value, or a member of a parsed object.
+    fn end_value(&mut self) {
         if (self.place, self.field) == (Place::Frame, Field::Object) {
             let start = self.marks.span(Field::Object).start as usize;
             self.marks.set(Field::Object, start, self.pos, false);
@@ -396,7 +397,7 @@ impl Scanner {
         }
         self.depth += 1;
         self.marks.too_deep |= self.depth > self.max_depth;
-        // Objects are judged one by one, by those who decode them.
+        // An API object is only marked here, so that its decoder can quarantine it alone.
         if self.marks.too_deep && self.shape == Shape::Any { Err(ScanError::TooDeep) } else { Ok(()) }
     }
 
@@ -407,7 +408,7 @@ impl Scanner {
         }
     }
 
-    /// Goes on inside a part without interest. True when its last bracket is closed.
+    /// Continues inside a skipped part. Returns true once its last bracket is closed.
     fn skip(&mut self, buf: &[u8]) -> Result<bool, ScanError> {
         if self.state == State::SkipString {
             if self.string(buf).is_none() {
@@ -420,7 +421,7 @@ impl Scanner {
             match CLASS[byte as usize] {
                 SCALAR | SPACE | PUNCTUATION => at += 1,
                 QUOTE => {
-                    // Most strings are whole and have no escape in them.
+                    // Fast path: most strings are complete and have no escapes.
                     let inside = buf.get(at + 1..).unwrap_or(&[]);
                     if let Some(end) = quote_or_backslash(inside).filter(|&end| inside[end] == b'"') {
                         at += end + 2;
@@ -473,19 +474,19 @@ impl Scanner {
         }
     }
 
-    /// The field whose string is noted: not `object`, whose mark spans the value.
+    /// The field to mark for a string value. Excludes `object`, whose mark spans the whole value.
     fn marked_string(&self) -> Field {
         if self.field == Field::Object { Field::Other } else { self.field }
     }
 }
 
-/// Strings of an object are short: eight bytes at a time find the end of most before a call of memchr would have begun.
+/// The prefix that is searched eight bytes at a time. Most strings are short enough for that to beat calling memchr.
 const SHORT: usize = 24;
 
-/// Where the first quote or backslash stands.
+/// The position of the first quote or backslash.
 #[inline]
 fn quote_or_backslash(bytes: &[u8]) -> Option<usize> {
-    /// The highest bit of each byte that is zero; bytes behind the first such one may be marked as well.
+    /// Sets the highest bit of each zero byte. Bytes after the first zero may be false positives.
     const fn zeros(word: u64) -> u64 {
         word.wrapping_sub(0x0101_0101_0101_0101) & !word & 0x8080_8080_8080_8080
     }

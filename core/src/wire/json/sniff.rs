@@ -1,7 +1,7 @@
 //! Detects from its first bytes that a body is not JSON.
 //!
-//! A proxy's HTML page or a plain "404 page not found" may come under any status code (W10, W15, W17). It is refused at
-//! its first byte, since nothing more may follow for hours; the error quotes what has arrived with that byte.
+//! A proxy's HTML page or a plain "404 page not found" can arrive with any status code. It is rejected at its first
+//! byte, because nothing more may follow for hours. The error quotes the chunk that contained that byte.
 
 use crate::wire::error::WireError;
 use crate::wire::excerpt::excerpt;
@@ -32,7 +32,7 @@ impl Opening {
     }
 }
 
-/// The error of a body that is no JSON object from `rest` on.
+/// The error for a body that is not a JSON object, quoting `rest`.
 pub(crate) fn foreign(rest: &[u8]) -> WireError {
     WireError::NotJson { prefix: excerpt(rest) }
 }

@@ -1,33 +1,33 @@
-//! [`Unit`]: one JSON value that arrives in pieces, as a contiguous slice.
+//! [`ValueBuffer`] assembles a JSON value that arrives in chunks into one contiguous slice.
 //!
-//! A value that lies within one piece is lent from it; only one that is cut is copied, and only up to its end. Lists
-//! read their members and items this way, watches their frames.
+//! A value within one chunk is borrowed from it. Only a value that spans chunks is copied, and only up to its end.
+//! Lists read their members and items this way, and watches their frames.
 
 use super::scan::{Marks, ScanError, Scanner, Shape};
 use crate::wire::error::WireError;
 use crate::wire::limits::Limits;
 use alloc::vec::Vec;
 
-/// How much of a piece is taken at a time to complete a value that was cut: little is copied in vain.
+/// The most bytes copied at a time to complete a split value, which limits needless copying past its end.
 const STEP: usize = 4096;
 
-/// The largest buffer that is got by doubling: less than adapters read at a time.
-const DOUBLED: usize = 32 << 10;
+/// The largest buffer that results from doubling. It is smaller than an adapter's read buffer.
+const MAX_DOUBLED: usize = 32 << 10;
 
 /// The largest buffer that is kept for the next value.
-const KEEP: usize = 256 << 10;
+const MAX_RETAINED: usize = 256 << 10;
 
-/// One value after the other; nothing between them.
+/// Reads consecutive values. The caller handles the bytes between them.
 #[derive(Debug)]
-pub(crate) struct Unit {
+pub(crate) struct ValueBuffer {
     scanner: Option<Scanner>,
-    /// What has arrived of a value that was cut; or of the last one, if `scanner` is none.
+    /// The received part of a split value. If `scanner` is `None`, it may still hold the previous value.
     partial: Vec<u8>,
     /// Position of the value in the body.
     start: u64,
 }
 
-/// A whole value, and where its fields stand in it.
+/// A complete value and the positions of its fields.
 #[derive(Debug)]
 pub(crate) struct Value<'a> {
     pub(crate) json: Json<'a>,
@@ -39,10 +39,10 @@ pub(crate) struct Value<'a> {
 /// The bytes of a value.
 #[derive(Debug)]
 pub(crate) enum Json<'a> {
-    /// It lay within one piece.
-    Lent(&'a [u8]),
-    /// It was cut, and is all that this buffer has: whoever needs a long one longer may take the buffer.
-    Held(&'a mut Vec<u8>),
+    /// The value was within one chunk.
+    Borrowed(&'a [u8]),
+    /// The value spanned chunks and fills this buffer. The caller may take the buffer instead of copying a long value.
+    Buffered(&'a mut Vec<u8>),
 }
 
 impl core::ops::Deref for Json<'_> {
@@ -50,15 +50,15 @@ impl core::ops::Deref for Json<'_> {
 
     fn deref(&self) -> &[u8] {
         match self {
-            Json::Lent(bytes) => bytes,
-            Json::Held(buffer) => buffer,
+            Json::Borrowed(bytes) => bytes,
+            Json::Buffered(buffer) => buffer,
         }
     }
 }
 
-impl Unit {
+impl ValueBuffer {
     pub(crate) fn new() -> Self {
-        Unit { scanner: None, partial: Vec::new(), start: 0 }
+        ValueBuffer { scanner: None, partial: Vec::new(), start: 0 }
     }
 
     /// True if a part of a value has been read.
@@ -66,8 +66,8 @@ impl Unit {
         self.scanner.is_some()
     }
 
-    /// Reads on at `bytes[*at]`, which is byte `offset + *at` of the body, and moves `at`. `None` if the value goes
-    /// on beyond `bytes`.
+    /// Continues reading at `bytes[*at]`, which is byte `offset + *at` of the body, and advances `at`. Returns `None`
+    /// if the value extends beyond `bytes`.
     pub(crate) fn read<'a>(
         &'a mut self,
         shape: Shape,
@@ -79,16 +79,20 @@ impl Unit {
         let limit = limits.bytes();
         let Some(scanner) = &mut self.scanner else {
             self.partial.clear();
-            if self.partial.capacity() > KEEP {
+            if self.partial.capacity() > MAX_RETAINED {
                 self.partial = Vec::new();
             }
             self.start = offset + *at as u64;
             let mut scanner = Scanner::new(shape, limits.depth);
             let rest = bytes.get(*at..).unwrap_or(&[]);
             let seen = &rest[..rest.len().min(limit)];
-            if let Some(end) = scanner.scan(seen).map_err(|error| explain(error, self.start, limits))? {
+            if let Some(end) = scanner.scan(seen).map_err(|error| wire_error(error, self.start, limits))? {
                 *at += end;
-                return Ok(Some(Value { json: Json::Lent(&seen[..end]), marks: *scanner.marks(), start: self.start }));
+                return Ok(Some(Value {
+                    json: Json::Borrowed(&seen[..end]),
+                    marks: *scanner.marks(),
+                    start: self.start,
+                }));
             }
             if seen.len() < rest.len() {
                 return Err(WireError::TooLarge { limit });
@@ -106,21 +110,23 @@ impl Unit {
             }
             grow(&mut self.partial, step, limit);
             self.partial.extend_from_slice(&bytes[*at..*at + step]);
-            if let Some(end) = scanner.scan(&self.partial).map_err(|error| explain(error, self.start, limits))? {
-                // The end may stand before this step: a number is over where the next byte is none of its own.
+            if let Some(end) = scanner.scan(&self.partial).map_err(|error| wire_error(error, self.start, limits))? {
+                // `end` may precede this step's bytes, because a number only ends at the next byte that is not part of
+                // it.
                 *at += end.saturating_sub(before);
                 self.partial.truncate(end);
                 let marks = *scanner.marks();
                 self.scanner = None;
-                return Ok(Some(Value { json: Json::Held(&mut self.partial), marks, start: self.start }));
+                return Ok(Some(Value { json: Json::Buffered(&mut self.partial), marks, start: self.start }));
             }
             *at += step;
         }
         Ok(None)
     }
 
-    /// Like [`read`](Self::read) for a value that nobody wants: nothing is copied, and only its depth is bounded.
-    pub(crate) fn pass_over(
+    /// Like [`read`](Self::read), but discards the value. Nothing is copied, and only its depth is limited. Returns
+    /// true once it is complete.
+    pub(crate) fn skip(
         &mut self,
         bytes: &[u8],
         at: &mut usize,
@@ -130,9 +136,9 @@ impl Unit {
         let start = offset + *at as u64;
         let scanner = self.scanner.get_or_insert_with(|| Scanner::new(Shape::Any, limits.depth));
         let rest = bytes.get(*at..).unwrap_or(&[]);
-        let end = scanner.scan(rest).map_err(|error| explain(error, start, limits))?;
+        let end = scanner.scan(rest).map_err(|error| wire_error(error, start, limits))?;
         *at += scanner.forget();
-        debug_assert!(end.is_some() || *at == bytes.len(), "what has arrived is passed over");
+        debug_assert!(end.is_some() || *at == bytes.len(), "an incomplete value must consume the whole chunk");
         if end.is_some() {
             self.scanner = None;
         }
@@ -140,20 +146,20 @@ impl Unit {
     }
 }
 
-/// Makes room for `step` bytes: by doubling as long as that is small beside what is read at a time, then at once up to the
-/// limit. While a buffer grows there are two of them, and a value at the limit may cost the limit and one read. What is
-/// reserved beyond the value is never written, so systems that give memory page by page give none for it.
+/// Makes room for `step` more bytes. The buffer doubles up to [`MAX_DOUBLED`] and then jumps to `limit`. Growing
+/// briefly needs both the old and the new buffer, and this keeps the peak within the limit plus one read. The unused
+/// capacity is never written, so it takes no physical memory on systems that commit pages lazily.
 fn grow(partial: &mut Vec<u8>, step: usize, limit: usize) {
     let needed = partial.len() + step;
     if needed > partial.capacity() {
         let doubled = needed.max(partial.capacity() * 2);
-        let wanted = if doubled <= DOUBLED { doubled.min(limit) } else { limit };
+        let wanted = if doubled <= MAX_DOUBLED { doubled.min(limit) } else { limit };
         partial.reserve_exact(wanted - partial.len());
     }
 }
 
-/// Says where in the body the scanner stopped.
-fn explain(error: ScanError, start: u64, limits: Limits) -> WireError {
+/// Converts a scanner error to one with a position in the body.
+fn wire_error(error: ScanError, start: u64, limits: Limits) -> WireError {
     match error {
         ScanError::Unexpected { at, expected } => WireError::Malformed { at: start + at as u64, expected },
         ScanError::TooDeep => limits.too_deep(),

@@ -54,7 +54,8 @@ fn nested(number: u16, fields: &[Vec<u8>]) -> Vec<u8> {
 
 /// For field numbers below 16.
 fn int(number: u8, value: i64) -> Vec<u8> {
-    let (mut out, mut value) = (vec![number << 3], value as u64);
+    let mut out = vec![number << 3];
+    let mut value = value as u64;
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;

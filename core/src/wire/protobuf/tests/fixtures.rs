@@ -50,7 +50,8 @@ fn typed_objects_equal_their_json() {
     fn compare<T: Object + PartialEq + core::fmt::Debug>(folder: &Path) {
         let [protobuf, json] =
             ["pb", "json"].map(|end| fs::read(folder.join(format!("core.v1.{}.{end}", T::resource().kind))).unwrap());
-        let (object, codec) = (Envelope::parse(&protobuf).unwrap().object, Codec::<T>::new(T::resource()));
+        let object = Envelope::parse(&protobuf).unwrap().object;
+        let codec = Codec::<T>::new(T::resource());
         let whole = codec.build(&json).unwrap();
         assert_eq!(T::protobuf_schema(&T::resource()).unwrap().deserialize::<T>(object).unwrap(), whole);
         let lean = codec.without_managed_fields();

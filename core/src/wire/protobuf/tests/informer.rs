@@ -23,8 +23,10 @@ struct Driver<T> {
 
 impl<T: Object> Driver<T> {
     fn start(configure: impl FnOnce(&mut InformerConfig)) -> Self {
-        let (codec, mut config) = (Codec::new(PODS), InformerConfig::new(PODS));
-        (config.accept, config.reflector.strategy) = (codec.accept(), ListStrategy::Paged);
+        let codec = Codec::new(PODS);
+        let mut config = InformerConfig::new(PODS);
+        config.accept = codec.accept();
+        config.reflector.strategy = ListStrategy::Paged;
         configure(&mut config);
         let informer = Informer::new(config, 7);
         let mut driver = Driver {

@@ -14,13 +14,16 @@ use std::format;
 const LIMITS: Limits = Limits { frame_bytes: 1000, depth: 128 };
 
 fn read_list(body: &[u8], chunk: usize) -> (RawBatch, Result<ListEnd, WireError>) {
-    let (mut list, mut batch) = (List::new(LIMITS), RawBatch::new());
+    let mut list = List::new(LIMITS);
+    let mut batch = RawBatch::new();
     let end = body.chunks(chunk).try_for_each(|chunk| list.feed(chunk, &mut batch)).and_then(|()| list.finish());
     (batch, end)
 }
 
 fn read_watch(body: &[u8], chunk: usize) -> (RawBatch, Result<Vec<Control>, WireError>) {
-    let (mut frames, mut batch, mut controls) = (Frames::new(LIMITS), RawBatch::new(), Vec::new());
+    let mut frames = Frames::new(LIMITS);
+    let mut batch = RawBatch::new();
+    let mut controls = Vec::new();
     let result = body.chunks(chunk).try_for_each(|mut chunk| {
         while let Progress::Control { consumed, control } = frames.feed(chunk, &mut batch)? {
             controls.push(control);
@@ -89,7 +92,8 @@ fn other_bodies_are_not_empty_lists() {
 
 #[test]
 fn oversized_item_is_rejected_from_its_header() {
-    let (large, error) = (pod("a", "1", &"x".repeat(1000)), WireError::TooLarge { limit: 1000 });
+    let large = pod("a", "1", &"x".repeat(1000));
+    let error = WireError::TooLarge { limit: 1000 };
     assert_eq!(read_watch(&frame("ADDED", "Pod", &large)[..4], 7).1, Err(error.clone()));
     assert_eq!(read_list(&list("PodList", "1", "", &[large])[..60], 7).1, Err(error));
     assert!(read_list(&list("PodList", "1", "", &vec![pod("a", "1", ""); 50]), 7).1.is_ok());
@@ -102,7 +106,8 @@ proptest! {
             edits.iter().for_each(|(at, byte)| *at.get_mut(&mut body) = *byte);
             body
         });
-        let (listed, watched) = (read_list(&list, chunk), read_watch(&watch, chunk));
+        let listed = read_list(&list, chunk);
+        let watched = read_watch(&watch, chunk);
         prop_assert_eq!(format!("{listed:?}"), format!("{:?}", read_list(&list, usize::MAX)));
         prop_assert_eq!(format!("{watched:?}"), format!("{:?}", read_watch(&watch, usize::MAX)));
         let codec = Codec::<Pod>::new(PODS);

@@ -10,7 +10,8 @@ fn schema<T: Object>() -> Schema {
 
 /// Checks `object`, which has no `managedFields`, and copies of it with one byte changed.
 pub(super) fn check_mutations<T: Object>(object: &[u8]) {
-    let (schema, mut outcomes) = (schema::<T>(), [0; 2]);
+    let schema = schema::<T>();
+    let mut outcomes = [0; 2];
     assert!(schema.is_known_to_decode::<T>(object));
     for at in (0..object.len()).step_by(1 + object.len() / 1000) {
         for bit in [0, 1, 3, 7] {
@@ -37,7 +38,8 @@ fn damaged_object_is_accepted_only_if_it_decodes() {
 #[test]
 fn unusual_timestamps_are_left_to_the_decoder() {
     let outcome = |seconds, nanos| {
-        let (schema, event) = (schema::<Event>(), nested(10, &[int(1, seconds), int(2, nanos)]));
+        let schema = schema::<Event>();
+        let event = nested(10, &[int(1, seconds), int(2, nanos)]);
         (schema.is_known_to_decode::<Event>(&event), schema.deserialize::<Event>(&event).is_some())
     };
     assert_eq!([outcome(0, 0), outcome(221_845_391_999, 999_999_999)], [(true, true); 2]);
@@ -48,7 +50,8 @@ fn unusual_timestamps_are_left_to_the_decoder() {
 #[test]
 fn condition_without_its_required_timestamp_is_not_accepted() {
     for (time, is_valid) in [(bytes(4, int(1, 1)), true), (bytes(4, ""), false), (Vec::new(), false)] {
-        let (schema, service) = (schema::<Service>(), bytes(3, nested(2, &[bytes(1, "Ready"), time])));
+        let schema = schema::<Service>();
+        let service = bytes(3, nested(2, &[bytes(1, "Ready"), time]));
         assert_eq!(schema.deserialize::<Service>(&service).is_some(), is_valid);
         assert_eq!(schema.is_known_to_decode::<Service>(&service), is_valid);
     }
@@ -56,7 +59,8 @@ fn condition_without_its_required_timestamp_is_not_accepted() {
 
 #[test]
 fn other_types_and_embedded_json_are_left_to_the_decoder() {
-    let (schema, bad_address) = (schema::<Pod>(), bytes(3, bytes(6, "not an address")));
+    let schema = schema::<Pod>();
+    let bad_address = bytes(3, bytes(6, "not an address"));
     assert!(schema.is_known_to_decode::<Pod>(&bad_address));
     assert!(!schema.is_known_to_decode::<View<Address>>(&bad_address));
     assert!(!schema.is_known_to_decode::<Secret>(&bad_address));

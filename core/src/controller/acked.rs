@@ -1,27 +1,26 @@
-//! [`Acknowledged`]: changes that count only when somebody has said that they are dealt with.
+//! [`Acknowledged`]: a stream of changes that are redelivered until the consumer acknowledges them.
 //!
 //! ```text
 //! notification ─► tell ─► queue of keys ─► take ─► Given ─► answer ─► done, given up: until the key changes again
-//!                                           ▲                 └────► retry, no answer: after a backoff ─┐
+//!                                           ▲                 └────► retry, dropped: after a backoff ───┐
 //!                                           └───────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Keys wait, not objects. What an item says is read when it is taken: the newest object of the key, or that it is gone,
-//! and beside it what was given of this key before. Hence:
+//! The queue holds keys, not objects. An item is built when it is taken, from the key's current object (or its absence)
+//! and the object that was last delivered for that key. Therefore:
 //!
-//! - Of a key there is one item at a time; what happens to it meanwhile is one item more, after the answer.
-//! - A retry brings the newest state, which may be that the object is gone.
-//! - A deletion is told only if the object was given before, with what was given last; the final state that the server
-//!   may have sent is not kept for it. It is told until it is done or given up.
-//! - An object that was deleted and created again may be one item, with another uid than what was given before.
-//! - A resync repeats what is there, and what is gone and not dealt with is retried by itself.
+//! - Each key has at most one item in flight. Changes in the meantime produce one more item after the acknowledgement.
+//! - A retry delivers the latest state, which may be a deletion.
+//! - A deletion is delivered only if the object was delivered before. It carries the last delivered object, not the
+//!   server's final state, and is redelivered until it is done or given up.
+//! - A deletion and recreation may arrive as one item whose uid differs from that of the last delivered object.
+//! - A resync repeats existing objects. Unacknowledged deletions are retried without one.
 //!
-//! The initial state is dealt with ([`synced`](Acknowledged::poll_synced)) once each of its keys was answered, in
-//! whatever way, so that one that fails for ever holds nobody up.
+//! The stream is [synced](Acknowledged::poll_synced) once each initial key has been acknowledged with any verdict, so a
+//! key that always fails does not block the sync.
 //!
-//! Failures are counted and spaced per key by the [queue](crate::queue) of a [`Controller`] that has no workers of its
-//! own. Memory: a handle for each object that was given and is not known to be dealt with as gone, and the queue's entry
-//! for each key that waits.
+//! The [queue](crate::queue) of a [`Controller`] with unlimited workers counts failures and backs off per key. Memory:
+//! one handle for each delivered object until its deletion is acknowledged, and one queue entry for each pending key.
 //!
 //! ```
 //! use informer_core::controller::acked::Acknowledged;
@@ -38,10 +37,10 @@
 //!
 //! let item = stream.take(Time::ZERO, |_| Some(pod.clone())).unwrap();
 //! assert!(item.is_initial() && item.object().is_some() && item.last().is_none());
-//! stream.answer(Time::ZERO, item, Verdict::Retry("the cloud does not answer".into()));
+//! stream.answer(Time::ZERO, item, Verdict::Retry("cloud API unavailable".into()));
 //! assert!(stream.poll_synced() && stream.take(Time::ZERO, |_| None).is_none());
 //!
-//! let due = stream.next_deadline().unwrap().at; // the object is gone when the backoff is over
+//! let due = stream.next_deadline().unwrap().at; // the object is deleted during the backoff
 //! let item = stream.take(due, |_| None).unwrap();
 //! assert_eq!((item.object().is_none(), item.last().unwrap().version().as_str(), item.attempt()), (true, "1", 2));
 //! stream.answer(due, item, Verdict::Done);
@@ -60,8 +59,8 @@ use core::fmt;
 use foldhash::fast::FixedState;
 use hashbrown::HashSet;
 
-/// What is to be dealt with of one key. It must come back with [`Acknowledged::answer`], or its key is never given again.
-#[must_use = "answer it with `Acknowledged::answer`, or its key is never given again"]
+/// One key's item to process. Return it with [`Acknowledged::answer`], or the key is never delivered again.
+#[must_use = "pass it to `Acknowledged::answer`, or its key is never delivered again"]
 pub struct Given<T> {
     run: Run,
     object: Option<Obj<T>>,
@@ -75,29 +74,29 @@ impl<T> Given<T> {
         self.run.key()
     }
 
-    /// The object, as it was when the item was taken; `None` if it is gone.
+    /// The object when the item was taken, or `None` if it was deleted.
     pub fn object(&self) -> Option<&Obj<T>> {
         self.object.as_ref()
     }
 
-    /// What was given of this key before, dealt with or not. Always there if the object is gone.
+    /// The object last delivered for this key, whatever the verdict was. Always `Some` for a deletion.
     pub fn last(&self) -> Option<&Obj<T>> {
         self.last.as_ref()
     }
 
-    /// True for the first item of a key that belonged to the initial state; it may be gone by now.
+    /// True for the first item of a key from the initial state, even if the object has since been deleted.
     pub fn is_initial(&self) -> bool {
         self.initial
     }
 
-    /// 1, or one more than the number of failures in a row.
+    /// The number of consecutive failures plus one.
     pub fn attempt(&self) -> u32 {
         self.run.attempt()
     }
 }
 
 impl<T> fmt::Debug for Given<T> {
-    /// Identities only: a value may hold a Secret's data.
+    /// Prints only identities, because a value may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.object, &self.last) {
             (Some(object), _) => write!(f, "{object:?}")?,
@@ -108,21 +107,21 @@ impl<T> fmt::Debug for Given<T> {
     }
 }
 
-/// Decides which key is given when, and what is said of it; see the [module](self).
+/// Decides when each key is delivered and what its item contains; see the [module](self).
 pub struct Acknowledged<T> {
     controller: Controller,
-    /// What was given last of each key that is not known to be dealt with as gone.
-    given: Shown<T>,
-    /// Keys of the initial state that were not answered yet.
+    /// The last delivered object of each key, kept until its deletion is acknowledged.
+    delivered: Shown<T>,
+    /// Initial keys that have not been acknowledged yet.
     initial: HashSet<Key, FixedState>,
-    told_initial: bool,
+    initial_complete: bool,
     synced: bool,
-    /// Keys that turned out to have nothing to say.
+    /// The number of dequeued keys that had nothing to deliver.
     skipped: u64,
 }
 
 impl<T> Acknowledged<T> {
-    /// A stream that was told nothing yet.
+    /// Creates an empty stream.
     pub fn new(config: QueueConfig) -> Self {
         let seed = config.seed;
         let mut controller =
@@ -130,24 +129,24 @@ impl<T> Acknowledged<T> {
         controller.open();
         Acknowledged {
             controller,
-            given: Shown::new(seed),
+            delivered: Shown::new(seed),
             initial: HashSet::with_hasher(FixedState::with_seed(seed)),
-            told_initial: false,
+            initial_complete: false,
             synced: false,
             skipped: 0,
         }
     }
 
-    /// A notification of a handler; every one of them must come by here, in order.
+    /// Records a notification. Pass every notification of the handler, in order.
     pub fn tell(&mut self, now: Time, notification: &Notification<T>) {
         let key = notification.key();
-        let repeats = match notification {
+        let always_enqueue = match notification {
             Notification::Added { .. } => false,
             Notification::Updated { cause, .. } => *cause == Cause::Resync,
             Notification::Deleted { .. } => true,
         };
-        // An item was read from a cache that is ahead of the notifications: this one was given already.
-        if !repeats && self.given.get(&key).is_some_and(|given| Obj::ptr_eq(given, notification.object())) {
+        // The cache is ahead of the notifications, so `take` may already have delivered this object.
+        if !always_enqueue && self.delivered.get(&key).is_some_and(|last| Obj::ptr_eq(last, notification.object())) {
             return;
         }
         if matches!(notification, Notification::Added { initial: true, .. }) {
@@ -157,46 +156,46 @@ impl<T> Acknowledged<T> {
         self.check_step();
     }
 
-    /// The last of the initial state was told; also if there was nothing of it.
+    /// Marks the end of the initial notifications. Call it even if there were none.
     pub fn told_initial(&mut self) {
-        self.told_initial = true;
+        self.initial_complete = true;
     }
 
-    /// True once, when the initial state was told and each key of it was answered.
+    /// Returns true exactly once: when the initial notifications have ended and each of their keys is acknowledged.
     #[must_use]
     pub fn poll_synced(&mut self) -> bool {
-        let now = self.told_initial && self.initial.is_empty();
-        now && !core::mem::replace(&mut self.synced, now)
+        let is_synced = self.initial_complete && self.initial.is_empty();
+        is_synced && !core::mem::replace(&mut self.synced, true)
     }
 
-    /// The next item, with its object as `look` finds it in the cache. `None` if no key waits, or all that wait are in
-    /// somebody's hands or wait for a retry.
+    /// Returns the next item, using `look` to read its object from the cache. Returns `None` if no key is ready, which
+    /// excludes keys that are in flight or waiting for a retry.
     pub fn take(&mut self, now: Time, mut look: impl FnMut(&Key) -> Option<Obj<T>>) -> Option<Given<T>> {
-        // Ends: each round takes a ready key, and none becomes ready meanwhile.
+        // The loop terminates, because each iteration consumes a ready key and none becomes ready meanwhile.
         loop {
             let run = self.controller.next(now)?;
             let object = look(run.key());
             let last = match &object {
-                Some(object) => self.given.put(object.clone()),
-                None => self.given.get(run.key()).cloned(),
+                Some(object) => self.delivered.put(object.clone()),
+                None => self.delivered.get(run.key()).cloned(),
             };
             if object.is_some() || last.is_some() {
                 let initial = self.initial.contains(run.key());
                 self.check_step();
                 return Some(Given { run, object, last, initial });
             }
-            // Came and went unseen, or its end is dealt with.
+            // The object was deleted before its first delivery, or its deletion is already acknowledged.
             self.skipped += 1;
             self.initial.remove(run.key());
             self.controller.finished(now, run, Verdict::Done);
         }
     }
 
-    /// An item was dealt with, or not. What follows from it is what follows from a reconcile.
+    /// Acknowledges an item. The verdict has the same effect as that of a reconcile.
     ///
     /// # Panics
     ///
-    /// If the item is another stream's.
+    /// If the item belongs to another stream.
     pub fn answer(&mut self, now: Time, item: Given<T>, verdict: Verdict) -> Finished {
         let settled = match verdict {
             Verdict::Done | Verdict::GiveUp(_) => true,
@@ -208,7 +207,7 @@ impl<T> Acknowledged<T> {
             | Verdict::CutShort(_) => false,
         };
         if settled && item.object.is_none() {
-            self.given.remove(item.key());
+            self.delivered.remove(item.key());
         }
         self.initial.remove(item.key());
         let finished = self.controller.finished(now, item.run, verdict);
@@ -216,37 +215,37 @@ impl<T> Acknowledged<T> {
         finished
     }
 
-    /// When to call [`take`](Self::take) again if nothing else happens: a key is to be retried.
+    /// When the next retry is due. Call [`take`](Self::take) then.
     pub fn next_deadline(&self) -> Option<Deadline> {
         self.controller.next_deadline()
     }
 
-    /// Gives nothing any more; items in hand can still be answered.
+    /// Stops delivering items. Those in flight can still be acknowledged.
     pub fn stop(&mut self) {
         self.controller.stop();
     }
 
-    /// Takes out what was given last of each key: for who drops what it has the last handle of one by one.
+    /// Removes and returns the last delivered objects, so that the caller can drop them one at a time.
     pub fn take_objects(&mut self) -> impl Iterator<Item = Obj<T>> + use<T> {
-        self.given.take()
+        self.delivered.take()
     }
 
-    /// How many keys can be taken now, as of the last call with a time; some may turn out to have nothing to say.
+    /// The number of ready keys, as of the last call that passed a time. Some may have nothing to deliver.
     pub fn ready(&self) -> usize {
         self.controller.queue().len()
     }
 
-    /// How many keys wait: to be given, for an answer, or for a retry.
+    /// The number of keys that are ready, in flight or waiting for a retry.
     pub fn waiting(&self) -> usize {
         self.controller.queue().tracked()
     }
 
-    /// How many objects were given and are not known to be dealt with as gone.
+    /// The number of delivered objects whose deletion has not been acknowledged.
     pub fn given(&self) -> usize {
-        self.given.len()
+        self.delivered.len()
     }
 
-    /// How often what has happened; `reconciles` are items.
+    /// The stream's counters. `reconciles` counts delivered items.
     pub fn counts(&self) -> Counts {
         let mut counts = self.controller.counts();
         counts.reconciles -= self.skipped;
@@ -254,11 +253,11 @@ impl<T> Acknowledged<T> {
         counts
     }
 
-    /// Asserts everything that holds between two calls. It looks at every key: for tests.
+    /// Asserts all invariants. It visits every key, so it is meant for tests.
     ///
     /// # Panics
     ///
-    /// If the stream is broken, with a message that names the rule.
+    /// If an invariant is violated. The message names it.
     pub fn check(&self) {
         self.controller.check();
         self.check_initial();
@@ -267,7 +266,7 @@ impl<T> Acknowledged<T> {
     #[cfg(not(debug_assertions))]
     fn check_step(&self) {}
 
-    /// After every call of a debug build, if few keys are of the initial state; controller and queue check themselves.
+    /// Runs in debug builds if there are few initial keys. The controller and the queue check themselves.
     #[cfg(debug_assertions)]
     fn check_step(&self) {
         if self.initial.capacity() <= 2 * CHECKED {
@@ -276,12 +275,12 @@ impl<T> Acknowledged<T> {
     }
 
     fn check_initial(&self) {
-        // What is told after a stop is not queued, and the stream then is never synced.
+        // Notifications after a stop are not queued, so the stream may never sync.
         if self.controller.queue().is_shutting_down() {
             return;
         }
         for key in &self.initial {
-            assert!(self.controller.state(key).is_some(), "{key} holds the sync up and is not waiting");
+            assert!(self.controller.state(key).is_some(), "initial key {key} blocks the sync but is not queued");
         }
     }
 }
@@ -308,11 +307,11 @@ mod tests {
         Obj::new(Key::new("ns", name), Uid::new("u"), Version::new(&version.to_string()), version)
     }
 
-    /// A cache, and the notifications of its changes that were not told yet.
+    /// A cache and its undelivered notifications.
     #[derive(Default)]
     struct World {
         live: BTreeMap<Key, Obj<u64>>,
-        untold: VecDeque<Notification<u64>>,
+        pending: VecDeque<Notification<u64>>,
         version: u64,
     }
 
@@ -321,7 +320,7 @@ mod tests {
             self.version += 1;
             let new = object(name, self.version);
             let cause = if initial { Cause::List } else { Cause::Watch };
-            self.untold.push_back(match self.live.insert(new.key().to_key(), new.clone()) {
+            self.pending.push_back(match self.live.insert(new.key().to_key(), new.clone()) {
                 None => Notification::Added { object: new, initial, cause },
                 Some(old) => Notification::Updated { old, new, cause },
             });
@@ -329,8 +328,9 @@ mod tests {
 
         fn delete(&mut self, name: &str) {
             let Some(old) = self.live.remove(&Key::new("ns", name)) else { return };
-            let (object, cause) = (old.clone(), Cause::Watch);
-            self.untold.push_back(Notification::Deleted { object, old, cause, final_state_known: true });
+            let object = old.clone();
+            let cause = Cause::Watch;
+            self.pending.push_back(Notification::Deleted { object, old, cause, final_state_known: true });
         }
 
         fn resync(&mut self) {
@@ -339,11 +339,11 @@ mod tests {
                 new: object.clone(),
                 cause: Cause::Resync,
             };
-            self.untold.extend(self.live.values().map(repeat));
+            self.pending.extend(self.live.values().map(repeat));
         }
 
         fn tell(&mut self, stream: &mut Acknowledged<u64>, now: Time) {
-            while let Some(notification) = self.untold.pop_front() {
+            while let Some(notification) = self.pending.pop_front() {
                 stream.tell(now, &notification);
             }
         }
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_told_after_a_stop_is_never_given_and_never_synced() {
+    fn notifications_after_stop_are_not_delivered_and_never_sync() {
         let mut stream = stream();
         stream.stop();
         let initial = Notification::Added { object: object("a", 1), initial: true, cause: Cause::List };
@@ -372,28 +372,36 @@ mod tests {
         stream.check();
     }
 
-    fn shown(item: &Given<u64>) -> String {
+    fn describe(item: &Given<u64>) -> String {
         format!("{item:?}")
     }
 
-    /// Everything that consumers of the stream may rely on, under random changes, lags, answers and times.
+    /// Checks the module's guarantees under random changes, lag, verdicts and timing.
     #[test]
-    fn consumers_end_with_the_truth_one_item_per_key_at_a_time_and_no_deletion_of_what_they_never_had() {
+    fn random_consumer_converges_with_one_item_per_key_and_no_unknown_deletions() {
         for seed in 0..300 {
             let mut rng = Rng::new(seed);
-            let (mut world, mut stream, mut now) = (World::default(), stream(), Time::ZERO);
-            // Told and not answered; and those of them that were gone when somebody looked, which need no answer.
-            let (mut initial, mut gone) = (BTreeSet::<Key>::new(), BTreeSet::<Key>::new());
+            let mut world = World::default();
+            let mut stream = stream();
+            let mut now = Time::ZERO;
+            // `initial` has the notified but unacknowledged initial keys. `gone` has those of them that were deleted at
+            // the time of a `take`, and so may need no acknowledgement.
+            let mut initial = BTreeSet::<Key>::new();
+            let mut gone = BTreeSet::<Key>::new();
             for name in 0..rng.below(4) {
                 world.put(&format!("i{name}"), true);
             }
-            let (mut left, mut synced) = (world.untold.len(), 0);
-            let (mut hands, mut view) = (Vec::<Given<u64>>::new(), BTreeMap::<Key, u64>::new());
+            let mut left = world.pending.len();
+            let mut synced = 0;
+            let mut in_flight = Vec::<Given<u64>>::new();
+            let mut view = BTreeMap::<Key, u64>::new();
             let answer =
                 |stream: &mut Acknowledged<u64>, view: &mut BTreeMap<Key, u64>, now, item: Given<u64>, verdict| {
                     match (&verdict, item.object()) {
                         (Verdict::Done | Verdict::GiveUp(_), None) => _ = view.remove(item.key()),
-                        (_, None) => assert!(view.contains_key(item.key()), "seed {seed}: {item:?} was never given"),
+                        (_, None) => {
+                            assert!(view.contains_key(item.key()), "seed {seed}: {item:?} was never delivered")
+                        }
                         (_, Some(object)) => _ = view.insert(item.key().clone(), **object),
                     }
                     stream.answer(now, item, verdict);
@@ -405,7 +413,7 @@ mod tests {
                     2 => world.delete(&name),
                     3 if rng.below(8) == 0 => world.resync(),
                     4 | 5 => {
-                        if let Some(notification) = world.untold.pop_front() {
+                        if let Some(notification) = world.pending.pop_front() {
                             stream.tell(now, &notification);
                             if left > 0 {
                                 initial.insert(notification.key().to_key());
@@ -419,19 +427,23 @@ mod tests {
                     6 | 7 => {
                         gone.extend(initial.iter().filter(|key| !world.live.contains_key(*key)).cloned());
                         if let Some(item) = world.take(&mut stream, now) {
-                            assert!(hands.iter().all(|other| other.key() != item.key()), "seed {seed}: two of one key");
+                            assert!(
+                                in_flight.iter().all(|other| other.key() != item.key()),
+                                "seed {seed}: two items of one key are in flight"
+                            );
                             assert!(item.object().is_some() || view.contains_key(item.key()), "seed {seed}: {item:?}");
-                            let (given, newest) = (item.object(), world.live.get(item.key()));
+                            let given = item.object();
+                            let newest = world.live.get(item.key());
                             assert_eq!(given.map(|it| **it), newest.map(|it| **it), "seed {seed}: the newest state");
                             assert_eq!(item.last().map(|last| **last), view.get(item.key()).copied(), "seed {seed}");
                             if !gone.contains(item.key()) {
                                 assert_eq!(item.is_initial(), initial.contains(item.key()), "seed {seed}: {item:?}");
                             }
-                            hands.push(item);
+                            in_flight.push(item);
                         }
                     }
-                    8 if !hands.is_empty() => {
-                        let item = hands.swap_remove(rng.below(hands.len() as u64) as usize);
+                    8 if !in_flight.is_empty() => {
+                        let item = in_flight.swap_remove(rng.below(in_flight.len() as u64) as usize);
                         initial.remove(item.key());
                         let verdict = match rng.below(5) {
                             0 => failed(),
@@ -450,7 +462,7 @@ mod tests {
             }
             stream.told_initial();
             world.tell(&mut stream, now);
-            hands.into_iter().for_each(|item| answer(&mut stream, &mut view, now, item, Verdict::Done));
+            in_flight.into_iter().for_each(|item| answer(&mut stream, &mut view, now, item, Verdict::Done));
             for _ in 0..1_000 {
                 while let Some(item) = world.take(&mut stream, now) {
                     answer(&mut stream, &mut view, now, item, Verdict::Done);
@@ -460,59 +472,69 @@ mod tests {
             }
             stream.check();
             synced += u32::from(stream.poll_synced());
-            assert_eq!(synced, 1, "seed {seed}: synced comes once");
+            assert_eq!(synced, 1, "seed {seed}: synced must be reported once");
             let truth: BTreeMap<_, _> = world.live.iter().map(|(key, object)| (key.clone(), **object)).collect();
             assert_eq!(view, truth, "seed {seed}");
-            assert_eq!((stream.waiting(), stream.given()), (0, world.live.len()), "seed {seed}: nothing is kept");
+            assert_eq!(
+                (stream.waiting(), stream.given()),
+                (0, world.live.len()),
+                "seed {seed}: the stream leaked entries"
+            );
         }
     }
 
     #[test]
-    fn what_comes_and_goes_unseen_is_not_told_and_not_counted() {
-        let (mut world, mut stream, now) = (World::default(), stream(), Time::ZERO);
+    fn object_deleted_before_delivery_is_skipped_and_not_counted() {
+        let mut world = World::default();
+        let mut stream = stream();
+        let now = Time::ZERO;
         world.put("a", true);
         world.delete("a");
         world.tell(&mut stream, now);
         stream.told_initial();
-        assert!(!stream.poll_synced(), "its turn did not come");
+        assert!(!stream.poll_synced(), "the key has not been dequeued yet");
         assert!(world.take(&mut stream, now).is_none());
         assert!(stream.poll_synced() && !stream.poll_synced());
         assert_eq!((stream.counts(), stream.waiting()), (Counts::default(), 0));
     }
 
     #[test]
-    fn a_version_that_was_given_before_it_was_told_comes_once_but_a_resync_repeats_it() {
-        let (mut world, mut stream, now) = (World::default(), stream(), Time::ZERO);
+    fn version_delivered_before_its_notification_repeats_only_on_resync() {
+        let mut world = World::default();
+        let mut stream = stream();
+        let now = Time::ZERO;
         world.put("a", false);
-        stream.tell(now, &world.untold.pop_front().unwrap());
+        stream.tell(now, &world.pending.pop_front().unwrap());
         world.put("a", false);
         let item = world.take(&mut stream, now).unwrap();
-        assert_eq!(shown(&item), "ns/a@2, attempt 1");
+        assert_eq!(describe(&item), "ns/a@2, attempt 1");
         world.tell(&mut stream, now);
         stream.answer(now, item, Verdict::Done);
         assert!(world.take(&mut stream, now).is_none());
         world.resync();
         world.tell(&mut stream, now);
         let item = world.take(&mut stream, now).unwrap();
-        assert_eq!(shown(&item), "ns/a@2, attempt 1");
+        assert_eq!(describe(&item), "ns/a@2, attempt 1");
         assert!(Obj::ptr_eq(item.last().unwrap(), item.object().unwrap()));
         stream.answer(now, item, Verdict::Done);
     }
 
     #[test]
-    fn a_deletion_is_told_until_it_is_dealt_with_and_then_forgotten() {
-        let (mut world, mut stream, mut now) = (World::default(), stream(), Time::ZERO);
+    fn deletion_is_redelivered_until_settled() {
+        let mut world = World::default();
+        let mut stream = stream();
+        let mut now = Time::ZERO;
         world.put("a", true);
         world.tell(&mut stream, now);
         let item = world.take(&mut stream, now).unwrap();
-        assert_eq!(shown(&item), "ns/a@1, attempt 1, initial");
+        assert_eq!(describe(&item), "ns/a@1, attempt 1, initial");
         world.delete("a");
         world.tell(&mut stream, now);
         assert!(world.take(&mut stream, now).is_none(), "one item per key at a time");
         stream.answer(now, item, Verdict::Done);
         for (attempt, verdict) in [(1, failed()), (2, Verdict::Unanswered), (3, Verdict::GiveUp(String::new()))] {
             let item = world.take(&mut stream, now).unwrap();
-            assert_eq!(shown(&item), format!("ns/a@1 is gone, attempt {attempt}"));
+            assert_eq!(describe(&item), format!("ns/a@1 is gone, attempt {attempt}"));
             stream.answer(now, item, verdict);
             now = stream.next_deadline().map_or(now, |deadline| deadline.at);
         }
@@ -522,8 +544,10 @@ mod tests {
     }
 
     #[test]
-    fn one_that_fails_for_ever_does_not_hold_the_sync_up() {
-        let (mut world, mut stream, now) = (World::default(), stream(), Time::ZERO);
+    fn failing_key_does_not_block_sync() {
+        let mut world = World::default();
+        let mut stream = stream();
+        let now = Time::ZERO;
         world.put("a", true);
         world.tell(&mut stream, now);
         stream.told_initial();
@@ -534,8 +558,10 @@ mod tests {
     }
 
     #[test]
-    fn after_a_stop_nothing_is_given_and_answers_are_taken() {
-        let (mut world, mut stream, now) = (World::default(), stream(), Time::ZERO);
+    fn stop_ends_deliveries_but_accepts_acknowledgements() {
+        let mut world = World::default();
+        let mut stream = stream();
+        let now = Time::ZERO;
         world.put("a", false);
         world.put("b", false);
         world.tell(&mut stream, now);

@@ -8,7 +8,7 @@
 //!     if size.is_empty() {
 //!         return Err(ReconcileError::give_up("spec.size is missing")); // no retry will help
 //!     }
-//!     let size = size.strip_suffix("s").ok_or("spec.size has no unit")?; // a text: retried
+//!     let size = size.strip_suffix("s").ok_or("spec.size has no unit")?; // a string: retried
 //!     let size: u64 = size.parse()?; // any error: retried
 //!     if size == 0 { Ok(Outcome::done()) } else { Ok(Outcome::requeue_after(Duration::from_secs(size))) }
 //! }
@@ -91,10 +91,10 @@ impl ReconcileError {
     }
 }
 
-/// The most sources of an error that are told: an error that is its own source must not hang us.
-const SOURCES: usize = 16;
+/// The most sources included in a message, so that a cyclic source chain cannot cause a hang.
+const MAX_SOURCES: usize = 16;
 
-/// The text of an error. That of a `serde_json` error loses the values that it quotes, which may be a Secret's.
+/// The message of an error. For a `serde_json` error, quoted values are removed because they may be a Secret's.
 fn describe(error: &(dyn Error + 'static)) -> String {
     match error.downcast_ref::<serde_json::Error>() {
         Some(error) => crate::redact::describe_json_error(error),
@@ -107,7 +107,7 @@ impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for ReconcileError {
         let error = error.into();
         let mut message = describe(&*error);
         let mut source = error.source();
-        for _ in 0..SOURCES {
+        for _ in 0..MAX_SOURCES {
             let Some(cause) = source else { break };
             let cause_text = describe(cause);
             if !message.contains(&cause_text) {
@@ -127,7 +127,7 @@ impl fmt::Display for ReconcileError {
 }
 
 impl fmt::Debug for ReconcileError {
-    /// The message in words: `main` prints errors so.
+    /// Prints a readable message, because `main` reports errors with `Debug`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({})", self.message, if self.gives_up { "given up" } else { "to be retried" })
     }
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_retried_and_tells_its_sources() {
+    fn error_is_retried_and_includes_its_sources() {
         let error =
             Layer("cannot scale", Some(Box::new(Layer("request failed", Some(Box::new(Layer("refused", None)))))));
         let fail = || -> Result<Outcome, ReconcileError> { Err(error)? };
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_boxed_error_is_retried_and_tells_its_sources() {
+    fn boxed_error_is_retried_and_includes_its_sources() {
         let error = || -> Result<(), Box<dyn Error + Send + Sync>> {
             Err(Layer("cannot scale", Some(Box::new(Layer("refused", None)))))?
         };
@@ -217,8 +217,8 @@ mod tests {
     }
 
     #[test]
-    fn what_another_library_boxes_its_own_way_is_an_error_too() {
-        /// As `anyhow::Error`: no error itself, for the sake of its own conversions.
+    fn anyhow_style_error_converts() {
+        /// Like `anyhow::Error`, it converts into a boxed error but does not implement `Error`.
         struct Report(Layer);
         impl From<Report> for Box<dyn Error + Send + Sync> {
             fn from(report: Report) -> Self {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_an_error_that_is_retried() {
+    fn string_converts_to_a_retried_error() {
         let borrowed = || -> Result<Outcome, ReconcileError> { Err("no label app")? };
         assert_eq!(Verdict::from(borrowed()), Verdict::Retry("no label app".into()));
         let owned = || -> Result<Outcome, ReconcileError> { Err(format!("no label {}", "app"))? };
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_error_repeats_of_its_source_is_told_once() {
+    fn source_repeated_in_message_appears_once() {
         let error =
             Layer("cannot scale: refused", Some(Box::new(Layer("refused", Some(Box::new(Layer("busy", None)))))));
         assert_eq!(ReconcileError::from(error).message(), "cannot scale: refused: busy");
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn an_endless_chain_of_sources_is_cut() {
-        /// Says something else each time that it is asked.
+        /// Prints a different message each time.
         #[derive(Debug)]
         struct Endless;
         static TOLD: AtomicUsize = AtomicUsize::new(0);
@@ -262,6 +262,6 @@ mod tests {
                 Some(&Endless)
             }
         }
-        assert_eq!(ReconcileError::from(Endless).message().matches('x').count(), 1 + SOURCES);
+        assert_eq!(ReconcileError::from(Endless).message().matches('x').count(), 1 + MAX_SOURCES);
     }
 }

@@ -1,8 +1,8 @@
-//! [`Overdue`]: a run that takes longer than the deadline of its controller; and the runs that are under way.
+//! Tracks running reconciles and reports those that exceed the controller's deadline as [`Overdue`].
 //!
-//! A run of which nothing is heard would keep its key and its worker for ever, and nobody would know. So a controller with
-//! a deadline ([`ControllerConfig::reconcile_deadline`](super::ControllerConfig)) knows which runs are under way and since
-//! when. What a driver can do about one that is overdue differs:
+//! A hung reconcile would silently hold its key and its worker forever. A controller with a deadline
+//! ([`ControllerConfig::reconcile_deadline`](super::ControllerConfig)) therefore records when each run started. What
+//! the driver can do depends on the reconciler:
 //!
 //! ```text
 //!                 at the deadline                          later
@@ -10,11 +10,11 @@
 //! a function      overdue: it cannot be stopped            `Controller::finished`, when it returns
 //! ```
 //!
-//! A run that is overdue is told once. Its key stays in its hand until it returns, so no key is ever in two hands; the
-//! deadline frees a key only when what ran for it is gone.
+//! Each overdue run is reported once. It holds its key until it returns or is dropped, so a key never runs twice
+//! concurrently.
 //!
-//! Invariants: runs are numbered in the order of their start, which is that of their deadlines; those below `told` were
-//! told, so the first one that was not is the next one that will be.
+//! Invariant: runs are numbered in start order, which is also deadline order. Runs numbered below `reported` have been
+//! reported, so the first run at or above it is due next.
 
 use crate::escape::Escaped;
 use crate::object::Key;
@@ -22,8 +22,8 @@ use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
 use core::fmt;
 
-/// How much later than at its deadline a run is told as overdue that should have been cut short then: a second, for a
-/// driver that is busy cuts late, and that is no news.
+/// How long after its deadline a run that should have been cancelled is reported as overdue. A busy driver may cancel
+/// slightly late, which is not worth a report.
 pub(super) const CUT_PATIENCE: Duration = Duration::from_secs(1);
 
 /// A reconcile that is still running past its deadline. `Display` gives a log line.
@@ -32,13 +32,13 @@ pub(super) const CUT_PATIENCE: Duration = Duration::from_secs(1);
 pub struct Overdue {
     /// The key being reconciled.
     pub key: Key,
-    /// The time of this report.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
     /// When it was started.
     pub started: Time,
     /// How long it may run.
     pub deadline: Duration,
-    /// When this was said.
+    /// The time of this report.
     pub at: Time,
 }
 
@@ -66,19 +66,19 @@ impl fmt::Display for Overdue {
     }
 }
 
-/// What to do about a reconcile that is too slow.
+/// The advice in messages about a slow reconcile.
 pub(super) const WAY_OUT: &str = "set a time limit for what it waits for, or raise the deadline";
 
-/// The runs that are under way, if there is a deadline; nothing without one.
+/// The running reconciles. Records nothing if there is no deadline.
 #[derive(Debug)]
 pub(super) struct Underway {
     deadline: Option<Duration>,
-    patience: Duration,
+    grace: Duration,
     runs: BTreeMap<u64, Started>,
     /// The number of the next run.
     next: u64,
-    /// The runs below this number that are still here were told.
-    told: u64,
+    /// Runs with a lower number have been reported or have ended.
+    reported: u64,
 }
 
 #[derive(Debug)]
@@ -89,10 +89,10 @@ struct Started {
 }
 
 impl Underway {
-    /// A deadline of zero is none.
-    pub(super) fn new(deadline: Option<Duration>, patience: Duration) -> Self {
+    /// A deadline of zero means no deadline.
+    pub(super) fn new(deadline: Option<Duration>, grace: Duration) -> Self {
         let deadline = deadline.filter(|deadline| !deadline.is_zero());
-        Underway { deadline, patience, runs: BTreeMap::new(), next: 0, told: 0 }
+        Underway { deadline, grace, runs: BTreeMap::new(), next: 0, reported: 0 }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -103,7 +103,7 @@ impl Underway {
         self.runs.len()
     }
 
-    /// A run starts: its number, and when it is over its deadline.
+    /// Records the start of a run. Returns its number and its deadline.
     pub(super) fn start(&mut self, now: Time, key: &Key, attempt: u32) -> (u64, Option<Time>) {
         let number = self.next;
         let Some(deadline) = self.deadline else { return (number, None) };
@@ -116,31 +116,31 @@ impl Underway {
         self.runs.remove(&number);
     }
 
-    /// When the next one is to be told, if it has not ended by then.
+    /// When the next report is due, unless that run ends first.
     pub(super) fn due(&self) -> Option<Time> {
-        let (_, first) = self.runs.range(self.told..).next()?;
-        self.tell_at(first)
+        let (_, first) = self.runs.range(self.reported..).next()?;
+        self.report_at(first)
     }
 
-    /// The next one that is to be told now.
+    /// Returns the next report that is due.
     pub(super) fn poll(&mut self, now: Time) -> Option<Overdue> {
-        let (number, first) = self.runs.range(self.told..).next()?;
+        let (number, first) = self.runs.range(self.reported..).next()?;
         let overdue = self.overdue(first, now)?;
-        self.told = number + 1;
+        self.reported = number + 1;
         Some(overdue)
     }
 
-    /// All that are to be told now or were, the oldest first.
+    /// All runs that are overdue at `now`, reported or not, oldest first.
     pub(super) fn overdue_at(&self, now: Time) -> impl Iterator<Item = Overdue> {
         self.runs.values().map_while(move |run| self.overdue(run, now))
     }
 
-    fn tell_at(&self, run: &Started) -> Option<Time> {
-        Some(run.at + self.deadline? + self.patience)
+    fn report_at(&self, run: &Started) -> Option<Time> {
+        Some(run.at + self.deadline? + self.grace)
     }
 
     fn overdue(&self, run: &Started, now: Time) -> Option<Overdue> {
-        if self.tell_at(run)? > now {
+        if self.report_at(run)? > now {
             return None;
         }
         let Started { key, attempt, at } = run;
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_is_cut_short_is_a_failure_that_is_retried_with_a_growing_wait() {
+    fn cancelled_run_is_retried_with_backoff() {
         let mut controller = open(ControllerConfig::new(1).reconcile_deadline(DEADLINE).cuts_short());
         let mut now = Time::ZERO;
         controller.enqueue(now, key("a"));
@@ -183,12 +183,12 @@ mod tests {
             let run = controller.next(now).expect("it is due");
             assert_eq!(run.deadline(), Some(now + DEADLINE));
             now = now + DEADLINE;
-            assert_eq!(controller.overdue(now), None, "it is to be cut short first");
+            assert_eq!(controller.overdue(now), None, "cancellation precedes the report");
             let finished = controller.cut_short(now, run);
             assert_eq!((finished.attempt, finished.due), (attempt, Some(now + wait)));
             now = now + wait;
         }
-        let run = controller.next(now).expect("no deadline loses a key");
+        let run = controller.next(now).expect("the key survives its deadline");
         let finished = controller.cut_short(now + DEADLINE, run);
         assert_eq!(
             finished.to_string(),
@@ -200,17 +200,17 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_cut_short_is_told_once_and_keeps_its_key_until_it_returns() {
+    fn uncancellable_run_is_reported_once_and_keeps_its_key() {
         let mut controller = open(ControllerConfig::new(1).workers(2).reconcile_deadline(DEADLINE));
         controller.enqueue(Time::ZERO, key("hangs"));
         let hangs = controller.next(Time::ZERO).unwrap();
         assert_eq!(controller.next_deadline().unwrap().at, secs(30));
         assert_eq!((controller.overdue(secs(29)), controller.stuck(secs(29)).count()), (None, 0));
 
-        let told = controller.overdue(secs(30)).expect("its deadline is over");
-        assert_eq!((told.started, told.running()), (Time::ZERO, DEADLINE));
+        let reported = controller.overdue(secs(30)).expect("its deadline is over");
+        assert_eq!((reported.started, reported.running()), (Time::ZERO, DEADLINE));
         assert_eq!(
-            told.to_string(),
+            reported.to_string(),
             "ns/hangs: attempt 1 has been running for 30s, over its deadline of 30s; it keeps its key and its worker until \
              it returns: set a time limit for what it waits for, or raise the deadline"
         );
@@ -218,36 +218,36 @@ mod tests {
 
         controller.enqueue(secs(91), key("hangs"));
         controller.enqueue(secs(91), key("other"));
-        let other = controller.next(secs(91)).expect("the other worker goes on");
+        let other = controller.next(secs(91)).expect("the other worker continues");
         assert_eq!(other.key(), &key("other"));
         controller.finished(secs(91), other, Verdict::Done);
-        assert!(controller.next(secs(91)).is_none(), "its key is in one hand only");
+        assert!(controller.next(secs(91)).is_none(), "the key is still running");
         let stuck: Vec<_> = controller.stuck(secs(92)).map(|run| (run.key.clone(), run.running())).collect();
         assert_eq!(stuck, [(key("hangs"), Duration::from_secs(92))]);
 
         controller.finished(secs(93), hangs, Verdict::Done);
         assert_eq!(controller.stuck(secs(93)).count(), 0);
-        let again = controller.next(secs(93)).expect("what came meanwhile runs");
+        let again = controller.next(secs(93)).expect("the key was enqueued during its run");
         controller.finished(secs(93), again, Verdict::Done);
         assert_eq!((controller.counts().overdue, controller.counts().done), (1, 3));
         controller.check();
     }
 
     #[test]
-    fn what_should_have_been_cut_short_and_was_not_is_told_a_second_later() {
+    fn missed_cancellation_is_reported_after_one_second() {
         let mut controller = open(ControllerConfig::new(1).reconcile_deadline(DEADLINE).cuts_short());
         controller.enqueue(Time::ZERO, key("never yields"));
         let run = controller.next(Time::ZERO).unwrap();
         assert_eq!(controller.next_deadline().unwrap().at, secs(31));
         assert_eq!(controller.overdue(secs(30)), None);
-        assert_eq!(controller.overdue(secs(31)).map(|told| told.running()), Some(Duration::from_secs(31)));
-        // It did what it was to do, if late.
+        assert_eq!(controller.overdue(secs(31)).map(|reported| reported.running()), Some(Duration::from_secs(31)));
+        // The run succeeds, although late.
         controller.finished(secs(40), run, Verdict::Done);
         assert!(controller.is_idle() && controller.next_deadline().is_none());
     }
 
     #[test]
-    fn a_controller_that_ends_tells_of_what_it_waits_for() {
+    fn stopping_controller_still_reports_overdue_runs() {
         let mut controller = open(ControllerConfig::new(1).reconcile_deadline(DEADLINE));
         controller.enqueue(Time::ZERO, key("a"));
         let run = controller.next(Time::ZERO).unwrap();
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_deadline_or_with_one_of_zero_nothing_is_ever_overdue() {
+    fn absent_or_zero_deadline_reports_nothing() {
         for config in [ControllerConfig::new(1), ControllerConfig::new(1).reconcile_deadline(Duration::ZERO)] {
             let mut controller = open(config);
             controller.enqueue(Time::ZERO, key("a"));
@@ -273,17 +273,17 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "only a controller with a deadline cuts its runs short")]
-    fn a_run_without_a_deadline_is_not_cut_short() {
+    fn cut_short_without_deadline_panics() {
         let mut controller = open(ControllerConfig::new(1));
         controller.enqueue(Time::ZERO, key("a"));
         let run = controller.next(Time::ZERO).unwrap();
         controller.cut_short(secs(30), run);
     }
 
-    /// Runs that hang, are cut short, or end: no key is in two hands, none is lost, each that is over its deadline is told
-    /// once, when a driver that comes at every deadline is told of it.
+    /// Runs randomly hang, are cancelled or finish. No key runs twice concurrently or is lost, and a driver that wakes
+    /// at every deadline gets one report for each overdue run.
     #[test]
-    fn random_runs_are_told_once_and_no_deadline_loses_a_key_or_runs_it_twice() {
+    fn random_runs_are_reported_once_and_keys_are_neither_lost_nor_doubled() {
         let deadline = Duration::from_millis(40);
         for seed in 0..300 {
             let mut rng = Rng::new(seed);
@@ -293,9 +293,11 @@ mod tests {
             config.cuts_short = cuts;
             let due = deadline + if cuts { CUT_PATIENCE } else { Duration::ZERO };
             let mut controller = open(config);
-            let (mut now, mut runs) = (Time::ZERO, Vec::<(Run, Time)>::new());
+            let mut now = Time::ZERO;
+            let mut runs = Vec::<(Run, Time)>::new();
             let mut wanted = BTreeSet::<Key>::new();
-            let (mut told, mut want_told) = (BTreeSet::<(Key, Time)>::new(), BTreeSet::<(Key, Time)>::new());
+            let mut reported = BTreeSet::<(Key, Time)>::new();
+            let mut want_reported = BTreeSet::<(Key, Time)>::new();
             for _ in 0..400 {
                 match rng.below(5) {
                     0 => {
@@ -311,7 +313,7 @@ mod tests {
                         if let Some(run) = controller.next(now) {
                             assert!(
                                 runs.iter().all(|(other, _)| other.key() != run.key()),
-                                "seed {seed}: in two hands"
+                                "seed {seed}: key runs twice concurrently"
                             );
                             assert_eq!(run.deadline(), Some(now + deadline));
                             wanted.remove(run.key());
@@ -337,20 +339,20 @@ mod tests {
                 }
                 for (run, started) in &runs {
                     if now.since(*started) >= due {
-                        want_told.insert((run.key().clone(), *started));
+                        want_reported.insert((run.key().clone(), *started));
                     }
                 }
                 while let Some(overdue) = controller.overdue(now) {
                     assert_eq!(overdue.at, overdue.started + due, "seed {seed}: at its deadline");
-                    assert!(told.insert((overdue.key.clone(), overdue.started)), "seed {seed}: told twice");
+                    assert!(reported.insert((overdue.key.clone(), overdue.started)), "seed {seed}: reported twice");
                 }
-                assert_eq!(told, want_told, "seed {seed}");
+                assert_eq!(reported, want_reported, "seed {seed}");
                 let stuck: BTreeSet<_> = controller.stuck(now).map(|run| (run.key, run.started)).collect();
-                let hands = runs.iter().map(|(run, started)| (run.key().clone(), *started));
-                assert_eq!(stuck, hands.filter(|hand| told.contains(hand)).collect(), "seed {seed}");
+                let running = runs.iter().map(|(run, started)| (run.key().clone(), *started));
+                assert_eq!(stuck, running.filter(|run| reported.contains(run)).collect(), "seed {seed}");
                 controller.check();
             }
-            // From here on everything ends at once.
+            // From here on, every run finishes immediately.
             runs.drain(..).for_each(|(run, _)| drop(controller.finished(now, run, Verdict::Done)));
             for _ in 0..100 {
                 while let Some(run) = controller.next(now) {
@@ -361,7 +363,7 @@ mod tests {
                 now = deadline.at;
             }
             assert_eq!((wanted, controller.is_idle()), (BTreeSet::new(), true), "seed {seed}: a key was lost");
-            assert_eq!(controller.counts().overdue, told.len() as u64);
+            assert_eq!(controller.counts().overdue, reported.len() as u64);
         }
     }
 }

@@ -292,7 +292,8 @@ fn compare<T: Object>(event: &Notification<T>, vote: impl FnOnce(&T::Meta, &T::M
     if *cause == Cause::Resync {
         return Vote::Drop;
     }
-    let (before, after) = (old.metadata(), new.metadata());
+    let before = old.metadata();
+    let after = new.metadata();
     if old.uid() != new.uid() || (after.is_terminating() && !before.is_terminating()) {
         return Vote::Abstain;
     }
@@ -476,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_predicate_drops_what_has_not_changed() {
+    fn version_predicate_drops_unchanged_objects() {
         let predicate = resource_version_changed();
         for (event, passes) in
             [(update(ONE, ONE), true), (resync(ONE), false), (recreated(), true), (added(), true), (deleted(), true)]
@@ -486,7 +487,7 @@ mod tests {
     }
 
     #[test]
-    fn a_negated_change_predicate_still_hears_of_adds_and_deletes() {
+    fn negated_change_predicate_passes_adds_and_deletes() {
         let status_only = generation_changed().not().and(resource_version_changed());
         for (event, passes) in [
             (update(ONE, ONE), true),
@@ -522,12 +523,13 @@ mod tests {
         const ALL: [Vote; 3] = [Vote::Pass, Vote::Drop, Vote::Abstain];
         let event = added();
         for (a, b) in ALL.iter().flat_map(|a| ALL.iter().map(move |b| (*a, *b))) {
-            let (p, q) = (|| when(Always(a)), || when(Always(b)));
+            let p = || when(Always(a));
+            let q = || when(Always(b));
             assert_eq!(p().and(q()).not().vote(&event), p().not().or(q().not()).vote(&event), "{a:?} {b:?}");
             assert_eq!(p().and(q()).vote(&event), q().and(p()).vote(&event), "{a:?} {b:?}");
             assert_eq!(p().or(q()).vote(&event), q().or(p()).vote(&event), "{a:?} {b:?}");
             assert_eq!(p().not().not().vote(&event), a);
-            // One that drops decides an `and`, one that passes decides an `or`, whatever the other says.
+            // A `Drop` decides an `and`, and a `Pass` decides an `or`, whatever the other vote is.
             assert_eq!(p().and(q()).passes(&event), a != Vote::Drop && b != Vote::Drop);
             assert!(p().or(q()).passes(&event) || a == Vote::Drop && b == Vote::Drop);
         }
@@ -550,7 +552,8 @@ mod tests {
 
     #[test]
     fn labels_match_passes_entering_and_leaving() {
-        let (predicate, mine) = (labels_match("a=1".parse().unwrap()), r#""labels": {"a": "1"}"#);
+        let predicate = labels_match("a=1".parse().unwrap());
+        let mine = r#""labels": {"a": "1"}"#;
         let events = [update("", mine), update(mine, mine), update(mine, ""), update("", ""), added(), deleted()];
         assert_eq!(events.each_ref().map(|event| predicate.passes(event)), [true, true, true, false, false, false]);
         let negated = predicate.not();

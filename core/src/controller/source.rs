@@ -55,13 +55,13 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Among how many keys a repeated one is looked for. Two states with a few owners each stay below; a map function
-    /// that returns thousands must not take quadratic time, and the queue merges what is left.
-    const MERGED: usize = 16;
+    /// How many leading keys are checked for duplicates. That covers the owners of an old and a new state, and keeps a
+    /// mapper that returns thousands of keys from taking quadratic time. The queue merges any remaining duplicates.
+    const DEDUPLICATED: usize = 16;
 
     /// Adds a key, unless it is among the first 16.
     pub fn push(&mut self, key: Key) {
-        if !self.keys.iter().take(Self::MERGED).any(|known| *known == key) {
+        if !self.keys.iter().take(Self::DEDUPLICATED).any(|known| *known == key) {
             self.keys.push(key);
         }
     }
@@ -86,15 +86,15 @@ impl IntoIterator for Keys {
     }
 }
 
-/// Both states of an object, the old one first; one of them only if they are the same.
+/// The old and the new state of an object, or only one if they are the same.
 ///
-/// What a state no longer refers to must hear of it, too (B166).
+/// The old state is mapped too, so that an owner that the object no longer names is also enqueued.
 fn states<T>(event: &Notification<T>) -> impl Iterator<Item = &Obj<T>> {
     let object = event.object();
     event.old().filter(|old| !Obj::ptr_eq(old, object)).into_iter().chain([object])
 }
 
-/// The key of the object itself.
+/// Enqueues the object's own key.
 pub fn itself() -> Itself {
     Itself
 }
@@ -109,23 +109,23 @@ impl<T> Mapper<T> for Itself {
     }
 }
 
-/// The key of the owner that manages the object (`controller: true`), if it is of this resource.
+/// Enqueues the object's controlling owner (`controller: true`), if the owner is of this resource.
 ///
-/// Group and kind must fit; the version need not, as one object can be read under several. The owners of the old state
-/// count as well as those of the new one (B166). The owner is looked for in the object's own namespace, or in none if
-/// its resource is cluster-scoped (B165); that a cluster-scoped object is owned by one in a namespace cannot be, and
-/// is a [fault](Keys::faults).
+/// The group and kind must match. The version is ignored, because one object can be served under several. The owners of
+/// both the old and the new state are enqueued. The owner's key has the object's namespace, or none if the owner's
+/// resource is cluster-scoped. A cluster-scoped object cannot have a namespaced owner; such a reference is reported as
+/// a [fault](Keys::faults).
 ///
 /// # Panics
 ///
-/// If the kind of the resource is not known, as of one that is not built in and was read from its name: an object names its
-/// owners by their kind, so none would ever fit.
+/// If the resource's kind is unknown, as when a custom resource was parsed from its name. Owner references name a kind,
+/// so none could ever match.
 #[track_caller]
 pub fn controller_of(owner: &Resource) -> OwnerOf {
     OwnerOf::new(owner, true)
 }
 
-/// The keys of all owners of this resource, whether they manage the object or not; else as [`controller_of`].
+/// Like [`controller_of`], but enqueues every owner of this resource, controlling or not.
 ///
 /// # Panics
 ///
@@ -147,8 +147,8 @@ impl OwnerOf {
     fn new(owner: &Resource, controller_only: bool) -> Self {
         assert!(
             !owner.kind.is_empty(),
-            "objects name their owners by kind, and that of {owner} is not known: \
-             say it, with Resource::namespaced, Resource::cluster or Resource::dynamic"
+            "owner references are matched by kind, but the kind of {owner} is unknown: \
+             specify it with Resource::namespaced, Resource::cluster or Resource::dynamic"
         );
         OwnerOf { owner: owner.clone(), controller_only }
     }
@@ -224,7 +224,7 @@ pub struct OwnerScopeError {
 }
 
 impl OwnerScopeError {
-    /// The object with the impossible owner.
+    /// The object that has the invalid owner reference.
     pub fn object(&self) -> &Key {
         &self.object
     }
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn b166_old_and_new_owners_are_told_once_each() {
+    fn b166_old_and_new_owners_are_enqueued_once_each() {
         let update = |old: &str, new: &str| Notification::Updated {
             old: child("ns", &[old]),
             new: child("ns", &[new]),
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn owners_fit_by_group_and_kind_and_by_their_role() {
+    fn owners_match_by_group_kind_and_controller_flag() {
         let event = added(child(
             "ns",
             &[
@@ -339,17 +339,18 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "that of widgets.example.com is not known: say it, with Resource::namespaced")]
-    fn an_owner_whose_kind_is_not_known_is_refused_because_it_would_never_fit() {
+    #[should_panic(expected = "the kind of widgets.example.com is unknown: specify it with Resource::namespaced")]
+    fn owner_resource_without_kind_panics() {
         controller_of(&"widgets.v1.example.com".parse().unwrap());
     }
 
     #[test]
-    fn a_function_sees_both_states_of_a_change_and_one_of_an_unseen_deletion() {
+    fn mapped_sees_both_states_of_an_update_and_one_of_a_missed_deletion() {
         let count = |object: &Obj<DynamicObject>| {
             object.metadata().owners().map(|owner| Key::new("x", owner.name)).collect::<Vec<_>>()
         };
-        let (a, b) = (child("ns", &["v1 Pod a"]), child("ns", &["v1 Pod b", "v1 Pod a"]));
+        let a = child("ns", &["v1 Pod a"]);
+        let b = child("ns", &["v1 Pod b", "v1 Pod a"]);
         let seen = Notification::Deleted { object: b, old: a.clone(), cause: Cause::Watch, final_state_known: true };
         assert_eq!(keys(&mapped(count), &seen), ["x/a", "x/b"]);
 

@@ -131,7 +131,8 @@ impl From<Value> for Child {
 
 impl<K: Object + Serialize> From<&K> for Child {
     fn from(object: &K) -> Self {
-        let (mut body, (api_version, kind)) = (to_json(object), object.api_version_and_kind());
+        let mut body = to_json(object);
+        let (api_version, kind) = object.api_version_and_kind();
         if let Ok(Value::Object(fields)) = &mut body {
             fields.extend([("apiVersion".into(), api_version.into()), ("kind".into(), kind.into())]);
         }

@@ -230,7 +230,8 @@ fn remove_copied_notes(body: &mut Value) {
 }
 
 fn key(metadata: &Value, resource: &Resource, parent: &Parent) -> Result<Key, String> {
-    let (name, own) = (text(&metadata["name"]), parent.key.namespace());
+    let name = text(&metadata["name"]);
+    let own = parent.key.namespace();
     let namespace = if resource.namespaced {
         metadata["namespace"].as_str().filter(|name| !name.is_empty()).unwrap_or(own)
     } else {

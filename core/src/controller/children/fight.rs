@@ -17,7 +17,7 @@ const THRESHOLD: u32 = 5;
 
 /// Writes are in a row while their parent's generation stays the same, and each is within this time of the last.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// The same for repairs of one field. A GitOps tool reverts an object only every few minutes.
+/// Replaces [`INTERVAL`] for repairs of one field, because a GitOps tool reverts an object only every few minutes.
 const FIGHT_INTERVAL: Duration = Duration::from_secs(600);
 
 const FIRST_DELAY: Duration = Duration::from_millis(500);

@@ -28,12 +28,12 @@ impl Rehearsal {
         &self.current
     }
 
-    /// Takes a merge patch.
+    /// Applies a merge patch to the current object.
     pub fn merge(&mut self, patch: &Value) {
         merge(&mut self.current, patch);
     }
 
-    /// Takes a JSON patch, all of whose operations are `replace`.
+    /// Applies a JSON patch, all of whose operations are `replace`.
     pub fn replace(&mut self, patch: &Value) {
         for operation in items(patch) {
             if let Some(value) = self.current.pointer_mut(text(&operation["path"])) {

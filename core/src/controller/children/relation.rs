@@ -1,4 +1,4 @@
-//! [`Relation`]: whose a stored object is.
+//! [`Relation`]: who a stored object belongs to.
 
 use super::desired::controller;
 use super::fieldset::is_apply_of;

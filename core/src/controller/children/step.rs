@@ -88,7 +88,7 @@ pub enum ChildStep {
     AwaitDeletion,
     /// Send this merge patch, and decide again with the response.
     Patch(Value),
-    /// The same with a JSON patch.
+    /// Send this JSON patch, and decide again with the response.
     JsonPatch(Value),
     /// Force-apply this object. The child is then up to date.
     Apply(Value),
@@ -103,16 +103,23 @@ pub(super) enum Drift {
     Certain,
 }
 
+/// What an object from the server needs, given that it may be written.
+enum Need {
+    /// It has no controlling owner, so writing it would adopt it. The parent must still exist for that.
+    ConfirmedParent,
+    Nothing,
+    /// Only its owner references and marker, and these labels unless they are null.
+    Metadata {
+        labels: Value,
+    },
+    Contents,
+}
+
 impl Desired {
     /// Returns the next request, or why the name is taken.
     pub fn next_step(&self, parent: &Parent, stored: &Stored, known: Known<'_>) -> Result<ChildStep, String> {
         match stored {
-            Stored::Missing => {
-                let mut body = self.initial().clone();
-                add_anchor(&mut body);
-                body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
-                Ok(ChildStep::Apply(body))
-            }
+            Stored::Missing => Ok(self.step_to_create()),
             Stored::Cached(live) => Ok(self.step_from_cache(parent, live, known)),
             Stored::Read(live) => self.step_from_server(parent, live, known),
         }
@@ -124,6 +131,13 @@ impl Desired {
         Relation::of(live, parent, was_applied).adoption(lacks_owner)
     }
 
+    fn step_to_create(&self) -> ChildStep {
+        let mut body = self.initial().clone();
+        add_anchor(&mut body);
+        body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
+        ChildStep::Apply(body)
+    }
+
     /// The cache decides only the two common cases: nothing to do, and an apply that removes nothing.
     fn step_from_cache(&self, parent: &Parent, live: &Value, known: Known<'_>) -> ChildStep {
         if Relation::of(live, parent, false) != Relation::Marked
@@ -133,22 +147,22 @@ impl Desired {
             return ChildStep::Read;
         }
         match self.drift(parent, live, known.verified) {
-            Drift::None => return ChildStep::Done,
-            Drift::Likely => return ChildStep::Read,
-            Drift::Certain => {}
+            Drift::None => ChildStep::Done,
+            Drift::Likely => ChildStep::Read,
+            Drift::Certain => self.apply_from_cache(parent, live).map_or(ChildStep::Read, ChildStep::Apply),
         }
+    }
+
+    /// The body to apply to a cached object, if the apply removes no field and needs no patch before it.
+    fn apply_from_cache(&self, parent: &Parent, live: &Value) -> Option<Value> {
         let Options { create_only, keep_nulls, released, .. } = &self.options;
         if *create_only || *keep_nulls || !released.is_empty() || managed_fields(live).is_empty() {
-            return ChildStep::Read;
+            return None;
         }
         let body = self.body_for(live);
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, &Relation::Marked);
-        if ownership.dropped(&body).is_null() && ownership.into_entries().is_none() {
-            ChildStep::Apply(body)
-        } else {
-            ChildStep::Read
-        }
+        (ownership.dropped(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
     }
 
     fn step_from_server(&self, parent: &Parent, live: &Value, known: Known<'_>) -> Result<ChildStep, String> {
@@ -159,46 +173,67 @@ impl Desired {
         if let Some(conflict) = relation.conflict(self.options.adopt, known.is_parent) {
             return Err(conflict);
         }
+        Ok(match self.need(parent, live, &relation, known) {
+            Need::ConfirmedParent => ChildStep::ConfirmParent,
+            Need::Nothing => ChildStep::Done,
+            Need::Metadata { labels } => self.patch_metadata(parent, live, labels),
+            Need::Contents => self.step_to_update(parent, live, &relation),
+        })
+    }
+
+    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, known: Known<'_>) -> Need {
         // The garbage collector removes the reference when the parent is deleted with the orphan policy.
         let is_controlled = controller(&live["metadata"]).is_some();
-        if !is_controlled && (self.has_owner() || relation != Relation::Marked) && !known.is_parent_confirmed {
-            return Ok(ChildStep::ConfirmParent);
+        if !is_controlled && (self.has_owner() || *relation != Relation::Marked) && !known.is_parent_confirmed {
+            return Need::ConfirmedParent;
         }
 
         let has_right_owner = self.has_right_owner(parent, live);
         let labels = if self.options.create_only { self.selector_labels(live) } else { Value::Null };
         if has_right_owner && labels.is_null() && self.drift(parent, live, known.verified) == Drift::None {
-            return Ok(ChildStep::Done);
+            return Need::Nothing;
         }
         // An apply does not remove an owner reference that another client wrote.
         if self.options.create_only || (!self.has_owner() && !has_right_owner) {
-            return Ok(self.patch_metadata(parent, live, labels));
+            return Need::Metadata { labels };
         }
+        Need::Contents
+    }
 
+    /// Returns the apply, or a patch that must precede it: first of the field ownership, then of explicit nulls.
+    fn step_to_update(&self, parent: &Parent, live: &Value, relation: &Relation<'_>) -> ChildStep {
         let mut body = self.body_for(live);
         let mut ownership = Ownership::of(live, &parent.manager);
-        ownership.take_over(&body, parent, &relation);
+        ownership.take_over(&body, parent, relation);
         for released in &self.released {
             ownership.release(released, live);
         }
         let dropped = ownership.dropped(&body);
         ownership.claim(&dropped);
         if let Some(entries) = ownership.into_entries() {
-            return Ok(ChildStep::Patch(guarded(json!({"metadata": {"managedFields": entries}}), live)));
+            return ChildStep::Patch(guarded(json!({"metadata": {"managedFields": entries}}), live));
         }
-        let mut operations = Vec::new();
-        if self.options.keep_nulls {
-            replace_with_nulls(&body, live, "", &mut operations);
-        }
-        if !operations.is_empty() {
-            let version = &live["metadata"]["resourceVersion"];
-            operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
-            return Ok(ChildStep::JsonPatch(operations.into()));
+        if let Some(patch) = self.nulls_patch(&body, live) {
+            return ChildStep::JsonPatch(patch);
         }
         if is_built_in(&body) {
             clear_service_account(&mut body, live, &dropped);
         }
-        Ok(ChildStep::Apply(body))
+        ChildStep::Apply(body)
+    }
+
+    /// The JSON patch that sets stored maps and lists to null where `body` states a null, if there are any.
+    fn nulls_patch(&self, body: &Value, live: &Value) -> Option<Value> {
+        let mut operations = Vec::new();
+        if self.options.keep_nulls {
+            replace_with_nulls(body, live, "", &mut operations);
+        }
+        if operations.is_empty() {
+            return None;
+        }
+        let version = &live["metadata"]["resourceVersion"];
+        operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
+        Some(operations.into())
     }
 
     /// Compares the marker, and then the contents.

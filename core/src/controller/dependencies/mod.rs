@@ -306,11 +306,15 @@ mod tests {
     #[test]
     fn dependencies_agree_with_full_recomputation() {
         for seed in 0..30 {
-            let (mut rng, mut dependencies) = (Rng::new(seed), Dependencies::new(seed));
+            let mut rng = Rng::new(seed);
+            let mut dependencies = Dependencies::new(seed);
             // For each reader: the reads of earlier reconciles, and of the current one.
-            let (mut cache, mut reads) = (BTreeMap::new(), BTreeMap::<Key, (Vec<Query>, Vec<Query>)>::new());
+            let mut cache = BTreeMap::new();
+            let mut reads = BTreeMap::<Key, (Vec<Query>, Vec<Query>)>::new();
             for step in 0..400 {
-                let (reader, object, before) = (key(&mut rng), key(&mut rng), cache.clone());
+                let reader = key(&mut rng);
+                let object = key(&mut rng);
+                let before = cache.clone();
                 let (earlier, current) = reads.entry(reader.clone()).or_default();
                 match rng.below(8) {
                     0 => (dependencies.forget(&reader), earlier.clear(), current.clear()).0,
@@ -335,7 +339,8 @@ mod tests {
                 if rng.below(3) > 0 || cache.remove(&object).is_none() {
                     cache.insert(object.clone(), state);
                 }
-                let (states, mut affected) = (before.get(&object).into_iter().chain(cache.get(&object)), Vec::new());
+                let states = before.get(&object).into_iter().chain(cache.get(&object));
+                let mut affected = Vec::new();
                 let values = |name: &str, found: &mut dyn FnMut(&str)| {
                     states.clone().filter_map(|state| state.label(name)).for_each(found)
                 };

@@ -13,7 +13,7 @@ use core::fmt;
 use rules::Kind;
 use serde_json::Value;
 
-/// A condition's message may have 32 KiB, but nobody reads that much in `kubectl describe`.
+/// A condition's message may have 32 KiB, but that is too long to read in `kubectl describe`.
 const MAX_MESSAGE_CHARS: usize = 1_000;
 
 /// The reason for an error of the reconciler.

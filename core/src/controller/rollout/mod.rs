@@ -81,7 +81,7 @@ impl Rollout {
     }
 }
 
-/// What decides about one parent.
+/// The inputs to the decision about one parent.
 pub struct Candidate<'a> {
     /// From its status.
     pub state: Option<&'a RolloutState>,

@@ -123,7 +123,7 @@ impl World {
                 Phase::Progressing
             }
             Admittance::NeedsSlot => Phase::Waiting,
-            Admittance::Hold | Admittance::Edited => unreachable!("nobody annotates or edits"),
+            Admittance::Hold | Admittance::Edited => unreachable!("the model has no annotations or edits"),
         };
         (phase, self.rules().enter(&candidate, phase))
     }
@@ -228,7 +228,7 @@ impl World {
             }
         }
         self.has_faults = false;
-        assert!((0..100_000).any(|_| !self.step()), "it does not rest");
+        assert!((0..100_000).any(|_| !self.step()), "the rollout does not converge");
         core::mem::take(&mut self.touched)
     }
 }

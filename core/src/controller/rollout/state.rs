@@ -60,7 +60,7 @@ impl Phase {
     }
 }
 
-/// Where one parent stands.
+/// The rollout state of one parent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RolloutState {
     /// The condition's reason.
@@ -106,7 +106,7 @@ impl RolloutState {
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
         let mut conditions = items(&parent["status"]["conditions"]).to_vec();
         let index = conditions.iter().position(|one| one["type"] == condition_type).unwrap_or(conditions.len());
-        // An admission to another revision starts the time anew.
+        // An admission to another revision restarts the timer.
         let is_same_target =
             RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
         let continues = is_same_target || !self.phase.is_changing();

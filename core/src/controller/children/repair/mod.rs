@@ -64,13 +64,13 @@ pub enum Verdict {
 /// Why an apply was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Diagnosis {
-    /// Something can be done about it.
+    /// The object can be repaired.
     Repair(Repair),
     /// The desired object is invalid by itself.
     Invalid,
     /// The desired object has changed these immutable fields.
     Immutable(String),
-    /// Someone has to intervene, for this reason.
+    /// Manual intervention is needed, for this reason.
     Blocked(String),
 }
 

@@ -173,11 +173,9 @@ fn invalid_children_are_refused_with_the_cause() {
 fn coverage_finds_drift_without_comparing_values() {
     use Coverage::{Complete, Doubtful, Unverified};
     let lost = |path: &[&str]| Coverage::Lost(["f:spec"].iter().chain(path).map(ToString::to_string).collect());
-    let (ports, udp, tcp) = (
-        json!([{"port": 53}, {"port": 53, "p": "UDP"}]),
-        json!({"port": 53, "p": "UDP"}),
-        json!({"port": 53, "p": "TCP"}),
-    );
+    let ports = json!([{"port": 53}, {"port": 53, "p": "UDP"}]);
+    let udp = json!({"port": 53, "p": "UDP"});
+    let tcp = json!({"port": 53, "p": "TCP"});
     let only_udp = json!({r#"k:{"p":"UDP","port":53}"#: {"f:port": {}, "f:p": {}}});
     let both = merged(only_udp.clone(), &json!({r#"k:{"p":"TCP","port":53}"#: {"f:port": {}}}));
     // The applied value, our set, another manager's set and the cached value.

@@ -1,4 +1,4 @@
-//! Whose an object and its fields are.
+//! Tests of who owns an object and its fields.
 
 use super::*;
 

@@ -65,8 +65,9 @@ pub enum Notification<T> {
 }
 
 impl<T> Notification<T> {
-    /// The end of what a handler has, which is told with `object`. If that is another incarnation, which came and went while
-    /// the handler was not told, nobody saw the end of the one that it has: what it keeps by uid is of that one.
+    /// Builds the deletion for a handler that last received `had`. If `object` has another uid, the handler missed a
+    /// recreation. It then gets the deletion of `had` with an unknown final state, because anything that it tracks by
+    /// uid belongs to `had`.
     pub(crate) fn ended(had: Obj<T>, object: Obj<T>, cause: Cause, final_state_known: bool) -> Self {
         match same_incarnation(had.uid(), object.uid()) {
             true => Notification::Deleted { object, old: had, cause, final_state_known },
@@ -181,7 +182,7 @@ impl<T> fmt::Display for Notification<T> {
         Escaped::write(f, |f| match self {
             Notification::Added { object, .. } => write!(f, "added {object:?}"),
             Notification::Updated { old, new, cause: Cause::Resync } => {
-                debug_assert!(Obj::ptr_eq(old, new), "a resync repeats what was delivered last (I18)");
+                debug_assert!(Obj::ptr_eq(old, new), "a resync must repeat the last delivered object");
                 write!(f, "resync {new:?}")
             }
             Notification::Updated { old, new, .. } => {

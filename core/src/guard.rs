@@ -4,15 +4,15 @@ use alloc::string::String;
 
 /// Calls user code and turns a panic into an error. The core cannot catch a panic (`no_std`); runtimes can.
 pub trait Guard {
-    /// Runs `work` to its end, or says why it panicked.
+    /// Runs `work`, catching a panic if the implementation can.
     ///
     /// # Errors
     ///
-    /// The text of the panic.
+    /// The panic message.
     fn run(&self, work: &mut dyn FnMut()) -> Result<(), String>;
 }
 
-/// Lets panics pass: for tests and drivers that want to die.
+/// A guard that lets panics propagate, for tests and for drivers that prefer to crash.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoGuard;
 
@@ -23,8 +23,8 @@ impl Guard for NoGuard {
     }
 }
 
-/// Drops what nobody gets: code of the user's, whose panic harms nobody, and there is nobody to be told of it.
-pub(crate) fn drop_guarded<V>(guard: &dyn Guard, unfit: V) {
-    let mut unfit = Some(unfit);
-    let _ = guard.run(&mut || drop(unfit.take()));
+/// Drops a value whose `Drop` may be user code. A panic is ignored, because there is no caller to report it to.
+pub(crate) fn drop_guarded<V>(guard: &dyn Guard, value: V) {
+    let mut value = Some(value);
+    let _ = guard.run(&mut || drop(value.take()));
 }

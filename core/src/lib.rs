@@ -14,9 +14,8 @@
 //!
 //! # Codes
 //!
-//! Some tests and internal comments refer to rules by code: `I` for invariants of caches and queues, `C` and `W` for
-//! list and watch rules, `B` for known production bugs, and "trap" for client-go pitfalls. `conformance/rules.tsv` maps
-//! rules to tests.
+//! Some test names start with a rule code, such as `b077` for a known production bug or `trap_78` for a client-go
+//! pitfall. `conformance/invariants.md` explains the codes, and `conformance/rules.tsv` maps rules to tests.
 #![no_std]
 #![forbid(unsafe_code)]
 
@@ -24,14 +23,14 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-/// `Debug` of an error is the text of its `Display`: a `main` that returns it prints what a person can read. For the crates of
-/// this project.
+/// Implements `Debug` as `Display`, so that a `main` that returns the error prints a readable message. Only for this
+/// project's crates.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! debug_is_display {
     ($error:ty) => {
         impl ::core::fmt::Debug for $error {
-            /// The text of Display: `main` prints errors so.
+            /// Prints the `Display` text, because `main` reports errors with `Debug`.
             fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
                 ::core::fmt::Display::fmt(self, f)
             }

@@ -10,12 +10,12 @@ use core::time::Duration;
 pub struct Rng(u64);
 
 impl Rng {
-    /// A stream that depends on nothing but `seed`.
+    /// Creates a stream that depends only on `seed`.
     pub fn new(seed: u64) -> Self {
         Rng(seed)
     }
 
-    /// A stream of its own for the machine called `name`: same seed and name, same stream.
+    /// Derives a separate stream for the state machine called `name`. The same seed and name give the same stream.
     pub fn derive(seed: u64, name: &str) -> Self {
         let mut rng = Rng(seed);
         for byte in name.bytes() {
@@ -26,7 +26,7 @@ impl Rng {
     }
 
     /// The next number, uniform over all of `u64`.
-    #[allow(clippy::should_implement_trait)] // it never ends, so an Iterator would lie with its Option
+    #[allow(clippy::should_implement_trait)] // the stream is endless, so an Option would be misleading
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -40,7 +40,7 @@ impl Rng {
         ((u128::from(self.next()) * u128::from(bound)) >> 64) as u64
     }
 
-    /// A span in `[0, bound)`, uniform to the nanosecond.
+    /// A duration in `[0, bound)`, uniform to the nanosecond.
     pub fn span(&mut self, bound: Duration) -> Duration {
         Duration::from_nanos(self.below(u64::try_from(bound.as_nanos()).unwrap_or(u64::MAX)))
     }
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_seeds_give_equal_streams_and_names_part_them() {
+    fn streams_depend_on_seed_and_name() {
         let draw = |name| Rng::derive(7, name).next();
         assert_eq!(draw("pods"), draw("pods"));
         assert_ne!(draw("pods"), draw("nodes"));

@@ -44,7 +44,7 @@ impl Time {
         self.0 / 1_000_000
     }
 
-    /// The span from `earlier` to `self`; zero if `earlier` is later.
+    /// The duration from `earlier` to `self`; zero if `earlier` is later.
     pub const fn since(self, earlier: Time) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
@@ -53,7 +53,7 @@ impl Time {
 impl Add<Duration> for Time {
     type Output = Time;
 
-    /// Saturates at the end of time, so that an absurd span is a far deadline and not a panic.
+    /// Saturates, so that a huge duration gives a distant deadline instead of a panic.
     fn add(self, span: Duration) -> Time {
         Time(self.0.saturating_add(u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)))
     }
@@ -65,7 +65,7 @@ impl fmt::Debug for Time {
     }
 }
 
-/// When a machine wants to be called again, and what for.
+/// When a state machine must be called again, and why.
 ///
 /// `at` is always later than the `now` of the last input: a driver that sleeps until `at` and then sends a tick makes
 /// progress.
@@ -87,14 +87,14 @@ impl Deadline {
     }
 }
 
-/// The machine's own view of now: the largest time that an input has carried.
+/// A state machine's view of the current time: the latest time of any input.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Clock {
     now: Time,
 }
 
 impl Clock {
-    /// Moves to `now`, or stays where it is if `now` is in the past, and says where it is.
+    /// Advances to `now` unless that is in the past, and returns the current time.
     pub fn advance(&mut self, now: Time) -> Time {
         self.now = self.now.max(now);
         self.now
@@ -110,7 +110,8 @@ impl Clock {
 /// 400 years always have 146,097 days.
 pub(crate) fn civil(days: u64) -> (u64, u64, u64) {
     let shifted = days + 719_468;
-    let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);
+    let era = shifted / 146_097;
+    let day_of_era = shifted % 146_097;
     let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let month = (5 * day_of_year + 2) / 153;

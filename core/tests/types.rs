@@ -1,4 +1,4 @@
-//! What the compiler promises to users: which types may cross threads, and which foreign types an informer can hold.
+//! Compile-time guarantees: which types are `Send` and `Sync`, and which foreign types an informer can cache.
 
 use informer_core::controller::acked::{Acknowledged, Given};
 use informer_core::controller::{
@@ -29,11 +29,11 @@ fn crosses_threads<T: Send + Sync + 'static>() {}
 
 fn is_an_error<E: core::error::Error + Send + Sync + 'static>() {}
 
-/// An object that may cross threads is all that is needed.
+/// The public types need only an object type that is `Send` and `Sync`.
 struct Mine;
 
 #[test]
-fn a_handle_moves_though_its_object_must_not() {
+fn handle_is_unpin_even_if_its_object_is_not() {
     fn moves<T: Unpin>() {}
     moves::<(Obj<PhantomPinned>, Notification<PhantomPinned>)>();
 }
@@ -72,7 +72,7 @@ fn every_public_type_may_cross_threads() {
 }
 
 #[test]
-fn every_error_is_one() {
+fn every_error_implements_error() {
     is_an_error::<Failure>();
     is_an_error::<Conflict>();
     is_an_error::<OwnerScopeError>();
@@ -95,7 +95,7 @@ mod k8s_openapi_types {
     use k8s_openapi::api::core::v1::{Node, Pod};
     use k8s_openapi::api::rbac::v1::ClusterRole;
 
-    /// As a server sends it inside a list: without kind and apiVersion, with fields that no controller reads.
+    /// A Pod as it appears in a list: without kind and apiVersion, and with fields that no controller reads.
     const POD: &str = r#"{
         "metadata": {
             "name": "web-7c5ddbdf54-x2v9q", "generateName": "web-7c5ddbdf54-", "namespace": "shop",
@@ -165,7 +165,7 @@ mod k8s_openapi_types {
     }
 
     #[test]
-    fn a_pod_that_does_not_fit_its_type_says_where() {
+    fn pod_decode_error_names_the_field() {
         let error = Codec::<Pod>::new(Pod::resource()).build(br#"{"spec":{"containers":7}}"#).unwrap_err();
         assert!(error.to_string().starts_with("spec.containers: invalid type"), "{error}");
     }

@@ -39,11 +39,15 @@ impl Condition {
             Some(false) => "False",
             None => "Unknown",
         };
-        let (type_, status, reason, message) = (type_.into(), status.into(), reason.into(), message.into());
+        let type_ = type_.into();
+        let status = status.into();
+        let reason = reason.into();
+        let message = message.into();
         Condition { type_, status, reason, message, ..Condition::default() }
     }
 
-    /// Stands for no condition of this type: `set_status`, `set_condition` and [`set_in`](Self::set_in) remove the entry.
+    /// Requests the removal of the condition of this type. `set_status`, `set_condition` and [`set_in`](Self::set_in)
+    /// remove the entry.
     ///
     /// ```
     /// use informer_core::object::Condition;

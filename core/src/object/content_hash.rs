@@ -26,7 +26,8 @@ impl ContentHash {
         let mut skipped =
             [member(json, b"\"apiVersion\"", api_version), member(json, b"\"kind\"", kind), Some(closing_brace)];
         skipped.sort_unstable_by_key(|range| range.as_ref().map(|range| range.start));
-        let (mut hasher, mut from) = (Xxh64::new(seed), 1);
+        let mut hasher = Xxh64::new(seed);
+        let mut from = 1;
         for skip in skipped.into_iter().flatten() {
             let members = json.get(from..skip.start).unwrap_or_default().trim_ascii();
             let members = members.strip_prefix(b",").unwrap_or(members);

@@ -85,11 +85,11 @@ impl DynamicObject {
     ///
     /// Do not remove identifying fields: a transform whose result has no name is rejected. Passing the result to an
     /// update erases the field on the server too, except for `managedFields`.
-    #[must_use = "it is another object"]
+    #[must_use = "this returns the modified object"]
     pub fn without(mut self, path: &[&str]) -> Self {
         if let Some(json) = Members::without(&self.json, path) {
             if path.first() == Some(&"metadata") {
-                let header: Header = serde_json::from_str(&json).expect("what is left of an object is one");
+                let header: Header = serde_json::from_str(&json).expect("removing a member leaves a valid object");
                 self.metadata = header.metadata;
             }
             self.json = json.into_boxed_str();
@@ -139,7 +139,7 @@ impl Object for DynamicObject {
     const DYNAMIC: bool = true;
 
     fn resource() -> Resource {
-        panic!("a DynamicObject has no resource of its own: name one where the informer is made")
+        panic!("a DynamicObject has no resource of its own: pass one when you create the informer")
     }
 
     fn metadata(&self) -> &LossyObjectMeta {
@@ -152,7 +152,7 @@ impl Object for DynamicObject {
 
     fn decode(json: &[u8], resource: &Resource) -> Result<Self, DecodeError> {
         let text = &*super::repair_utf8(json);
-        // A whole parse, not only the header: what is stored must be JSON to its end.
+        // Parse the whole document, not only the header, so that the stored text is valid JSON.
         let mut header: Header = super::json::from_str(text)?;
         if header.api_version.is_empty() {
             header.api_version = resource.api_version();
@@ -168,7 +168,7 @@ impl Object for DynamicObject {
         })
     }
 
-    /// The same fields with the same text; `kind` and `apiVersion`, which a list leaves out, apart.
+    /// True if both have the same members with the same text, ignoring `kind` and `apiVersion`, which a list omits.
     fn is_same(&self, other: &Self) -> bool {
         self.api_version == other.api_version
             && (self.json == other.json || self.fields().is_some_and(|fields| other.fields() == Some(fields)))
@@ -197,7 +197,7 @@ impl Members<'_> {
             if text.len() > 1 {
                 text.push(',');
             }
-            text += &serde_json::to_string(&name).expect("a name is a text");
+            text += &serde_json::to_string(&name).expect("a string always serializes");
             text.push(':');
             text += changed.as_deref().unwrap_or_else(|| value.get());
         }
@@ -244,7 +244,7 @@ mod tests {
     use alloc::format;
 
     #[test]
-    fn what_is_taken_out_is_gone_from_the_text_and_the_metadata_and_nothing_else_is() {
+    fn without_removes_only_that_field_from_json_and_metadata() {
         let pods = Resource::namespaced("", "v1", "pods", "Pod");
         let json = concat!(
             r#"{"kind":"Pod", "metadata":{"managedFields":[{"a":"}"}],"name":"a","annotations":{"x":"1","y":"\"2"},"#,

@@ -73,7 +73,8 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Object for Foreign<K> {
         let mut object = Self::from_json(&repair_utf8(json))?;
         // The items of a list of a built-in kind do not state it.
         if object.header.kind.is_empty() {
-            (object.header.api_version, object.header.kind) = (resource.api_version(), resource.kind.to_string());
+            object.header.api_version = resource.api_version();
+            object.header.kind = resource.kind.to_string();
         }
         Ok(object)
     }

@@ -24,7 +24,8 @@ impl<T: Object> Obj<T> {
             return None;
         }
         let key = Key::new(identity.namespace, identity.name);
-        let (uid, version) = (Uid::new(identity.uid), Version::new(identity.resource_version));
+        let uid = Uid::new(identity.uid);
+        let version = Version::new(identity.resource_version);
         // A `DynamicObject` still has its JSON, so a list after a preload can recognise it.
         let dynamic = (&value as &dyn Any).downcast_ref::<DynamicObject>();
         let hash = dynamic.and_then(|object| ContentHash::of_json(object.json(), object.api_version()));

@@ -34,7 +34,7 @@ pub struct Key<S = Arc<str>>(S);
 /// A borrowed [`Key`].
 pub type KeyRef<'a> = Key<&'a str>;
 
-/// Namespace and name of the text of a key.
+/// Splits a key string into its namespace and name.
 fn split(key: &str) -> (&str, &str) {
     key.split_once('/').unwrap_or(("", key))
 }
@@ -69,7 +69,7 @@ impl Key {
 }
 
 impl<'a> KeyRef<'a> {
-    /// The key that `text` is.
+    /// Wraps a key string without validating it.
     pub(crate) fn of(text: &'a str) -> Self {
         Key(text)
     }
@@ -111,8 +111,8 @@ impl<S: AsRef<str>> Key<S> {
 impl core::str::FromStr for Key {
     type Err = KeyError;
 
-    /// The inverse of `Display`. Unlike client-go, which lets them pass, it refuses an empty name (`""`, `"/"`,
-    /// `"ns/"`) and an empty namespace before a slash (`"/n"`): no object can have them.
+    /// The inverse of `Display`. Unlike client-go, it rejects an empty name (`""`, `"/"`, `"ns/"`) and an empty
+    /// namespace before a slash (`"/n"`), because no object can have them.
     fn from_str(text: &str) -> Result<Self, KeyError> {
         let (namespace, name) = split(text);
         if name.is_empty() || name.contains('/') || (namespace.is_empty() && text.contains('/')) {
@@ -213,7 +213,7 @@ pub type UidRef<'a> = Uid<&'a str>;
 #[derive(Clone, Copy, Hash)]
 enum UidRepr<S> {
     Uuid([u8; 16]),
-    /// Never one that the other form can hold.
+    /// Never a canonical UUID, so that each uid has one representation.
     Text(S),
 }
 
@@ -264,7 +264,7 @@ impl<S: AsRef<str>> Uid<S> {
         matches!(&self.0, UidRepr::Text(text) if text.as_ref().is_empty())
     }
 
-    /// Gives the text to `put`, in one part or several.
+    /// Passes the uid's string form to `put`, possibly in several parts.
     pub(super) fn print(&self, mut put: impl FnMut(&str)) {
         match &self.0 {
             UidRepr::Text(text) => put(text.as_ref()),
@@ -287,7 +287,8 @@ impl<S: AsRef<str>> Uid<S> {
 fn parse_uuid(text: &str) -> Option<[u8; 16]> {
     // A table, because a branch on random digits is mispredicted half of the time.
     const DIGITS: [u8; 256] = {
-        let (mut table, mut value) = ([u8::MAX; 256], 0);
+        let mut table = [u8::MAX; 256];
+        let mut value = 0;
         while value < 16 {
             table[b"0123456789abcdef"[value] as usize] = value as u8;
             value += 1;
@@ -297,7 +298,8 @@ fn parse_uuid(text: &str) -> Option<[u8; 16]> {
     let text: &[u8; 36] = text.as_bytes().try_into().ok()?;
     let mut all = 0;
     let bytes = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34].map(|at: usize| {
-        let (high, low) = (DIGITS[usize::from(text[at])], DIGITS[usize::from(text[at + 1])]);
+        let high = DIGITS[usize::from(text[at])];
+        let low = DIGITS[usize::from(text[at + 1])];
         all |= high | low;
         high << 4 | low
     });
@@ -372,7 +374,7 @@ impl Version {
         Version(text.into())
     }
 
-    /// The text as it came.
+    /// The version string, unchanged.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -384,7 +386,7 @@ impl<'a> VersionRef<'a> {
         Version(text)
     }
 
-    /// The text as it came.
+    /// The version string, unchanged.
     pub fn as_str(self) -> &'a str {
         self.0
     }
@@ -396,7 +398,7 @@ impl<'a> VersionRef<'a> {
 }
 
 impl Version<String> {
-    /// Becomes another version, in the memory that it has.
+    /// Overwrites the version, reusing its buffer.
     pub(crate) fn set(&mut self, version: VersionRef<'_>) {
         self.0.clear();
         self.0.push_str(version.0);
@@ -414,7 +416,7 @@ impl<S: AsRef<str>> Version<S> {
         self.0.as_ref().is_empty()
     }
 
-    /// True for `""` and `"0"`, which ask for any state and name none.
+    /// True for `""` and `"0"`, which in a request name no particular version.
     pub fn is_unset(&self) -> bool {
         matches!(self.0.as_ref(), "" | "0")
     }
@@ -424,7 +426,8 @@ impl<S: AsRef<str>> Version<S> {
         if self == other {
             return Some(Ordering::Equal);
         }
-        let (a, b) = (self.0.as_ref(), other.0.as_ref());
+        let a = self.0.as_ref();
+        let b = other.0.as_ref();
         (self.is_decimal() && other.is_decimal()).then(|| a.len().cmp(&b.len()).then_with(|| a.cmp(b)))
     }
 
@@ -461,7 +464,7 @@ impl<S: AsRef<str>> Hash for Version<S> {
 }
 
 impl<S: From<&'static str>> Default for Version<S> {
-    /// The version that a server did not send.
+    /// The empty version, which means that the server sent none.
     fn default() -> Self {
         Version("".into())
     }
@@ -492,7 +495,7 @@ impl<S: AsRef<str>> fmt::Debug for Version<S> {
     }
 }
 
-/// A uid that either side lacks says nothing.
+/// True unless both uids are present and differ.
 pub(crate) fn same_incarnation(a: UidRef<'_>, b: UidRef<'_>) -> bool {
     a == b || a.is_empty() || b.is_empty()
 }
@@ -502,7 +505,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_patch_names_is_written_as_the_server_wrote_it() {
+    fn key_uid_and_version_serialize_unchanged() {
         for uid in ["0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968", "u-1", ""] {
             assert_eq!(serde_json::to_value(Uid::new(uid)).unwrap(), uid);
         }
@@ -528,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn uids_print_as_they_came() {
+    fn uids_print_unchanged() {
         for text in [
             "0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968",
             "0B6C1E4D-9A2F-4C53-8F0E-1D2C3B4A5968",
@@ -565,11 +568,12 @@ mod tests {
             value(&mut hasher);
             hasher.finish()
         };
-        let (key, other) = (Key::new("web", "a"), Key::new("web", "b"));
+        let key = Key::new("web", "a");
+        let other = Key::new("web", "b");
         assert!(key == key.borrowed() && key.borrowed() == key && key != other.borrowed());
         assert!(key < other.borrowed() && other.borrowed() > key && key.borrowed() < other.borrowed());
         let hashes = [hash(&|h| key.hash(h)), hash(&|h| key.borrowed().hash(h)), hash(&|h| "web/a".hash(h))];
-        assert!(hashes.iter().all(|one| *one == hashes[0]), "a map of keys is asked with a text");
+        assert!(hashes.iter().all(|one| *one == hashes[0]), "a map of keys can be queried with a str");
         assert_eq!(std::collections::HashMap::from([(key, 1)]).get("web/a"), Some(&1));
 
         for text in ["0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968", "uid-a", ""] {

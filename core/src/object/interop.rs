@@ -1,7 +1,7 @@
 //! The [`Object`] trait for the types of `k8s-openapi` and, with the feature `kube`, of every `kube::Resource`.
 //!
-//! Without `kube` the blanket impl stands on `k8s-openapi`'s own traits. With it there is exactly one as well, over
-//! `kube::Resource`, which those same types have and `kube::CustomResource` types too.
+//! There is exactly one blanket impl. Without `kube`, it is over `k8s-openapi`'s traits. With `kube`, it is over
+//! `kube::Resource`, which those types and `kube::CustomResource` types all implement.
 
 use super::{Condition, Identity, Meta, Object, OwnerRef, OwnerReference, OwnersMut, Resource, StatusCondition};
 use alloc::string::{String, ToString};

@@ -29,7 +29,8 @@ pub fn decode_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, DecodeError> {
 
 /// Deserializes `json`. An error starts with the path of the field, as in `spec.ports[1].addr: invalid IP address syntax`.
 pub(super) fn from_str<T: DeserializeOwned>(json: &str) -> Result<T, DecodeError> {
-    let (document, mut parser) = (Document { json, path: Path::default() }, serde_json::Deserializer::from_str(json));
+    let document = Document { json, path: Path::default() };
+    let mut parser = serde_json::Deserializer::from_str(json);
     let value = T::deserialize(Presized::new(&mut parser, &document)).map_err(|error| locate(&document, &error))?;
     parser.end()?;
     Ok(value)

@@ -113,7 +113,8 @@ impl<K> PartialEq for MetadataOnly<K> {
 
 impl<K> Serialize for MetadataOnly<K> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (metadata_of, metadata) = (self.metadata_of.as_deref(), &self.metadata);
+        let metadata_of = self.metadata_of.as_deref();
+        let metadata = &self.metadata;
         Serialized { api_version: Some(META_VERSION), kind: Some(PARTIAL_KIND), metadata_of, metadata }
             .serialize(serializer)
     }

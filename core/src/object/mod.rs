@@ -88,8 +88,8 @@ use triomphe::ThinArc;
 /// [module](self). [`DynamicObject`] holds the JSON of any kind.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be cached by an informer: it does not implement `Object`",
-    note = "types of k8s-openapi have it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
-            types of kube and what `kube::CustomResource` derives with the feature `kube`",
+    note = "k8s-openapi's types implement it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
+            and kube's types, including those derived with `kube::CustomResource`, with the feature `kube`",
     note = "a type of your own needs `resource` and `metadata`: the README shows them; `DynamicObject` holds any kind",
     note = "for a type of another major version of kube or k8s-openapi, use `informer_of::<Foreign<{Self}>>(resource)`"
 )]
@@ -123,10 +123,10 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// If the JSON does not fit the type; the informer then quarantines this one object and goes on.
+    /// If the JSON does not fit the type. The informer then quarantines this object and continues.
     fn decode(json: &[u8], resource: &Resource) -> Result<Self, DecodeError> {
-        let _ = resource; // only dynamic objects need to be told what they are
-        // One look at all of the text is cheaper than one at each string in it.
+        let _ = resource; // only dynamic objects need the resource
+        // Validating UTF-8 once for the whole input is cheaper than for each string.
         json::from_str(&repair_utf8(json))
     }
 
@@ -208,7 +208,7 @@ crate::debug_is_display!(DecodeError);
 impl core::error::Error for DecodeError {}
 
 impl From<serde_json::Error> for DecodeError {
-    /// Its text without the values that it quotes, for `?` in a `decode` or an encoder of your own.
+    /// Converts the error, removing the values that it quotes. This allows `?` in your own `decode` or encoder.
     fn from(error: serde_json::Error) -> Self {
         DecodeError(crate::redact::describe_json_error(&error))
     }
@@ -234,7 +234,7 @@ impl From<serde_json::Error> for DecodeError {
 /// ```
 pub struct Obj<T>(ThinArc<T, u8>);
 
-// A handle moves and its object stays, pinned or not: a future or stream that keeps handles need not be pinned for them.
+// Moving a handle does not move its object, so a future or stream that holds handles need not be pinned for them.
 impl<T> Unpin for Obj<T> {}
 
 impl<T> Obj<T> {
@@ -253,7 +253,7 @@ impl<T> Obj<T> {
         Obj::made(0, "", key.as_ref(), uid.borrowed(), version.as_ref(), None, value)
     }
 
-    /// The object of `name` in `namespace`; see [`maker`](Self::maker).
+    /// Creates a handle from the parts of its identity. For `maker`, see [`maker`](Self::maker).
     pub(crate) fn made(
         maker: u8,
         namespace: &str,
@@ -307,16 +307,17 @@ impl<T> Obj<T> {
         tail::content_hash(&this.0.slice)
     }
 
-    /// The bytes of the key: for what compares and hashes many.
+    /// The key as bytes, which skips UTF-8 validation when comparing or hashing.
     #[inline]
     pub(crate) fn key_bytes(this: &Self) -> &[u8] {
         this.tail().key
     }
 
-    /// True if it lives in `namespace`; in none, if that is empty.
+    /// True if the object is in `namespace`, or is cluster-scoped and `namespace` is empty.
     #[inline]
     pub(crate) fn is_in(this: &Self, namespace: &str) -> bool {
-        let (key, namespace) = (this.tail().key, namespace.as_bytes());
+        let key = this.tail().key;
+        let namespace = namespace.as_bytes();
         match key.strip_prefix(namespace) {
             Some(_) if namespace.is_empty() => !key.contains(&b'/'),
             Some(rest) => rest.first() == Some(&b'/'),
@@ -329,7 +330,7 @@ impl<T> Obj<T> {
         this.tail().version == version.as_bytes() && this.uid() == *uid
     }
 
-    /// True if the other one has the same uid and version: what one is, the other is, too.
+    /// True if both have the same uid and the same non-empty version.
     pub(crate) fn is_unchanged(this: &Self, other: &Self) -> bool {
         let version = this.tail().version;
         !version.is_empty() && version == other.tail().version && this.uid() == other.uid()
@@ -363,7 +364,7 @@ impl<T> Deref for Obj<T> {
 }
 
 impl<T> fmt::Debug for Obj<T> {
-    /// Identity only: a value may hold a Secret's data.
+    /// Prints only the identity, because the value may hold a Secret's data.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}@{:?}", self.key(), self.version())
     }
@@ -374,7 +375,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_handle_is_one_word_and_so_is_an_empty_place_for_one() {
+    fn optional_handle_is_one_pointer() {
         assert_eq!(size_of::<Option<Obj<[u64; 9]>>>(), size_of::<usize>());
     }
 
@@ -392,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn a_handle_says_who_it_is_as_it_was_told() {
+    fn handle_returns_the_identity_it_was_created_with() {
         for (uid, maker) in [("0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968", 0), ("u-1", 7), ("", 255)] {
             let object = Obj::made(maker, "web", "a", UidRef::of(uid), "12", None, [3, 4]);
             let again = Obj::new(object.key(), object.uid(), object.version(), 5_u8);

@@ -54,7 +54,8 @@ impl<'de, X, const STRUCT: bool> Presized<'de, X, STRUCT> {
 fn array_len(json: &[u8]) -> Option<usize> {
     let value = json.strip_prefix(b"\"")?.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start();
     let mut rest = value.strip_prefix(b"[")?.trim_ascii_start().iter();
-    let (mut len, mut depth) = (usize::from(!rest.as_slice().starts_with(b"]")), 0_usize);
+    let mut len = usize::from(!rest.as_slice().starts_with(b"]"));
+    let mut depth = 0_usize;
     loop {
         match rest.next()? {
             b'"' => {

@@ -103,7 +103,7 @@ impl fmt::Display for Resource {
     }
 }
 
-/// The resources that every cluster has and people watch: version, plural, kind, namespaced.
+/// Commonly watched built-in resources: API version, plural, kind, and whether they are namespaced.
 const BUILT_IN: &[(&str, &str, &str, &str, bool)] = &[
     ("", "v1", "bindings", "Binding", true),
     ("", "v1", "configmaps", "ConfigMap", true),
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_told_from_groups() {
+    fn versions_are_distinguished_from_groups() {
         for good in ["v1", "v12", "v1beta1", "v2alpha10", "v1api20200601", "v1api20200601preview", "v1p1beta1"] {
             assert!(is_version(good), "{good}");
         }

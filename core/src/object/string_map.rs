@@ -4,14 +4,14 @@
 //! length │ name │ length │ value │ length │ name │ length │ value …      sorted by name
 //! ```
 //!
-//! A map of the standard library takes 550 bytes for its first entry and two allocations for each; an object has two such
-//! maps, and a cache a hundred thousand objects. Here an entry costs its texts and two bytes more, and a look-up reads
-//! memory that lies together. It walks: objects have few labels. Changes write the map anew.
+//! A `BTreeMap` takes 550 bytes for its first entry and two allocations for each. That adds up with two maps per object
+//! and 100,000 objects per cache. Here an entry costs its strings plus two bytes. A lookup is a linear scan of
+//! contiguous memory, which is fast because objects have few labels. A change rewrites the whole map.
 //!
-//! A length is written six bits at a time, lowest first, in bytes below 128 of which bit 6 says that another follows. So
-//! all of it is text, and each part is cut out without looking at its bytes.
+//! A length is a varint with six bits per byte, lowest first, where bit 6 marks a continuation. All of its bytes are
+//! ASCII, so the whole map is one valid string and its parts can be sliced without UTF-8 validation.
 //!
-//! Invariants, asserted by `check`: names rise, so none stands twice; nothing is left over at the end.
+//! Invariants, asserted by `check`: names ascend strictly, and there are no trailing bytes.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -55,7 +55,7 @@ fn put(text: &mut String, part: &str) {
     text.push_str(part);
 }
 
-/// Cuts the first part off.
+/// Splits off the first name or value.
 #[inline]
 fn cut<'a>(rest: &mut &'a str) -> Option<&'a str> {
     let first = *rest.as_bytes().first()?;
@@ -65,10 +65,11 @@ fn cut<'a>(rest: &mut &'a str) -> Option<&'a str> {
     Some(part)
 }
 
-/// A length of several bytes, and how many.
+/// Decodes a multi-byte length. Returns it and the number of its bytes.
 #[cold]
 fn long(text: &str) -> (usize, usize) {
-    let (mut length, mut head) = (0, 0);
+    let mut length = 0;
+    let mut head = 0;
     for byte in text.bytes() {
         length |= usize::from(byte & (MORE - 1)) << (BITS * head as u32);
         head += 1;
@@ -98,7 +99,7 @@ impl StringMap {
     /// The value of `name`.
     #[inline]
     pub fn get(&self, name: &str) -> Option<&str> {
-        // To look at lengths first is faster than to stop where names are larger: most differ there.
+        // Testing equality is faster than stopping at a greater name, because most names already differ in length.
         self.iter().find(|(known, _)| *known == name).map(|(_, value)| value)
     }
 
@@ -109,7 +110,8 @@ impl StringMap {
 
     /// Sets the value of `name`, and returns its old value.
     pub fn insert(&mut self, name: impl AsRef<str>, value: impl AsRef<str>) -> Option<String> {
-        let (name, value) = (name.as_ref(), value.as_ref());
+        let name = name.as_ref();
+        let value = value.as_ref();
         let before = self.get(name).map(String::from);
         *self = self.iter().chain([(name, value)]).collect();
         before
@@ -147,16 +149,16 @@ impl StringMap {
         self.iter().map(|(_, value)| value)
     }
 
-    /// The map of entries that were [put](put) down in any order. Of a name that stands twice the last value counts.
+    /// Builds the map from entries that [`put`] encoded in any order. The last value of a duplicate name wins.
     fn from_parts(text: String) -> Self {
         let written = StringMap(text.into_boxed_str());
         let rises = written.keys().zip(written.keys().skip(1)).all(|(a, b)| a < b);
         let map = if rises {
-            written // as servers write them
+            written // already sorted, as servers write them
         } else {
             let mut entries: Vec<_> = written.iter().collect();
             entries.reverse();
-            entries.sort_by_key(|(name, _)| *name); // which is stable: of one name the last comes first
+            entries.sort_by_key(|(name, _)| *name); // stable, so the last duplicate stays first
             entries.dedup_by_key(|(name, _)| *name);
             let mut text = String::with_capacity(written.0.len());
             entries.iter().for_each(|(name, value)| {
@@ -176,13 +178,13 @@ impl StringMap {
     #[cfg(debug_assertions)]
     fn check(&self) {
         let names: Vec<_> = self.keys().collect();
-        assert!(names.is_sorted_by(|a, b| a < b), "names rise");
+        assert!(names.is_sorted_by(|a, b| a < b), "names must ascend");
         let mut again = String::new();
         self.iter().for_each(|(name, value)| {
             put(&mut again, name);
             put(&mut again, value);
         });
-        assert_eq!(again, *self.0, "nothing is left over");
+        assert_eq!(again, *self.0, "the map has trailing bytes");
     }
 }
 
@@ -261,7 +263,7 @@ impl PartialOrd for StringMap {
 }
 
 impl Ord for StringMap {
-    /// That of the entries, as of a map of the standard library.
+    /// Compares the entries, as `BTreeMap` does.
     fn cmp(&self, other: &Self) -> Ordering {
         self.iter().cmp(other.iter())
     }
@@ -289,7 +291,7 @@ impl Serialize for StringMap {
     }
 }
 
-/// Puts the next text behind the others.
+/// Appends the next deserialized string to the buffer.
 struct Part<'a>(&'a mut String);
 
 impl<'de> DeserializeSeed<'de> for Part<'_> {
@@ -345,7 +347,7 @@ mod tests {
     use std::collections::BTreeMap;
     use std::string::ToString;
 
-    /// Names that repeat, and texts whose lengths take one, two and three bytes.
+    /// Entries with duplicate names, and strings whose lengths take one, two and three bytes.
     fn entries() -> impl Strategy<Value = Vec<(String, String)>> {
         let text = prop_oneof![
             8 => ".{0,3}",
@@ -357,7 +359,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_the_map_of_the_standard_library(all in entries(), more in entries(), asked in "[a-cé]{0,2}") {
+        fn behaves_like_btree_map(all in entries(), more in entries(), asked in "[a-cé]{0,2}") {
             let mut map: StringMap = all.iter().map(|(name, value)| (name, value)).collect();
             let mut model: BTreeMap<String, String> = all.into_iter().collect();
             let entries = |model: &BTreeMap<String, String>| -> Vec<(String, String)> {
@@ -395,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn json_may_have_any_order_and_names_twice_and_must_have_texts() {
+    fn json_accepts_any_order_and_duplicates_but_only_strings() {
         let map: StringMap = serde_json::from_str(r#"{"b":"1","a":"\u00e9","b":"2"}"#).unwrap();
         assert_eq!(map, StringMap::from([("a", "é"), ("b", "2")]));
         for (json, why) in [
@@ -418,7 +420,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "there is no entry \"b\"")]
-    fn what_is_not_there_cannot_be_indexed() {
+    fn indexing_a_missing_name_panics() {
         _ = &StringMap::from([("a", "1")])["b"];
     }
 }

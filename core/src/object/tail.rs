@@ -1,36 +1,36 @@
-//! The bytes behind the value of an [`Obj`](super::Obj): who it is, in the allocation of the value itself.
+//! The identity of an [`Obj`](super::Obj), stored after the value in the same allocation.
 //!
 //! ```text
 //! short   maker │ length of the key (2) │ key │ uid (16) │ version │ content hash (8)
 //! long    maker │ 0xffff                │ lengths of key and uid (4 + 4) │ key │ uid │ version │ content hash (8)
 //! ```
 //!
-//! The key comes first: who looks for it mostly reads one line of memory.
+//! The key comes first, so that a lookup usually reads one cache line.
 //!
-//! Short is what API servers send: a canonical UUID, and a key of two names of at most 253 bytes. Anything else is long:
-//! a key of 65,535 bytes or more, or another uid. Nothing is cut: lengths that do not fit are refused. What is left
-//! before the hash is the version, so its length stands nowhere.
+//! The short form covers what API servers send: a canonical UUID, and a key of two names of at most 253 bytes. The long
+//! form is for any other uid, or a key of 65,535 bytes or more. Nothing is truncated; a length that does not fit causes
+//! a panic. The version needs no length, because it is whatever remains before the hash.
 
 use super::content_hash::ContentHash;
 use super::identity::{KeyRef, UidRef, VersionRef};
 use smallvec::SmallVec;
 
-/// Stands for the length of the key in the long form.
+/// The key length that marks the long form.
 const LONG: u16 = u16::MAX;
 
 const HASH_BYTES: usize = size_of::<u64>();
 
 /// Why slicing cannot fail.
-const WHOLE: &str = "the bytes were written by `write`";
+const WELL_FORMED: &str = "the bytes were written by `write`";
 
-/// A tail on its way into its allocation: that of nearly every object fits in.
+/// A tail before it is copied into its allocation. Almost every tail fits inline.
 pub(super) type Buffer = SmallVec<[u8; 256]>;
 
-/// Puts a tail together.
+/// Encodes a tail.
 ///
 /// # Panics
 ///
-/// If the key or a uid that is no UUID has 4 GiB or more.
+/// If the key, or a uid that is not a UUID, is 4 GiB or longer.
 pub(super) fn write(
     maker: u8,
     namespace: &str,
@@ -60,7 +60,7 @@ pub(super) fn write(
             let mut printed = SmallVec::<[u8; 36]>::new();
             uid.print(|part| printed.extend_from_slice(part.as_bytes()));
             let lengths = [key, printed.len()]
-                .map(|length| u32::try_from(length).expect("a key or uid has less than 4 GiB").to_le_bytes());
+                .map(|length| u32::try_from(length).expect("a key or uid must be shorter than 4 GiB").to_le_bytes());
             tail.reserve_exact(2 + 8 + printed.len() + key + version.len() + HASH_BYTES);
             tail.extend_from_slice(&LONG.to_le_bytes());
             tail.extend_from_slice(lengths.as_flattened());
@@ -74,10 +74,10 @@ pub(super) fn write(
 }
 
 pub(super) fn content_hash(tail: &[u8]) -> Option<ContentHash> {
-    ContentHash::from_bits(u64::from_le_bytes(*tail.last_chunk().expect(WHOLE)))
+    ContentHash::from_bits(u64::from_le_bytes(*tail.last_chunk().expect(WELL_FORMED)))
 }
 
-/// What a tail says. Bytes, because a look at them that needs no text need not pay for the proof that they are one.
+/// A parsed tail. The fields are bytes, so that comparing and hashing them needs no UTF-8 validation.
 #[derive(Clone, Copy)]
 pub(super) struct Tail<'a> {
     uid: Uid<'a>,
@@ -94,21 +94,21 @@ enum Uid<'a> {
 impl<'a> Tail<'a> {
     #[inline]
     pub(super) fn read(tail: &'a [u8]) -> Self {
-        let (tail, _) = tail.split_last_chunk::<HASH_BYTES>().expect(WHOLE);
-        let (start, rest) = tail.split_first_chunk::<3>().expect(WHOLE);
+        let (tail, _) = tail.split_last_chunk::<HASH_BYTES>().expect(WELL_FORMED);
+        let (start, rest) = tail.split_first_chunk::<3>().expect(WELL_FORMED);
         let length = u16::from_le_bytes([start[1], start[2]]);
         if length == LONG {
             return Tail::read_long(rest);
         }
         let (key, rest) = rest.split_at(length.into());
-        let (uuid, version) = rest.split_first_chunk::<16>().expect(WHOLE);
+        let (uuid, version) = rest.split_first_chunk::<16>().expect(WELL_FORMED);
         Tail { uid: Uid::Uuid(uuid), key, version }
     }
 
     #[cold]
     fn read_long(rest: &'a [u8]) -> Self {
-        let (key, rest) = rest.split_first_chunk::<4>().expect(WHOLE);
-        let (uid, rest) = rest.split_first_chunk::<4>().expect(WHOLE);
+        let (key, rest) = rest.split_first_chunk::<4>().expect(WELL_FORMED);
+        let (uid, rest) = rest.split_first_chunk::<4>().expect(WELL_FORMED);
         let (key, rest) = rest.split_at(u32::from_le_bytes(*key) as usize);
         let (uid, version) = rest.split_at(u32::from_le_bytes(*uid) as usize);
         Tail { uid: Uid::Text(uid), key, version }
@@ -131,7 +131,7 @@ impl<'a> Tail<'a> {
 }
 
 fn text(bytes: &[u8]) -> &str {
-    core::str::from_utf8(bytes).expect(WHOLE)
+    core::str::from_utf8(bytes).expect(WELL_FORMED)
 }
 
 #[cfg(test)]
@@ -142,7 +142,7 @@ mod tests {
 
     const UUID: &str = "0b6c1e4d-9a2f-4c53-8f0e-1d2c3b4a5968";
 
-    fn there_and_back(namespace: &str, name: &str, uid: &str, version: &str) -> usize {
+    fn round_trip(namespace: &str, name: &str, uid: &str, version: &str) -> usize {
         let bytes = write(7, namespace, name, UidRef::of(uid), version, ContentHash::from_bits(9));
         assert_eq!(content_hash(&bytes), ContentHash::from_bits(9));
         let tail = Tail::read(&bytes);
@@ -155,19 +155,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_written_is_read(
+        fn tail_round_trips(
             namespace in "[^/]{0,5}", name in "[^/]{1,5}", version in ".{0,20}",
             uid in prop_oneof![Just(String::from(UUID)), ".{0,40}"],
         ) {
-            there_and_back(&namespace, &name, &uid, &version);
+            round_trip(&namespace, &name, &uid, &version);
         }
     }
 
     #[test]
-    fn what_api_servers_send_takes_nineteen_bytes_its_texts_and_a_hash() {
+    fn short_form_has_19_bytes_of_overhead() {
         let longest = "n".repeat(253);
         for (namespace, name) in [("", "a"), ("web", "a"), (longest.as_str(), longest.as_str())] {
-            assert_eq!(there_and_back(namespace, name, UUID, "123456"), 19);
+            assert_eq!(round_trip(namespace, name, UUID, "123456"), 19);
         }
     }
 
@@ -175,9 +175,9 @@ mod tests {
     fn a_key_of_any_length_is_kept_whole() {
         for length in [65_532, 65_533, 65_534, 70_000, 20 << 20] {
             let name = "n".repeat(length);
-            let beside = there_and_back("w", &name, UUID, "1");
-            assert_eq!(beside, if length + 2 < 65_535 { 19 } else { 3 + 8 + 36 }, "{length}");
-            there_and_back("w", "n", &name, &name);
+            let overhead = round_trip("w", &name, UUID, "1");
+            assert_eq!(overhead, if length + 2 < 65_535 { 19 } else { 3 + 8 + 36 }, "{length}");
+            round_trip("w", "n", &name, &name);
         }
     }
 }

@@ -28,26 +28,26 @@ pub struct SelectorError {
     problem: SelectorProblem,
 }
 
-/// What is wrong at one place of a selector.
+/// What is wrong at the error's position in a selector.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SelectorProblem {
-    /// Something stands in the wrong place.
+    /// An unexpected token.
     Unexpected {
-        /// What stands there; empty if it is the end of the text.
+        /// The token; empty at the end of the input.
         found: Box<str>,
-        /// What could stand there.
+        /// What was expected instead.
         expected: Expected,
     },
-    /// A key or a value that cannot be a label's.
+    /// An invalid label key or value.
     Label(LabelError),
 }
 
-/// What could stand at one place of a selector. Display says it in words.
+/// What the parser expected. `Display` describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Expected {
-    /// A requirement on a label, of which a key or `!` is the beginning.
+    /// A label requirement, which starts with a key or `!`.
     Requirement,
     /// The key of a label, after `!`.
     Key,
@@ -61,22 +61,22 @@ pub enum Expected {
     Set,
     /// A value in a set, or its end.
     ValueOfSet,
-    /// What follows a value in a set.
+    /// A comma or closing parenthesis after a value in a set.
     EndOfValue,
-    /// What follows a requirement on a label.
+    /// A comma or the end, after a label requirement.
     EndOfRequirement,
-    /// The path of a field, with an operator behind it.
+    /// A field path, followed by an operator.
     Field,
     /// The operator after a field.
     FieldOperator,
-    /// A character that a backslash may stand before.
+    /// A character that can be escaped with a backslash.
     Escape,
     /// A backslash before an equals sign inside a value.
     EscapedEquals,
 }
 
 impl SelectorError {
-    /// `requirement` are the bytes of the requirement in which byte `at` is wrong, as far as they are known.
+    /// `requirement` is the byte range of the requirement that contains the error at `at`, as far as it was parsed.
     pub(super) fn new(
         kind: &'static str,
         text: &str,
@@ -146,10 +146,10 @@ impl fmt::Display for SelectorError {
 
 crate::debug_is_display!(SelectorError);
 
-/// No source: Display says what [`problem`](SelectorError::problem) says.
+/// Has no source, because `Display` includes the [`problem`](SelectorError::problem).
 impl Error for SelectorError {}
 
-/// Which part of a label cannot be.
+/// The part of a label requirement that is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LabelPart {
@@ -183,7 +183,7 @@ pub struct LabelError {
 }
 
 impl LabelError {
-    /// Whether it is a key or a value.
+    /// Which part is invalid.
     pub fn part(&self) -> LabelPart {
         self.part
     }

@@ -174,11 +174,12 @@ impl Term<'_> {
         SelectorError::new(SELECTOR, self.text, self.from..self.end, at, problem)
     }
 
-    /// Checks the field's path, the first `len` bytes. The server compares it byte for byte, so a space that slipped in
-    /// would make it another field.
+    /// Checks the field's path, which is the first `len` bytes. The server compares it byte for byte, so a stray space
+    /// would name another field.
     fn check_field(self, len: usize) -> Result<(), SelectorError> {
         let odd = |c: char| c.is_whitespace() || c.is_control() || matches!(c, '=' | '!' | ',' | '\\');
-        let (rest, at) = (&self.text[self.from..], self.from);
+        let rest = &self.text[self.from..];
+        let at = self.from;
         match rest[..len].char_indices().find(|(_, c)| odd(*c)) {
             Some((offset, c)) => {
                 Err(self.unexpected(at + offset, &rest[offset..offset + c.len_utf8()], Expected::Field))
@@ -209,7 +210,7 @@ impl FromStr for FieldSelector {
     }
 }
 
-/// The length of the first part of `text`: up to a comma that no backslash stands before.
+/// The length of the first term of `text`, up to an unescaped comma.
 fn term_len(text: &str) -> usize {
     let mut escaped = false;
     for (at, byte) in text.bytes().enumerate() {
@@ -249,7 +250,7 @@ fn requirement(term: Term<'_>) -> Result<FieldRequirement, SelectorError> {
             plain => value.push(plain),
         }
     }
-    // Last, as on the server: that a field is known is a question for later.
+    // Like the server, check the field last.
     term.check_field(length)?;
     Ok(FieldRequirement { field: field.into(), value: value.into_boxed_str(), equal })
 }
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_invalid_is_refused_with_its_place() {
+    fn invalid_selector_is_rejected_with_its_position() {
         for (text, at) in [
             ("metadata.name", 13),
             ("a=1,metadata.name,b=2", 17),
@@ -322,7 +323,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_printed_parses_to_the_same_selector(
+        fn printed_selector_round_trips(
             terms in prop::collection::vec(("[a-z.]{1,4}", r"[a-c,=\\! é]{0,6}", any::<bool>()), 0..4)
         ) {
             let built = terms.iter().fold(FieldSelector::everything(), |all, (field, value, equal)| {
@@ -332,7 +333,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics(text in r"[a-c,=\\! é]{0,12}") {
+        fn parsing_never_panics(text in r"[a-c,=\\! é]{0,12}") {
             match text.parse::<FieldSelector>() {
                 Ok(selector) => prop_assert_eq!(selector.to_string().parse::<FieldSelector>().unwrap(), selector),
                 Err(error) => prop_assert!(text.is_char_boundary(error.position())),

@@ -18,13 +18,13 @@ const SELECTOR: &str = "label selector";
 ///
 /// | text | holds if |
 /// |---|---|
-/// | `k=v`, `k==v` | the label is there and is `v` |
-/// | `k!=v` | the label is not there, or is not `v` |
-/// | `k in (a,b)` | the label is there and is one of these |
-/// | `k notin (a,b)` | the label is not there, or is none of these |
-/// | `k` | the label is there, with any value |
-/// | `!k` | the label is not there |
-/// | `k>5`, `k<5` | the label is there, is a decimal integer of 64 bits, and is greater or less |
+/// | `k=v`, `k==v` | the label exists and is `v` |
+/// | `k!=v` | the label is absent, or is not `v` |
+/// | `k in (a,b)` | the label exists and is one of these |
+/// | `k notin (a,b)` | the label is absent, or is none of these |
+/// | `k` | the label exists, with any value |
+/// | `!k` | the label is absent |
+/// | `k>5`, `k<5` | the label exists, is a 64-bit decimal integer, and is greater or less |
 ///
 /// An empty value counts as a value: `k=` and `k in ()` require the label to exist and be empty. The empty string
 /// parses as [`everything`](Self::everything).
@@ -34,7 +34,7 @@ const SELECTOR: &str = "label selector";
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct LabelSelector(Form);
 
-/// `Nothing` is a form of its own, so that no way of writing a selector down can turn it into an empty text.
+/// `Nothing` is a separate variant, so that it can never be printed as the empty selector, which matches everything.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Form {
     Nothing,
@@ -49,25 +49,25 @@ pub struct Requirement {
     test: LabelTest,
 }
 
-/// What one requirement asks of one label. Its `Display` as part of a [`Requirement`] is the selector's text.
+/// The condition that a [`Requirement`] puts on its label.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum LabelTest {
-    /// There, with this value.
+    /// The label has this value.
     Equals(Box<str>),
-    /// Not there, or with another value.
+    /// The label is absent or has another value.
     NotEquals(Box<str>),
-    /// There, with one of these values; they are sorted, once each, and at least one.
+    /// The label has one of these values, which are sorted, distinct and at least one.
     In(Box<[Box<str>]>),
-    /// Not there, or with none of these values; they are sorted, once each, and at least one.
+    /// The label is absent or has none of these values, which are sorted, distinct and at least one.
     NotIn(Box<[Box<str>]>),
-    /// There.
+    /// The label exists.
     Exists,
-    /// Not there.
+    /// The label is absent.
     Absent,
-    /// There, an integer, and greater than this one.
+    /// The label is an integer greater than this.
     Greater(i64),
-    /// There, an integer, and less than this one.
+    /// The label is an integer less than this.
     Less(i64),
 }
 
@@ -280,17 +280,17 @@ impl Requirement {
         Self::new(key, LabelTest::Equals(value.into()))
     }
 
-    /// The label that it is about.
+    /// The label's key.
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// What it asks of that label.
+    /// The condition on the label.
     pub fn test(&self) -> &LabelTest {
         &self.test
     }
 
-    /// True if it holds for a label with this value; `None` says that there is no such label.
+    /// True if the requirement holds for this value. `None` means that the label is absent.
     pub fn matches(&self, value: Option<&str>) -> bool {
         // Go's ParseInt and ours agree: an optional sign, decimal digits, 64 bits, nothing else.
         let number = || value.and_then(|value| value.parse::<i64>().ok());
@@ -324,8 +324,8 @@ impl fmt::Display for Requirement {
 }
 
 impl fmt::Display for LabelSelector {
-    /// The text that parses to this selector; `<nothing>`, which does not parse, for [`nothing`](Self::nothing). What
-    /// goes into a request is [`to_query`](Self::to_query).
+    /// Prints a string that parses to this selector, or `<nothing>`, which does not parse, for
+    /// [`nothing`](Self::nothing). For a request, use [`to_query`](Self::to_query).
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_nothing() {
             return f.write_str("<nothing>");
@@ -448,7 +448,7 @@ impl Parser<'_> {
         syntax::check_number(token.text).map_err(self.invalid(token))
     }
 
-    /// `(a,b,,c)`: words between commas, any of them empty. The text that we send names the empty value once.
+    /// Parses a set such as `(a,b,,c)`. Any value may be empty, and duplicates are removed.
     fn values(&mut self) -> Result<Box<[Box<str>]>, SelectorError> {
         let open = self.lexer.next();
         if open.kind != Kind::Open {
@@ -474,7 +474,7 @@ impl Parser<'_> {
         }
         values.sort_by_key(|value| value.text);
         values.dedup_by_key(|value| value.text);
-        // As the server has it: first whether it is a set at all, then its values.
+        // Like the server, validate the values only after the whole set has parsed.
         values
             .into_iter()
             .map(|value| {
@@ -517,7 +517,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_are_a_selector_of_what_has_all_of_them() {
+    fn from_labels_requires_every_label() {
         let selector = |labels: &[(&str, &str)]| LabelSelector::from_labels(labels.iter().copied());
         let wanted = selector(&[("b", ""), ("a", "1"), ("b", "")]).unwrap();
         assert_eq!(wanted.to_string(), "a=1,b=");
@@ -535,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn b105_an_object_without_labels_is_no_wildcard() {
+    fn b105_object_without_labels_is_not_a_wildcard() {
         use crate::object::LossyObjectMeta;
         let metas = ["{}", r#"{"labels":null}"#, r#"{"labels":{}}"#]
             .map(|json| serde_json::from_str::<LossyObjectMeta>(json).unwrap());
@@ -573,7 +573,7 @@ mod tests {
     }
 
     #[test]
-    fn b107_what_is_invalid_never_selects_everything() {
+    fn b107_invalid_selector_never_selects_everything() {
         let long = std::format!("a={}", "v".repeat(64));
         for text in
             [&*long, "-a=b", "a=b=c", "<nothing>", ",", "a,", ",a", "a,,b", "a b", "a in b", "a in", "a in (b c)"]
@@ -665,7 +665,7 @@ mod tests {
         );
         let SelectorProblem::Label(label) = bad_key.problem() else { panic!("{bad_key}") };
         assert_eq!(label.text(), "a||b");
-        assert!(core::error::Error::source(&bad_key).is_none(), "its text is told already");
+        assert!(core::error::Error::source(&bad_key).is_none(), "Display already includes the cause");
     }
 
     fn requirements() -> impl Strategy<Value = LabelSelector> {
@@ -689,12 +689,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_printed_parses_to_the_same_selector(selector in requirements()) {
+        fn printed_selector_round_trips(selector in requirements()) {
             prop_assert_eq!(&selector.to_query().unwrap().parse::<LabelSelector>().unwrap(), &selector);
         }
 
         #[test]
-        fn no_text_panics_and_positions_lie_inside(text in "[a-c0-9=!<>(), \t|é\u{0}/in]{0,24}") {
+        fn parsing_never_panics_and_error_positions_are_in_bounds(text in "[a-c0-9=!<>(), \t|é\u{0}/in]{0,24}") {
             match text.parse::<LabelSelector>() {
                 Ok(selector) => prop_assert_eq!(selector.to_string().parse::<LabelSelector>().unwrap(), selector),
                 Err(error) => prop_assert!(error.position() <= text.len() && text.is_char_boundary(error.position())),

@@ -4,14 +4,14 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Token<'a> {
     pub(super) kind: Kind,
-    /// The token as it stands in the text; empty at the end.
+    /// The token's text; empty at the end of the input.
     pub(super) text: &'a str,
     pub(super) at: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A key, a value, `in` or `notin`: which of them, only the place in the grammar says, as a key may be named `in`.
+    /// A key, a value, `in` or `notin`. Only the parser can tell which, because a key may be named `in`.
     Word,
     Equal,
     DoubleEqual,
@@ -25,7 +25,7 @@ pub(super) enum Kind {
     End,
 }
 
-/// Reads one token after the other, with one of lookahead.
+/// A lexer with one token of lookahead.
 #[derive(Clone, Debug)]
 pub(super) struct Lexer<'a> {
     text: &'a str,
@@ -37,12 +37,12 @@ impl<'a> Lexer<'a> {
         Lexer { text, at: 0 }
     }
 
-    /// The next token, which stays the next one.
+    /// Returns the next token without consuming it.
     pub(super) fn peek(&self) -> Token<'a> {
         self.clone().next()
     }
 
-    /// The next token; `End` for ever at the end.
+    /// Consumes the next token. At the end of the input it keeps returning `End`.
     pub(super) fn next(&mut self) -> Token<'a> {
         let rest = &self.text[self.at..];
         let at = self.at + (rest.len() - rest.trim_start_matches([' ', '\t', '\r', '\n']).len());
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn spaces_part_words_and_do_nothing_else() {
+    fn spaces_only_separate_words() {
         assert_eq!(
             tokens(" a\tin\n(é )"),
             [

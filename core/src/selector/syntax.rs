@@ -34,7 +34,7 @@ pub fn is_subdomain(text: &str) -> bool {
         })
 }
 
-/// True if the first and the last byte fit; false for an empty text.
+/// True if the first and last byte satisfy `fits`; false for empty input.
 fn ends(bytes: &[u8], fits: impl Fn(&u8) -> bool) -> bool {
     bytes.first().is_some_and(&fits) && bytes.last().is_some_and(&fits)
 }
@@ -46,7 +46,7 @@ pub(super) fn check_key(key: &str) -> Result<(), LabelError> {
         None => (None, key),
     };
     let rule = if prefix.is_some_and(|prefix| !is_subdomain(prefix)) {
-        "what stands before \"/\" must be a DNS name of at most 253 lower-case letters, digits, \"-\" and \".\""
+        "the prefix before \"/\" must be a DNS name of at most 253 lower-case letters, digits, \"-\" and \".\""
     } else if !is_name(name) {
         "its name must be 1 to 63 letters, digits, \"-\", \"_\" or \".\", with a letter or digit at both ends"
     } else {
@@ -65,8 +65,8 @@ pub(super) fn check_value(value: &str) -> Result<(), LabelError> {
     Err(LabelError { part: LabelPart::Value, text: value.to_string(), rule: Cow::Borrowed(rule) })
 }
 
-/// Reads the number of a comparison. The server reads it as a signed 64-bit decimal, but also wants a label value, so
-/// a sign is out.
+/// Parses the operand of `>` or `<`. The server requires both a 64-bit decimal and a valid label value, which rules out
+/// a sign.
 pub(super) fn check_number(value: &str) -> Result<i64, LabelError> {
     if value.bytes().all(|byte| byte.is_ascii_digit()) {
         if let Ok(number) = value.parse() {
@@ -83,12 +83,14 @@ mod tests {
 
     #[test]
     fn keys_follow_the_rule_of_qualified_names() {
-        let (name, prefix) = ("n".repeat(63), "p".repeat(253));
+        let name = "n".repeat(63);
+        let prefix = "p".repeat(253);
         let long = std::format!("{prefix}/{name}");
         for key in ["a", "A.b_c-9", "example.com/app", "app.kubernetes.io/name", "x-y.z/a", &long] {
             assert_eq!(check_key(key), Ok(()), "{key}");
         }
-        let (name, prefix) = ("n".repeat(64), std::format!("{}/a", "p".repeat(254)));
+        let name = "n".repeat(64);
+        let prefix = std::format!("{}/a", "p".repeat(254));
         for key in
             ["", "/", "a/", "/a", "a/b/c", "-a", "a-", "Example.com/a", "a..b/c", "a b", "a|b", "é", &name, &prefix]
         {
@@ -98,7 +100,8 @@ mod tests {
 
     #[test]
     fn values_have_63_bytes_at_most() {
-        let (fits, too_long) = ("v".repeat(63), "v".repeat(64));
+        let fits = "v".repeat(63);
+        let too_long = "v".repeat(64);
         for value in ["", "1", "a.b_c-D", &fits] {
             assert_eq!(check_value(value), Ok(()), "{value}");
         }

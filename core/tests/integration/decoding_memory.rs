@@ -1,5 +1,5 @@
-//! What reading costs in memory, counted at the allocator: of a hostile body never more than the bound of one value and a
-//! little, however long or compressed it is; and once a list or a watch is over, nothing of it.
+//! Measures the memory of parsing at the allocator. A hostile body costs little more than the limit on one value,
+//! however long or compressed it is, and a finished list or watch leaves nothing behind.
 
 use allocation_counter::measure;
 use informer_core::Resource;
@@ -16,21 +16,21 @@ use miniz_oxide::deflate::compress_to_vec;
 
 const MIB: usize = 1 << 20;
 
-/// What a socket gives at a time.
+/// The size of one socket read.
 const READ: usize = 64 << 10;
 
-/// The most that one value may hold: its bound, and one read.
+/// The most memory that one value may use: its limit plus one read.
 fn bound(limits: Limits) -> u64 {
     (limits.frame_bytes + READ) as u64
 }
 
-/// `opening`, then `filling` without end, read by `read` until that fails; the peak of memory, and the error.
+/// Passes `opening` and then endless `filling` to `read` until it fails. Returns the peak memory and the error.
 fn peak(opening: &[u8], filling: u8, mut read: impl FnMut(&[u8]) -> Result<(), WireError>) -> (u64, WireError) {
     let chunk = vec![filling; READ];
     let mut error = None;
     let counted = measure(|| {
         let mut result = read(opening);
-        // Three times the bound by default: by then it has to have failed.
+        // Three times the default limit, so it must have failed by the end.
         for _ in 0..48 * MIB / READ {
             result = result.and_then(|()| read(&chunk));
         }
@@ -40,7 +40,7 @@ fn peak(opening: &[u8], filling: u8, mut read: impl FnMut(&[u8]) -> Result<(), W
 }
 
 #[test]
-fn a_frame_without_end_costs_its_bound_and_no_more() {
+fn endless_frame_uses_no_more_than_the_limit() {
     for limits in [Limits::default(), Limits { frame_bytes: 5 * MIB, ..Limits::default() }] {
         for (opening, filling) in [
             (r#"{"type":"ADDED","object":{"x":""#, b'x'),
@@ -50,7 +50,8 @@ fn a_frame_without_end_costs_its_bound_and_no_more() {
             (r#"{"type":"ADDED","object":{"x":"#, b'1'),
             ("{\"", b'k'),
         ] {
-            let (mut decoder, mut batch) = (FrameDecoder::new(limits), RawBatch::new());
+            let mut decoder = FrameDecoder::new(limits);
+            let mut batch = RawBatch::new();
             let (peak, error) = peak(opening.as_bytes(), filling, |bytes| decoder.feed(bytes, &mut batch).map(|_| ()));
             assert_eq!(error, WireError::TooLarge { limit: limits.frame_bytes }, "{opening}");
             assert!(peak <= bound(limits), "{opening}: {peak} bytes for a bound of {}", limits.frame_bytes);
@@ -58,13 +59,15 @@ fn a_frame_without_end_costs_its_bound_and_no_more() {
     }
 }
 
-/// A frame just below its bound is an event; what decoders make of its JSON is theirs.
+/// A frame just below the limit is delivered. The memory of decoding its JSON is not counted here.
 #[test]
-fn a_frame_at_its_bound_costs_its_bound_and_one_read() {
+fn frame_at_the_limit_uses_the_limit_plus_one_read() {
     let limits = Limits::default();
     let opening = r#"{"type":"ADDED","object":{"metadata":{"name":"a"},"x":""#;
     let small = "{\"type\":\"ADDED\",\"object\":{}}\n".repeat(5);
-    let (mut decoder, mut batch, chunk) = (FrameDecoder::new(limits), RawBatch::new(), vec![b'x'; READ]);
+    let mut decoder = FrameDecoder::new(limits);
+    let mut batch = RawBatch::new();
+    let chunk = vec![b'x'; READ];
     let counted = measure(|| {
         assert_eq!(decoder.feed(opening.as_bytes(), &mut batch), Ok(Progress::All));
         for _ in 0..limits.frame_bytes / READ - 1 {
@@ -79,7 +82,7 @@ fn a_frame_at_its_bound_costs_its_bound_and_one_read() {
 }
 
 #[test]
-fn an_item_or_member_of_a_list_without_end_costs_its_bound_and_no_more() {
+fn endless_list_item_or_member_uses_no_more_than_the_limit() {
     let limits = Limits::default();
     for (opening, filling) in [
         (r#"{"items":[{"x":""#, b'x'),
@@ -88,7 +91,8 @@ fn an_item_or_member_of_a_list_without_end_costs_its_bound_and_no_more() {
         (r#"{"message":""#, b'x'),
         ("{\"", b'k'),
     ] {
-        let (mut decoder, mut batch) = (ListDecoder::new(limits), RawBatch::new());
+        let mut decoder = ListDecoder::new(limits);
+        let mut batch = RawBatch::new();
         let (peak, error) = peak(opening.as_bytes(), filling, |bytes| decoder.feed(bytes, &mut batch));
         assert_eq!(error, WireError::TooLarge { limit: limits.frame_bytes }, "{opening}");
         assert!(peak <= bound(limits), "{opening}: {peak} bytes");
@@ -96,9 +100,10 @@ fn an_item_or_member_of_a_list_without_end_costs_its_bound_and_no_more() {
 }
 
 #[test]
-fn white_space_and_members_that_nobody_wants_cost_nothing() {
+fn whitespace_and_ignored_members_use_no_memory() {
     let body = |opening: &str, filling: u8, end: &str| {
-        let (mut decoder, mut batch) = (ListDecoder::new(Limits::default()), RawBatch::new());
+        let mut decoder = ListDecoder::new(Limits::default());
+        let mut batch = RawBatch::new();
         let chunk = vec![filling; READ];
         let counted = measure(|| {
             decoder.feed(opening.as_bytes(), &mut batch).unwrap();
@@ -116,13 +121,15 @@ fn white_space_and_members_that_nobody_wants_cost_nothing() {
         let peak = body(opening, filling, end);
         assert!(peak < 16 * 1024, "{opening}: {peak} bytes");
     }
-    let (mut decoder, mut batch, chunk) = (FrameDecoder::new(Limits::default()), RawBatch::new(), vec![b'\n'; READ]);
+    let mut decoder = FrameDecoder::new(Limits::default());
+    let mut batch = RawBatch::new();
+    let chunk = vec![b'\n'; READ];
     let counted = measure(|| {
         for _ in 0..40 * MIB / READ {
             assert_eq!(decoder.feed(&chunk, &mut batch), Ok(Progress::All));
         }
     });
-    assert_eq!(counted.bytes_max, 0, "white space between frames is held nowhere");
+    assert_eq!(counted.bytes_max, 0, "whitespace between frames must not be buffered");
 }
 
 fn pods() -> Resource {
@@ -138,10 +145,11 @@ fn gzip(content: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_gzip_bomb_comes_out_in_pieces() {
+fn gzip_bomb_is_decompressed_incrementally() {
     let bomb = gzip(&vec![b' '; 40 * MIB]);
-    assert!(bomb.len() < READ, "one read brings it all");
-    let (mut decoder, mut batch) = (ListDecoder::new(Limits::default()), RawBatch::new());
+    assert!(bomb.len() < READ, "the body fits in one read");
+    let mut decoder = ListDecoder::new(Limits::default());
+    let mut batch = RawBatch::new();
     let counted = measure(|| {
         let mut body = Body::new(Some("gzip")).unwrap();
         body.feed(&bomb, &mut |piece| decoder.feed(piece, &mut batch)).unwrap();
@@ -155,19 +163,19 @@ enum Effect<T> {
     Commit(Commit<T>),
 }
 
-/// An informer whose driver keeps each effect until nothing else is to be done, as one on a pool would.
+/// A driver that defers each effect until it has nothing else to do, like one with a thread pool.
 struct Driver<T = usize> {
     informer: Informer<T>,
     store: Store<T>,
     codec: Codec<T>,
-    /// At most one is out at a time.
+    /// At most one effect is pending at a time.
     effect: Option<Effect<T>>,
     paused: bool,
     requests: Vec<String>,
 }
 
 impl Driver {
-    /// What is cached is a number, so that what is counted is what is on its way.
+    /// Caches only a number per object, so that the measurement covers just the data in flight.
     fn new() -> Self {
         Driver::of(Codec::<DynamicObject>::new(pods()).map(|object| Ok(object.json().len())))
     }
@@ -196,7 +204,7 @@ impl<T: 'static> Driver<T> {
         loop {
             match self.informer.poll_output() {
                 Output::Send(request) => self.requests.push(request.target()),
-                Output::Cancel(id) => panic!("{id} is given up"),
+                Output::Cancel(id) => panic!("{id} was cancelled"),
                 Output::Pause(_) => self.paused = true,
                 Output::Resume(_) => self.paused = false,
                 Output::Decode(job) => self.effect = Some(Effect::Decode(job)),
@@ -225,7 +233,7 @@ impl<T: 'static> Driver<T> {
         true
     }
 
-    fn answer(&mut self, gzip: &[u8]) {
+    fn respond(&mut self, gzip: &[u8]) {
         let id = RequestId(self.requests.len() as u64);
         let mut head = Head::new(200);
         head.set("content-encoding", "gzip");
@@ -234,9 +242,9 @@ impl<T: 'static> Driver<T> {
     }
 }
 
-/// One read of a list stands for a hundred times what may wait to be decoded.
+/// One read decompresses to far more than the budget for undecoded items.
 #[test]
-fn a_list_that_one_read_brings_is_decoded_in_pieces_all_the_same() {
+fn highly_compressed_list_is_decoded_in_pieces() {
     let object = |n: usize| {
         let zeros = "0".repeat(MIB);
         format!(r#"{{"metadata":{{"name":"o-{n:04}","resourceVersion":"{n}"}},"data":"{zeros}"}}"#)
@@ -244,21 +252,22 @@ fn a_list_that_one_read_brings_is_decoded_in_pieces_all_the_same() {
     let items: Vec<String> = (1..=40).map(object).collect();
     let body = format!(r#"{{"kind":"PodList","metadata":{{"resourceVersion":"50"}},"items":[{}]}}"#, items.join(","));
     let list = gzip(body.as_bytes());
-    assert!(list.len() < READ, "one read brings it all");
+    assert!(list.len() < READ, "the body fits in one read");
     drop((items, body));
 
     let mut driver = Driver::new();
     let counted = measure(|| {
         driver.input(Input::Start);
-        driver.answer(&list);
+        driver.respond(&list);
         assert!(driver.paused, "no more is read meanwhile");
-        // The driver has nothing more to read, and says so before the first piece is decoded.
+        // The driver reports the end of the body before the first piece is decoded.
         driver.input(Input::End { id: RequestId(1), end: &End::Closed });
         while driver.work() {}
     });
     assert_eq!(driver.store.len(), 40);
     assert!(driver.informer.has_synced() && driver.requests[1].contains("resourceVersion=50"), "{:?}", driver.requests);
-    // What waits, what is decoded, one object on its way into each of them; and an item that is cut has its bound reserved.
+    // Allow for the pending and the decoding batch with one extra object each, and for the buffer that a split item
+    // reserves.
     assert!(
         counted.bytes_max < (Limits::default().frame_bytes + 12 * MIB) as u64,
         "{} bytes for a list of 40 MiB",
@@ -266,24 +275,28 @@ fn a_list_that_one_read_brings_is_decoded_in_pieces_all_the_same() {
     );
 }
 
-/// The smallest items cost most beside their bytes.
+/// The smallest items have the most bookkeeping per byte.
 #[test]
-fn items_of_two_bytes_are_counted_with_what_is_noted_of_them() {
+fn tiny_items_count_their_bookkeeping_against_the_budget() {
     let body = format!(
         r#"{{"kind":"PodList","metadata":{{"resourceVersion":"50"}},"items":[{}{{}}]}}"#,
         "{},".repeat(4 * MIB)
     );
     let list = gzip(body.as_bytes());
-    assert!(list.len() < READ, "one read brings it all");
+    assert!(list.len() < READ, "the body fits in one read");
     drop(body);
     let mut driver = Driver::new();
     driver.input(Input::Start);
-    let counted = measure(|| driver.answer(&list));
+    let counted = measure(|| driver.respond(&list));
     assert!(driver.paused);
-    assert!(counted.bytes_max < 64 * MIB as u64, "{} bytes for what is noted of four million items", counted.bytes_max);
+    assert!(
+        counted.bytes_max < 64 * MIB as u64,
+        "{} bytes for the bookkeeping of four million items",
+        counted.bytes_max
+    );
 }
 
-/// Bookmarks are no bytes to decode, and still take room.
+/// Bookmarks have nothing to decode, but still take memory.
 #[test]
 fn a_flood_of_bookmarks_is_taken_in_pieces() {
     let bookmark = r#"{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"60"}}}"#;
@@ -291,18 +304,18 @@ fn a_flood_of_bookmarks_is_taken_in_pieces() {
     let mut driver = Driver::new();
     driver.input(Input::Start);
     let empty = gzip(br#"{"kind":"PodList","metadata":{"resourceVersion":"50"},"items":[]}"#);
-    driver.answer(&empty);
+    driver.respond(&empty);
     driver.input(Input::End { id: RequestId(1), end: &End::Closed });
     while driver.work() {}
     let counted = measure(|| {
-        driver.answer(&flood);
+        driver.respond(&flood);
         while driver.work() {}
     });
     assert!(!driver.paused && driver.store.version().as_str() == "60");
     assert!(counted.bytes_max < 2 * MIB as u64, "{} bytes for 13 MB of bookmarks", counted.bytes_max);
 }
 
-/// What is cached is a copy of its own length: no list and no read stays for the sake of one of its objects.
+/// Each cached object is a separate copy, so it keeps no list or read buffer alive.
 #[test]
 fn b075_one_object_that_remains_of_a_list_keeps_none_of_the_others_in_memory() {
     const OBJECTS: usize = 100;
@@ -324,11 +337,11 @@ fn b075_one_object_that_remains_of_a_list_keeps_none_of_the_others_in_memory() {
     let counted = measure(|| {
         let mut driver = Driver::of(Codec::<DynamicObject>::new(pods()));
         driver.input(Input::Start);
-        driver.answer(&list);
+        driver.respond(&list);
         driver.input(Input::End { id: RequestId(1), end: &End::Closed });
         while driver.work() {}
         assert!(driver.store.iter().all(|object| object.json().len() > LARGE));
-        driver.answer(&events);
+        driver.respond(&events);
         while driver.work() {}
         driver.input(Input::End { id: RequestId(2), end: &End::Closed });
         kept = Some(driver);
@@ -339,11 +352,11 @@ fn b075_one_object_that_remains_of_a_list_keeps_none_of_the_others_in_memory() {
     assert!(counted.bytes_current < 3 * LARGE as i64, "{} bytes stay", counted.bytes_current);
 }
 
-/// A thousand times a watch that is expired, the list that follows, and a watch again: nothing of any of them stays.
+/// Repeats the cycle of an expired watch, a relist and a new watch a thousand times.
 #[test]
 fn b140_a_thousand_expired_watches_leave_no_memory_behind() {
     const ROUNDS: usize = 1_000;
-    // Every round one object changes, one goes, and one comes.
+    // In every round, one object changes, one is deleted and one is added.
     let lists: Vec<_> = (1..=ROUNDS)
         .map(|round| {
             let versions = [("stays", 1), ("changes", round), ("comes", round)];
@@ -361,13 +374,13 @@ fn b140_a_thousand_expired_watches_leave_no_memory_behind() {
     driver.input(Input::Start);
     let mut now = Time::ZERO;
     let mut round = |driver: &mut Driver<DynamicObject>, list: &[u8]| {
-        driver.answer(list);
+        driver.respond(list);
         driver.input(Input::End { id: RequestId(driver.requests.len() as u64), end: &End::Closed });
         while driver.work() {}
         let id = RequestId(driver.requests.len() as u64);
         driver.input(Input::Head { id, head: &Head::new(410) });
         driver.input(Input::End { id, end: &End::Closed });
-        // Longer than any wait of the backoff.
+        // Longer than any backoff delay.
         now = now + Duration::from_secs(120);
         driver.informer.handle(now, Input::Tick);
         driver.drain();

@@ -1,4 +1,4 @@
-//! What the delivery of a batch costs in memory, counted at the allocator: nothing once its buffers have their size.
+//! Measures the memory of delivering batches at the allocator. Once the buffers have grown, it allocates nothing.
 
 use allocation_counter::measure;
 use informer_core::listener::{Batches, Cause, Notification, Overflow, Ring, Turn};
@@ -10,7 +10,7 @@ fn updates() -> Vec<Notification<u32>> {
     (0..64).map(|n| Notification::Updated { old: object(n, "1"), new: object(n, "2"), cause: Cause::Watch }).collect()
 }
 
-/// One commit to all rings, and out of them again. Gives back how many notifications were seen.
+/// Publishes one commit to all rings and drains them. Returns the number of delivered notifications.
 fn deliver(
     batches: &mut Batches<u32>,
     memory: &mut Vec<Notification<u32>>,
@@ -18,7 +18,7 @@ fn deliver(
     updates: &[Notification<u32>],
 ) -> usize {
     memory.extend(updates.iter().cloned());
-    let batch = batches.publish(memory).expect("there is something to tell");
+    let batch = batches.publish(memory).expect("the batch is not empty");
     rings.iter_mut().for_each(|ring| ring.push_batch(&batch));
     drop(batch);
     let mut seen = 0;
@@ -31,15 +31,17 @@ fn deliver(
             ring.recall(walk.place());
         }
     }
-    batches.reclaim(2, |told| told.for_each(drop));
+    batches.reclaim(2, |notifications| notifications.for_each(drop));
     seen
 }
 
 #[test]
 fn a_delivery_allocates_nothing_in_the_steady_state() {
-    let (updates, mut batches, mut memory) = (updates(), Batches::new(), Vec::new());
+    let updates = updates();
+    let mut batches = Batches::new();
+    let mut memory = Vec::new();
     let mut rings: Vec<Ring<u32>> = (0..10).map(|_| Ring::new(Overflow::default())).collect();
-    // Two batches are under way at a time: the one that is told, and the memory for the next.
+    // Warm up two buffers: the batch being delivered, and the one for the next commit.
     for _ in 0..2 {
         assert_eq!(deliver(&mut batches, &mut memory, &mut rings, &updates), 640);
     }
@@ -54,12 +56,13 @@ fn a_delivery_allocates_nothing_in_the_steady_state() {
 
 #[test]
 fn a_batch_costs_a_ring_one_pointer_however_many_notifications_it_has() {
-    let (updates, mut ring) = (updates(), Ring::new(Overflow::Unbounded));
+    let updates = updates();
+    let mut ring = Ring::new(Overflow::Unbounded);
     let mut batches = Batches::new();
     let counted = measure(|| {
         for _ in 0..1_000 {
-            let mut told = updates.clone();
-            ring.push_batch(&batches.publish(&mut told).expect("there is something to tell"));
+            let mut notifications = updates.clone();
+            ring.push_batch(&batches.publish(&mut notifications).expect("the batch is not empty"));
         }
     });
     let shared = 64 * size_of::<Notification<u32>>();

@@ -1,4 +1,4 @@
-//! What every error of the crate owes to whoever prints it: a `main` that returns one, and a reporter that joins sources.
+//! Checks that errors print well, both from a `main` that returns one and from a reporter that joins their sources.
 
 use informer_core::Version;
 use informer_core::lister::overlay::OverlayError;
@@ -10,7 +10,7 @@ use informer_core::store::{IndexError, Unreachable};
 use informer_core::wire::{GzipError, Status, WireError};
 use std::error::Error;
 
-fn no<T>(text: &str) -> Box<dyn Error>
+fn parse_error<T>(text: &str) -> Box<dyn Error>
 where
     T: std::str::FromStr,
     T::Err: Error + 'static,
@@ -22,11 +22,11 @@ fn all() -> Vec<Box<dyn Error>> {
     let bad_label = "a=-".parse::<LabelSelector>().unwrap_err();
     let SelectorProblem::Label(label) = bad_label.problem().clone() else { panic!("{bad_label}") };
     vec![
-        no::<Resource>("podz"),
-        no::<Key>("a/b/c"),
-        no::<LabelSelector>("a in"),
-        no::<FieldSelector>("a"),
-        no::<PageToken>("?"),
+        parse_error::<Resource>("podz"),
+        parse_error::<Key>("a/b/c"),
+        parse_error::<LabelSelector>("a in"),
+        parse_error::<FieldSelector>("a"),
+        parse_error::<PageToken>("?"),
         bad_label.into(),
         label.into(),
         MatchesNothing.into(),
@@ -44,21 +44,21 @@ fn all() -> Vec<Box<dyn Error>> {
 }
 
 #[test]
-fn an_error_that_main_returns_is_printed_in_words() {
+fn debug_of_errors_equals_display() {
     for error in all() {
         assert_eq!(format!("{error:?}"), error.to_string());
     }
 }
 
 #[test]
-fn no_error_says_what_its_source_says() {
+fn errors_do_not_repeat_their_sources() {
     for error in all() {
-        let mut told = error.to_string();
+        let mut printed = error.to_string();
         let mut link = error.source();
         while let Some(source) = link {
             let text = source.to_string();
-            assert!(!told.contains(&text), "{told:?} has {text:?} already");
-            told += &text;
+            assert!(!printed.contains(&text), "{printed:?} has {text:?} already");
+            printed += &text;
             link = source.source();
         }
     }

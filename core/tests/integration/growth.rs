@@ -1,5 +1,5 @@
-//! What passes through leaves nothing behind: names, values of indexes and keys of queues that never come again take no
-//! memory once they are gone, counted at the allocator. What is kept for the next ones is what was in use at once.
+//! Checks at the allocator that removed names, index values and queue keys leave no memory behind. Spare capacity is
+//! bounded by the peak number in use.
 
 use allocation_counter::measure;
 use informer_core::controller::acked::Acknowledged;
@@ -12,17 +12,18 @@ use informer_core::store::{IndexDef, Store};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Obj, Uid, Version};
 
-/// How many are there at once.
+/// The number of objects that exist at a time.
 const LIVE: usize = 100;
 
 const WARM_UP: usize = 1_000;
 
-/// How often it is looked.
+/// The most measurements per test.
 const TRIES: usize = 5;
 
-/// Asserts that rounds leave as many bytes and blocks as there were. Entries that were removed count in a table until it is gone
-/// through, so that it may still take its last size late: it is looked again after as many rounds as all before, in which what
-/// grows with the rounds grows again, even if it takes room for twice as much at once.
+/// Asserts that some run of rounds leaves the allocated bytes and blocks unchanged.
+///
+/// Tombstones in a hash table can delay its last resize, so one measurement may show growth. Each retry is as long as
+/// all earlier rounds together, so a real leak grows in every one, even in a container that doubles.
 fn leaves_nothing(mut round: impl FnMut(usize)) {
     (0..WARM_UP).for_each(&mut round);
     let stretches = (0..TRIES).map(|tried| WARM_UP << tried..WARM_UP << (tried + 1));
@@ -39,7 +40,7 @@ fn key(n: usize) -> Key {
     Key::new("ns", &format!("a-name-that-is-long-enough-for-the-heap-{n:08}"))
 }
 
-/// An object is its number.
+/// The object's value is its number.
 fn object(n: usize) -> Obj<usize> {
     Obj::new(key(n), Uid::new("u"), Version::new(&(1_000_000 + n).to_string()), n)
 }
@@ -48,13 +49,13 @@ fn after(n: usize) -> Time {
     Time::ZERO + Duration::from_secs(n as u64)
 }
 
-/// An index of each kind, whose values are as new as their objects.
+/// A store with one index of each kind, in which every new object brings new values.
 fn indexed() -> Store<usize> {
     let mut store = Store::new(7);
     let value = |n: usize| format!("a-value-that-is-long-enough-for-the-heap-{n:08}");
     store.add_index(IndexDef::namespace()).unwrap();
     store.add_index(IndexDef::new("one", move |n: &Obj<usize>| value(**n))).unwrap();
-    // Neighbours share some of theirs: up to five objects have one value, which are more than lie in place.
+    // Up to five consecutive objects share a value, which is more than a bucket stores inline.
     store
         .add_index(IndexDef::new("several", move |n: &Obj<usize>| (0..5).map(|m| value(**n + m)).collect::<Vec<_>>()))
         .unwrap();
@@ -63,7 +64,7 @@ fn indexed() -> Store<usize> {
 }
 
 #[test]
-fn names_and_index_values_that_are_gone_take_no_memory() {
+fn removed_names_and_index_values_take_no_memory() {
     let mut store = indexed();
     leaves_nothing(|n| {
         store.upsert(object(n));
@@ -74,18 +75,18 @@ fn names_and_index_values_that_are_gone_take_no_memory() {
     assert_eq!(store.index_values("one").unwrap().count(), LIVE);
 }
 
-/// Buckets are kept for the next values, as many as there were at once: another crowd finds the room of the one before.
+/// Free buckets are kept up to the peak count, so a second wave of values reuses those of the first.
 #[test]
-fn a_crowd_of_index_values_takes_the_room_of_the_last_one() {
+fn new_index_values_reuse_freed_buckets() {
     let mut store = indexed();
-    let mut crowd = |number: usize| {
+    let mut wave = |number: usize| {
         let numbers = number * 2_000..(number + 1) * 2_000;
         numbers.clone().for_each(|n| _ = store.upsert(object(n)));
         numbers.for_each(|n| _ = store.remove(key(n).as_str()));
         assert_eq!(store.index_values("several").unwrap().count(), 0);
     };
-    (0..2).for_each(&mut crowd);
-    let counted = measure(|| (2..5).for_each(&mut crowd));
+    (0..2).for_each(&mut wave);
+    let counted = measure(|| (2..5).for_each(&mut wave));
     assert_eq!((counted.bytes_current, counted.count_current), (0, 0));
 }
 
@@ -138,21 +139,22 @@ fn runs_that_have_ended_take_no_memory() {
     });
 }
 
-/// What a filter has let through, and what was given of an acknowledged stream, is forgotten with its deletion.
+/// A filter and an acknowledged stream forget an object once it is deleted.
 #[test]
-fn handlers_remember_nothing_of_what_is_gone() {
+fn handlers_forget_deleted_objects() {
     let mut filter = Filter::new(7, |n: &Obj<usize>| **n % 2 == 0);
     let mut items = Acknowledged::new(QueueConfig::new(7));
     let mut store = Store::new(7);
     leaves_nothing(|n| {
-        let (cause, new) = (Cause::Watch, object(n));
-        let mut told = vec![Notification::Added { object: new.clone(), initial: false, cause }];
+        let cause = Cause::Watch;
+        let new = object(n);
+        let mut notifications = vec![Notification::Added { object: new.clone(), initial: false, cause }];
         store.upsert(new);
         if let Some(old) = n.checked_sub(LIVE) {
             let old = store.remove(key(old).as_str()).unwrap();
-            told.push(Notification::Deleted { object: old.clone(), old, cause, final_state_known: true });
+            notifications.push(Notification::Deleted { object: old.clone(), old, cause, final_state_known: true });
         }
-        for notification in &told {
+        for notification in &notifications {
             _ = filter.apply(notification);
             items.tell(after(n), notification);
         }
@@ -164,10 +166,11 @@ fn handlers_remember_nothing_of_what_is_gone() {
     assert!(filter.len() <= LIVE && items.given() <= 2 * LIVE, "{filter:?}, {items:?}");
 }
 
-/// Own writes of which the cache has come, and such as were taken back.
+/// Covers writes that the cache has caught up with, and writes that were forgotten.
 #[test]
-fn own_writes_that_are_over_take_no_memory() {
-    let (mut overlay, mut store) = (Overlay::new(), Store::new(7));
+fn settled_overlay_writes_take_no_memory() {
+    let mut overlay = Overlay::new();
+    let mut store = Store::new(7);
     leaves_nothing(|n| {
         assert_eq!(overlay.put(&store, object(2 * n)), Ok(true));
         assert_eq!(overlay.put(&store, object(2 * n + 1)), Ok(true));

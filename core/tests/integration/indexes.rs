@@ -1,5 +1,4 @@
-//! Indexes against a recomputation (I7): whatever objects and indexes come, change and go, and in whatever order an index
-//! is filled, it holds what its function says of every object, and nothing else.
+//! Compares indexes with a recomputation, under random changes to the objects and to the set of indexes.
 
 use informer_core::decode::NoGuard;
 use informer_core::store::{IndexDef, Store};
@@ -16,15 +15,15 @@ type Content = BTreeMap<String, BTreeSet<Key>>;
 #[derive(Clone, Debug)]
 enum Step {
     Put(u8, Set),
-    /// Many at once, some of them twice, and more than are looked up together.
+    /// A bulk insert, which may have duplicates and more objects than one lookup batch.
     PutAll(Vec<(u8, Set)>),
     Remove(u8),
     AddIndex(usize),
     RemoveIndex(usize),
-    /// Computes an index over a snapshot, and adds it so many steps later: what changed meanwhile is computed then.
+    /// Builds an index from a snapshot. A later `Install` must index the changes in between.
     Prepare(usize),
     Install,
-    /// Goes on with a copy, as a large list does.
+    /// Continues with a clone, as a large relist does.
     Clone,
 }
 
@@ -42,7 +41,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Every shape of an index: no value or one, one always, several, the key's own.
+/// One index of each shape: optional value, single value, several values, and the namespace.
 const INDEXES: [&str; 4] = ["least", "size", "members", "namespace"];
 
 fn def(index: usize) -> IndexDef<Set> {
@@ -84,9 +83,11 @@ fn key(n: u8) -> Key {
 
 proptest! {
     #[test]
-    fn an_index_is_what_a_recomputation_says(steps in prop::collection::vec(step(), 0..120)) {
-        let (mut store, mut model) = (Store::new(7), Model::new());
-        let (mut indexes, mut prepared) = (BTreeSet::new(), None);
+    fn indexes_equal_recomputation(steps in prop::collection::vec(step(), 0..120)) {
+        let mut store = Store::new(7);
+        let mut model = Model::new();
+        let mut indexes = BTreeSet::new();
+        let mut prepared = None;
         for (version, step) in steps.into_iter().enumerate() {
             match step {
                 Step::Put(n, set) => {
@@ -147,7 +148,7 @@ fn an_index_of_another_type_is_refused_by_its_name_and_both_types() {
 }
 
 #[test]
-fn the_revision_moves_with_objects_and_with_nothing_else() {
+fn revision_changes_only_with_objects() {
     let mut store = Store::<Set>::new(7);
     let put = |store: &mut Store<Set>| store.upsert(Obj::new(key(1), Uid::new("u"), Version::new("1"), Set::new()));
     let mut seen = vec![store.revision()];
@@ -167,8 +168,9 @@ fn the_revision_moves_with_objects_and_with_nothing_else() {
 }
 
 #[test]
-fn an_index_whose_name_is_taken_is_refused_and_the_one_that_is_there_stays_and_follows() {
-    let (mut store, mut model) = (Store::new(7), Model::new());
+fn duplicate_index_name_is_rejected_and_existing_index_keeps_working() {
+    let mut store = Store::new(7);
+    let mut model = Model::new();
     let mut put = |store: &mut Store<Set>, n: u8, set: Set| {
         store.upsert(Obj::new(key(n), Uid::new("u"), Version::new("1"), set.clone()));
         model.insert(key(n), set);
@@ -187,9 +189,9 @@ fn an_index_whose_name_is_taken_is_refused_and_the_one_that_is_there_stays_and_f
     assert_eq!([held("members", &store), held("least", &store)], [wanted("members", &model), wanted("least", &model)]);
 }
 
-/// What a function that panics keeps out of the store it keeps out of all indexes.
+/// An object on which one index function panics must enter neither the store nor any other index.
 #[test]
-fn an_index_function_that_panics_among_many_objects_leaves_a_whole_store() {
+fn index_panic_in_upsert_all_leaves_store_consistent() {
     let objects = |from: u8, bad: Option<u8>| {
         let set = move |n| if Some(n) == bad { Set::from([9]) } else { Set::from([from]) };
         (0..200).map(move |n| Obj::new(Key::new("", &format!("o{n}")), Uid::new("u"), Version::new("1"), set(n)))
@@ -205,6 +207,6 @@ fn an_index_function_that_panics_among_many_objects_leaves_a_whole_store() {
         assert!(model.len() >= there && model.values().all(|set| !set.contains(&9)), "{there} {bad}");
         assert_eq!(held("members", &store), wanted("members", &model), "{there} {bad}");
         assert_eq!(store.by_index("strict", "true").unwrap().len(), model.len(), "{there} {bad}");
-        assert_eq!(store.upsert_all(objects(3, None)).len(), model.len(), "it goes on");
+        assert_eq!(store.upsert_all(objects(3, None)).len(), model.len(), "the store is still usable");
     }
 }

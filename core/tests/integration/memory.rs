@@ -1,6 +1,5 @@
-//! What a store costs in memory, counted at the allocator: at most 72 bytes per object beside its value and the text of
-//! its key, uid and version included; and for each value of an index at most eight more, where a hundred objects or more
-//! share it.
+//! Measures a store's memory at the allocator. An object costs at most 72 bytes, including its uid and version but not
+//! its value and key. Each indexed value adds at most eight bytes if a hundred or more objects share it.
 
 use allocation_counter::measure;
 use informer_core::store::{IndexDef, Store};
@@ -15,12 +14,12 @@ fn object(n: u32, namespace: u32, number: u32) -> Numbered {
     Obj::new(Key::new(&format!("ns-{namespace:03}"), &format!("o-{n:06}")), Uid::new("u"), Version::new("1"), number)
 }
 
-/// Where in its store an object lies beside those that share its value.
+/// How the objects that share a value are distributed over the store.
 #[derive(Clone, Copy, Debug)]
 enum Order {
-    /// Neighbours: as a list gives them, for a value that follows the name.
+    /// Adjacent, as after a list if the value follows the name.
     Sorted,
-    /// As far apart as can be.
+    /// As far apart as possible.
     Scattered,
 }
 
@@ -37,7 +36,7 @@ fn number() -> IndexDef<u32> {
     IndexDef::new("number", |object: &Numbered| format!("value-{}", **object))
 }
 
-/// A store after all `versions` of its objects went in, one after the other, and the bytes that it holds.
+/// Inserts each of `versions` in turn. Returns the store and its size in bytes.
 fn store(index: Option<IndexDef<u32>>, versions: &[Vec<Numbered>]) -> (Store<u32>, i64) {
     let mut kept = None;
     let counted = measure(|| {
@@ -55,7 +54,7 @@ fn store(index: Option<IndexDef<u32>>, versions: &[Vec<Numbered>]) -> (Store<u32
     (store, counted.bytes_current)
 }
 
-/// Bytes per value that `index` adds, beside the texts of its values.
+/// The bytes that `index` adds per object, excluding the strings of its values.
 fn cost(index: IndexDef<u32>, versions: &[Vec<Numbered>]) -> f64 {
     let name = index.name().to_string();
     let (_, without) = store(None, versions);
@@ -71,7 +70,8 @@ fn cost(index: IndexDef<u32>, versions: &[Vec<Numbered>]) -> f64 {
 fn realistic(n: u32) -> Numbered {
     let name = format!("front-{}-{n:05}", &"7d9c8b6f5"[..n as usize % 10]);
     let uid = format!("{n:08x}-9a2f-4c53-8f0e-1d2c3b4a5968");
-    let (key, version) = (Key::new(&format!("team-{:03}", n / 500), &name), (1_000_000 + n).to_string());
+    let key = Key::new(&format!("team-{:03}", n / 500), &name);
+    let version = (1_000_000 + n).to_string();
     Obj::new(key, Uid::new(&uid), Version::new(&version), n)
 }
 

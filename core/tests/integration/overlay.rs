@@ -1,4 +1,4 @@
-//! The overlay of own writes, beside an oracle that knows the whole history of the server.
+//! Tests of the write overlay, including a comparison with an oracle that knows the server's whole history.
 
 use informer_core::fifo::InOrderQueue;
 use informer_core::lister::overlay::{How, MAX_ENTRIES, Overlay, OverlayError};
@@ -18,13 +18,13 @@ fn pod(name: &str, uid: &str, version: u64) -> Pod {
 fn commit(store: &mut Store<()>, kind: ItemKind, object: Pod) {
     let mut queue = InOrderQueue::default();
     queue.push_event(kind, object);
-    let _told = store.commit(queue.pop().unwrap());
+    let _committed = store.commit(queue.pop().unwrap());
 }
 
 fn list(store: &mut Store<()>, objects: impl IntoIterator<Item = Pod>, version: u64) {
     let mut queue = InOrderQueue::default();
     queue.push_list(objects, Version::new(&version.to_string()), store);
-    let _told = store.commit(queue.pop().unwrap());
+    let _committed = store.commit(queue.pop().unwrap());
 }
 
 fn listed(objects: impl IntoIterator<Item = Pod>, version: u64) -> Store<()> {
@@ -38,24 +38,27 @@ fn version_of(object: Option<&Pod>) -> Option<&str> {
 }
 
 #[test]
-fn b049_a_late_answer_does_not_bring_an_old_object_back() {
-    let (mut store, mut overlay) = (listed([pod("a", "u", 5)], 10), Overlay::new());
+fn b049_late_response_does_not_restore_old_object() {
+    let mut store = listed([pod("a", "u", 5)], 10);
+    let mut overlay = Overlay::new();
     commit(&mut store, ItemKind::Modified, pod("a", "u", 12));
     assert_eq!(overlay.put(&store, pod("a", "u", 11)), Ok(false));
     assert_eq!(version_of(overlay.get(&store, "web/a")), Some("12"));
 }
 
 #[test]
-fn b049_a_late_answer_does_not_bring_a_deleted_object_back() {
-    let (mut store, mut overlay) = (listed([pod("a", "u", 5)], 10), Overlay::new());
+fn b049_late_response_does_not_restore_deleted_object() {
+    let mut store = listed([pod("a", "u", 5)], 10);
+    let mut overlay = Overlay::new();
     commit(&mut store, ItemKind::Deleted, pod("a", "u", 12));
     assert_eq!(overlay.put(&store, pod("a", "u", 11)), Ok(false));
     assert!(overlay.get(&store, "web/a").is_none() && overlay.is_empty());
 }
 
 #[test]
-fn an_own_object_that_others_delete_unseen_vanishes_once() {
-    let (mut store, mut overlay) = (listed([], 5), Overlay::new());
+fn write_deleted_before_reaching_cache_vanishes_once() {
+    let mut store = listed([], 5);
+    let mut overlay = Overlay::new();
     assert_eq!(overlay.put(&store, pod("a", "u", 7)), Ok(true));
     assert_eq!(version_of(overlay.get(&store, "web/a")), Some("7"));
     list(&mut store, [], 9);
@@ -68,11 +71,14 @@ fn an_own_object_that_others_delete_unseen_vanishes_once() {
 
 #[test]
 fn an_own_deletion_hides_the_object_until_the_cache_has_it() {
-    let (mut store, mut overlay) = (listed([pod("a", "u", 5)], 10), Overlay::new());
-    let (key, uid, seen) = (Key::new("web", "a"), Uid::new("u"), Version::new("5"));
-    assert_eq!(overlay.deleted(&store, key, uid, seen), Ok(true), "although the store stands for a later version");
+    let mut store = listed([pod("a", "u", 5)], 10);
+    let mut overlay = Overlay::new();
+    let key = Key::new("web", "a");
+    let uid = Uid::new("u");
+    let seen = Version::new("5");
+    assert_eq!(overlay.deleted(&store, key, uid, seen), Ok(true), "although the store is synced to a later version");
     assert!(overlay.get(&store, "web/a").is_none() && overlay.list(&store).is_empty());
-    assert_eq!(overlay.put(&store, pod("a", "u", 20)), Ok(false), "an answer that was late");
+    assert_eq!(overlay.put(&store, pod("a", "u", 20)), Ok(false), "a late response");
     assert!(overlay.settle(&store).is_empty());
     commit(&mut store, ItemKind::Deleted, pod("a", "u", 12));
     let settled = overlay.settle(&store);
@@ -82,8 +88,10 @@ fn an_own_deletion_hides_the_object_until_the_cache_has_it() {
 
 #[test]
 fn a_recreated_object_shows_over_its_own_deletion() {
-    let (mut store, mut overlay) = (listed([pod("a", "u1", 5)], 10), Overlay::new());
-    let (key, uid) = (Key::new("web", "a"), Uid::new("u1"));
+    let mut store = listed([pod("a", "u1", 5)], 10);
+    let mut overlay = Overlay::new();
+    let key = Key::new("web", "a");
+    let uid = Uid::new("u1");
     assert_eq!(overlay.deleted(&store, key, uid, Version::new("11")), Ok(true));
     assert_eq!(overlay.put(&store, pod("a", "u2", 12)), Ok(true));
     commit(&mut store, ItemKind::Deleted, pod("a", "u1", 11));
@@ -94,21 +102,23 @@ fn a_recreated_object_shows_over_its_own_deletion() {
 }
 
 #[test]
-fn own_writes_go_with_the_history_of_a_server_that_is_set_back() {
-    let (mut store, mut overlay) = (listed([pod("a", "u", 50), pod("b", "u", 50)], 100), Overlay::new());
+fn server_rollback_discards_writes() {
+    let mut store = listed([pod("a", "u", 50), pod("b", "u", 50)], 100);
+    let mut overlay = Overlay::new();
     assert_eq!(overlay.put(&store, pod("a", "u", 105)), Ok(true));
     assert_eq!(overlay.deleted(&store, Key::new("web", "b"), Uid::new("u"), Version::new("50")), Ok(true));
     list(&mut store, [pod("a", "u", 50), pod("b", "u", 50)], 60);
     for name in ["web/a", "web/b"] {
-        assert_eq!(version_of(overlay.get(&store, name)), Some("50"), "what the server has is true");
+        assert_eq!(version_of(overlay.get(&store, name)), Some("50"), "the server's state wins");
     }
     let how: Vec<How> = overlay.settle(&store).iter().map(|one| one.how).collect();
     assert_eq!(how, [How::SetBack, How::SetBack]);
 }
 
 #[test]
-fn what_cannot_be_compared_or_has_no_room_is_refused_by_name() {
-    let (store, mut overlay) = (listed([], 5), Overlay::new());
+fn incomparable_version_and_full_overlay_errors_name_the_key() {
+    let store = listed([], 5);
+    let mut overlay = Overlay::new();
     let odd = Obj::new(Key::new("web", "a"), Uid::new("u"), Version::new("abc"), ());
     let error = overlay.put(&store, odd).unwrap_err();
     assert!(matches!(error, OverlayError::Incomparable { .. }) && error.to_string().contains("web/a"), "{error}");
@@ -117,14 +127,15 @@ fn what_cannot_be_compared_or_has_no_room_is_refused_by_name() {
     }
     let error = overlay.put(&store, pod("more", "u", 7)).unwrap_err();
     assert!(matches!(error, OverlayError::Full { .. }) && error.to_string().contains("web/more"), "{error}");
-    assert_eq!(overlay.put(&store, pod("n0", "u", 8)), Ok(true), "one that has a place keeps it");
+    assert_eq!(overlay.put(&store, pod("n0", "u", 8)), Ok(true), "an existing entry can be replaced");
     assert!(overlay.get(&store, "web/more").is_none() && overlay.len() == MAX_ENTRIES);
 }
 
-/// A controller that never settles goes on writing: what the cache has caught up with makes room.
+/// A controller that never calls `settle` can keep writing.
 #[test]
-fn what_the_cache_has_makes_room_for_what_it_does_not_have() {
-    let (mut store, mut overlay) = (listed([], 5), Overlay::new());
+fn full_overlay_evicts_caught_up_writes() {
+    let mut store = listed([], 5);
+    let mut overlay = Overlay::new();
     let mut write = |overlay: &mut Overlay<()>, n: usize, reaches_the_cache: bool| {
         let made = pod(&format!("p{n}"), "u", 10 + n as u64);
         assert_eq!(overlay.put(&store, made.clone()), Ok(true), "{n}");
@@ -133,17 +144,17 @@ fn what_the_cache_has_makes_room_for_what_it_does_not_have() {
         }
     };
     (0..MAX_ENTRIES).for_each(|n| write(&mut overlay, n, true));
-    write(&mut overlay, MAX_ENTRIES, false); // somebody else deletes it unseen
+    write(&mut overlay, MAX_ENTRIES, false); // deleted before it reaches the cache
     (MAX_ENTRIES + 1..3 * MAX_ENTRIES).for_each(|n| write(&mut overlay, n, true));
     assert!(overlay.len() <= MAX_ENTRIES);
     let mut vanished = overlay.settle(&store);
     vanished.retain(|settled| settled.how == How::Vanished);
-    assert_eq!(vanished.len(), 1, "it is told all the same");
+    assert_eq!(vanished.len(), 1, "the vanished write is still reported");
     assert_eq!(vanished[0].key.as_str(), format!("web/p{MAX_ENTRIES}"));
 }
 
 #[test]
-fn a_selector_looks_at_own_writes_too() {
+fn selector_applies_to_recorded_writes() {
     let pods = Resource::namespaced("", "v1", "pods", "Pod");
     let pod = |name: &str, version: &str, app: &str| {
         let json = format!(r#"{{"metadata":{{"name":"{name}","namespace":"web","labels":{{"app":"{app}"}}}}}}"#);
@@ -168,28 +179,28 @@ fn a_selector_looks_at_own_writes_too() {
     assert!(selected("other").is_empty());
 }
 
-/// What happens next.
+/// One step of a random history.
 #[derive(Clone, Debug)]
 enum Step {
-    /// Somebody writes: which key, and what.
+    /// A write, by this program if `ours`.
     Write {
         key: usize,
-        what: What,
+        what: WriteKind,
         ours: bool,
     },
-    /// An answer to one of our writes comes in; answers may overtake one another.
-    Answer(usize),
-    /// The watch tells of so many events.
+    /// The response to one of our writes arrives, possibly out of order.
+    Response(usize),
+    /// The watch delivers this many events.
     Watch(usize),
-    /// The state after so many more events is listed.
+    /// A relist returns the state after this many further events.
     Relist(usize),
-    /// The server is set back by so many versions of what the cache knows, and listed.
+    /// The server is rolled back to this many versions before the cache's, and is listed.
     SetBack(usize),
     Settle,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum What {
+enum WriteKind {
     Put,
     Delete,
 }
@@ -197,10 +208,10 @@ enum What {
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
 fn step() -> impl Strategy<Value = Step> {
-    let what = prop_oneof![3 => Just(What::Put), 2 => Just(What::Delete)];
+    let what = prop_oneof![3 => Just(WriteKind::Put), 2 => Just(WriteKind::Delete)];
     prop_oneof![
         6 => (0..KEYS.len(), what, any::<bool>()).prop_map(|(key, what, ours)| Step::Write { key, what, ours }),
-        5 => (0..8_usize).prop_map(Step::Answer),
+        5 => (0..8_usize).prop_map(Step::Response),
         4 => (1..4_usize).prop_map(Step::Watch),
         2 => (0..6_usize).prop_map(Step::Relist),
         1 => (1..5_usize).prop_map(Step::SetBack),
@@ -208,10 +219,10 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The whole history: the event at place `n` has the version `FIRST + n + 1`.
+/// The server's history. The event at index `n` has the version `FIRST + n + 1`.
 #[derive(Default)]
 struct History {
-    events: Vec<(usize, What, Pod)>,
+    events: Vec<(usize, WriteKind, Pod)>,
     uids: u64,
 }
 
@@ -223,23 +234,23 @@ impl History {
         let mut state = BTreeMap::new();
         for (key, what, object) in &self.events[..events] {
             match what {
-                What::Put => drop(state.insert(*key, object.clone())),
-                What::Delete => drop(state.remove(key)),
+                WriteKind::Put => drop(state.insert(*key, object.clone())),
+                WriteKind::Delete => drop(state.remove(key)),
             }
         }
         state
     }
 
-    /// Writes; the event, unless there is nothing to delete.
-    fn write(&mut self, key: usize, what: What) -> Option<usize> {
+    /// Performs a write and returns the event's index, or `None` if there is nothing to delete.
+    fn write(&mut self, key: usize, what: WriteKind) -> Option<usize> {
         let version = FIRST + self.events.len() as u64 + 1;
         let uid = match (what, self.at(self.events.len()).get(&key)) {
             (_, Some(object)) => object.uid().to_string(),
-            (What::Put, None) => {
+            (WriteKind::Put, None) => {
                 self.uids += 1;
                 format!("u{}", self.uids)
             }
-            (What::Delete, None) => return None,
+            (WriteKind::Delete, None) => return None,
         };
         self.events.push((key, what, pod(KEYS[key], &uid, version)));
         Some(self.events.len() - 1)
@@ -250,11 +261,15 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn a_read_shows_the_newest_that_the_cache_or_an_answer_told(steps in prop::collection::vec(step(), 1..60)) {
+    fn reads_show_newest_of_cache_and_responses(steps in prop::collection::vec(step(), 1..60)) {
         let mut history = History::default();
-        let (mut store, mut overlay) = (listed([], FIRST), Overlay::new());
-        // How many events the cache has; our writes that are not answered; the newest event of each key that is answered.
-        let (mut cached, mut unanswered, mut answered) = (0, Vec::<usize>::new(), BTreeMap::<usize, usize>::new());
+        let mut store = listed([], FIRST);
+        let mut overlay = Overlay::new();
+        // `cached` counts the events in the cache. `unanswered` has our writes without a response, and `answered` has
+        // each key's newest write with one.
+        let mut cached = 0;
+        let mut unanswered = Vec::<usize>::new();
+        let mut answered = BTreeMap::<usize, usize>::new();
         let mut accepted = 0;
         for step in steps {
             match step {
@@ -262,13 +277,13 @@ proptest! {
                     let event = history.write(key, what);
                     unanswered.extend(event.filter(|_| ours));
                 }
-                Step::Answer(which) if !unanswered.is_empty() => {
+                Step::Response(which) if !unanswered.is_empty() => {
                     let event = unanswered.remove(which % unanswered.len());
                     let (key, what, object) = &history.events[event];
                     let before = overlay.len();
                     match what {
-                        What::Put => overlay.put(&store, object.clone()).unwrap(),
-                        What::Delete => overlay
+                        WriteKind::Put => overlay.put(&store, object.clone()).unwrap(),
+                        WriteKind::Delete => overlay
                             .deleted(&store, object.key().to_key(), object.uid().to_uid(), object.version().to_version())
                             .unwrap(),
                     };
@@ -276,10 +291,10 @@ proptest! {
                     let newest = answered.entry(*key).or_insert(event);
                     *newest = event.max(*newest);
                 }
-                Step::Answer(_) => {}
+                Step::Response(_) => {}
                 Step::Watch(events) => {
                     for (_, what, object) in history.events[cached..].iter().take(events) {
-                        let kind = match what { What::Put => ItemKind::Modified, What::Delete => ItemKind::Deleted };
+                        let kind = match what { WriteKind::Put => ItemKind::Modified, WriteKind::Delete => ItemKind::Deleted };
                         commit(&mut store, kind, object.clone());
                         cached += 1;
                     }
@@ -299,7 +314,7 @@ proptest! {
                 Step::Settle => {
                     let settled = overlay.settle(&store);
                     prop_assert!(settled.windows(2).all(|two| two[0].key < two[1].key));
-                    prop_assert!(settled.len() <= accepted, "each is told once");
+                    prop_assert!(settled.len() <= accepted, "each write is reported once");
                     accepted -= settled.len();
                     prop_assert_eq!(accepted, overlay.len());
                 }
@@ -308,8 +323,8 @@ proptest! {
             for (key, event) in answered.iter().filter(|(_, event)| **event >= cached) {
                 let (_, what, object) = &history.events[*event];
                 match what {
-                    What::Put => drop(expected.insert(*key, object.clone())),
-                    What::Delete => drop(expected.remove(key)),
+                    WriteKind::Put => drop(expected.insert(*key, object.clone())),
+                    WriteKind::Delete => drop(expected.remove(key)),
                 }
             }
             let expected: BTreeMap<String, String> =
@@ -320,7 +335,8 @@ proptest! {
             prop_assert_eq!(found.len(), shown.len(), "each key comes once");
             prop_assert_eq!(&found, &expected);
             for key in KEYS {
-                let (key, got) = (format!("web/{key}"), overlay.get(&store, &format!("web/{key}")));
+                let key = format!("web/{key}");
+                let got = overlay.get(&store, &key);
                 prop_assert_eq!(version_of(got), expected.get(&key).map(String::as_str));
             }
         }

@@ -1,5 +1,5 @@
-//! Between a decoded event and the handler that is told of it nothing is allocated, once buffers have their size: counted
-//! at the allocator. What decoding itself allocates is the object, and belongs to it.
+//! Checks at the allocator that, once the buffers have grown, nothing is allocated between a decoded event and its
+//! handler. The object that decoding allocates is not counted.
 
 use allocation_counter::measure;
 use informer_core::decode::{Codec, DecodeJob, NoGuard};
@@ -12,12 +12,12 @@ use informer_core::time::{Duration, Time};
 use informer_core::wire::{Head, RequestId};
 use informer_core::{DynamicObject, Key, Obj, Resource, Uid, Version};
 
-/// More than one word of a set of slots holds, and more than one chunk.
+/// Enough to span several chunks of the store.
 const OBJECTS: usize = 500;
 
 const EVENTS: usize = 10_000;
 
-/// How many events one read of the body brings: less and more than a commit takes.
+/// The number of events per body read, both below and above the size of a commit.
 const READS: [usize; 5] = [1, 7, 64, 200, 1];
 
 struct World {
@@ -31,9 +31,9 @@ struct World {
     version: usize,
     /// Allocations of the last read, up to its first `Decode`.
     reading: u64,
-    /// Allocations between an answered `Decode` and the handler that has walked past the notification.
+    /// Allocations from `Input::Decoded` until the handler has consumed the notification.
     allocations: u64,
-    told: usize,
+    delivered: usize,
 }
 
 impl World {
@@ -43,7 +43,7 @@ impl World {
         let mut config = InformerConfig::new(pods.clone());
         config.reflector.strategy = ListStrategy::Paged;
         let mut store = Store::new(7);
-        // Nearly every change of an object changes this value.
+        // This value changes often as objects are updated.
         let half = IndexDef::new("half", |object: &Obj<usize>| object.version().as_str().bytes().last() > Some(b'4'));
         [IndexDef::namespace(), half].into_iter().take(indexes).for_each(|index| store.add_index(index).unwrap());
         let mut world = World {
@@ -51,14 +51,14 @@ impl World {
             store,
             ring: Ring::new(Overflow::default()),
             batches: Batches::new(),
-            // What is cached is a number: the decoder allocates nothing that is kept.
+            // Only a number is cached, so the decoder retains no allocation.
             codec: Codec::<DynamicObject>::new(pods).map(|object| Ok(object.json().len())),
             now: Time::ZERO,
             requests: 0,
             version: OBJECTS,
             reading: 0,
             allocations: 0,
-            told: 0,
+            delivered: 0,
         };
         world.input(Input::Start);
         world.list(&list());
@@ -69,7 +69,7 @@ impl World {
         world
     }
 
-    /// The answer to a list.
+    /// Responds to the list request.
     fn list(&mut self, body: &str) {
         let id = RequestId(self.requests);
         self.input(Input::Head { id, head: &Head::new(200) });
@@ -77,17 +77,17 @@ impl World {
         self.input(Input::End { id, end: &End::Closed });
     }
 
-    /// The watch is open.
+    /// Accepts the watch request.
     fn watch(&mut self) {
         self.input(Input::Head { id: RequestId(self.requests), head: &Head::new(200) });
     }
 
-    /// One read of the watch brings so many changes, and a bookmark behind them.
+    /// Delivers one read with this many changes, followed by a bookmark.
     fn read(&mut self, changes: usize) {
         let mut body = String::new();
         for _ in 0..changes {
             self.version += 1;
-            // One of five goes, and comes back at once.
+            // Of every five events, one deletes an object and the next adds it again.
             let (kind, n) = match self.version % 5 {
                 0 => ("DELETED", self.version),
                 1 => ("ADDED", self.version - 1),
@@ -110,8 +110,8 @@ impl World {
         .count_total;
         while let Some(mut next) = job.take() {
             next.probe(&self.store);
-            // As a runtime does it: what its handlers have passed is memory for the batches to come.
-            let counted = measure(|| self.batches.reclaim(2 * next.len(), |told| told.for_each(drop)));
+            // As in a runtime, reclaim the delivered batches for reuse.
+            let counted = measure(|| self.batches.reclaim(2 * next.len(), |delivered| delivered.for_each(drop)));
             self.allocations += counted.count_total;
             let decoded = next.decode(&self.codec, &self.store.indexers(), &NoGuard);
             let counted = measure(|| {
@@ -122,11 +122,11 @@ impl World {
         }
     }
 
-    /// As a runtime feeds. Allocations beside those of index functions.
+    /// Feeds input as a runtime does. Returns the number of allocations outside index functions.
     fn feed(&mut self, made: impl FnOnce(&mut Informer<usize>) -> Fed<usize>) -> u64 {
         let mut fed = None;
         let before = measure(|| {
-            self.batches.reclaim(2, |told| told.for_each(drop));
+            self.batches.reclaim(2, |delivered| delivered.for_each(drop));
             fed.insert(made(&mut self.informer)).probe(&self.store);
         });
         let mut fed = fed.expect("it was made");
@@ -138,20 +138,20 @@ impl World {
         before.count_total + after.count_total
     }
 
-    /// What a handler does.
+    /// Drains the ring as a handler does.
     fn walk(&mut self) {
         while let Some(turn) = self.ring.turn() {
             let Turn::Walk(mut walk) = turn else { continue };
-            self.told += 1;
+            self.delivered += 1;
             while walk.advance().is_some() {
-                self.told += 1;
+                self.delivered += 1;
             }
             self.ring.recall(walk.place());
         }
     }
 
-    /// Does all but decoding.
-    #[allow(clippy::wildcard_enum_match_arm)] // what else comes out is nothing to do here
+    /// Handles all outputs up to the next decode job.
+    #[allow(clippy::wildcard_enum_match_arm)] // the other outputs need no action here
     fn drain(&mut self) -> Option<DecodeJob> {
         loop {
             match self.informer.poll_output() {
@@ -172,15 +172,15 @@ impl World {
     }
 }
 
-/// An informer that is fed, with one handler: allocations of a part, from the built objects to the handler that has walked
-/// past them.
+/// Counts allocations in a manually populated informer, from the built objects until its handler has consumed them.
 #[test]
 fn a_change_that_is_fed_reaches_its_handler_without_an_allocation() {
     for indexes in 0..=2 {
         let mut world = World::new(indexes);
         let mut config = InformerConfig::new(Resource::namespaced("", "v1", "pods", "Pod"));
         config.fed = true;
-        (world.informer, world.ring) = (Informer::new(config, 7), Ring::new(Overflow::default()));
+        world.informer = Informer::new(config, 7);
+        world.ring = Ring::new(Overflow::default());
         let made = |n: usize, version: usize| {
             let key = Key::new(&format!("team-{}", n % 10), &format!("object-{n}"));
             Obj::new(key, Uid::new("u"), Version::new(&version.to_string()), version)
@@ -208,9 +208,9 @@ fn a_change_that_is_fed_reaches_its_handler_without_an_allocation() {
         for _ in 0..2 {
             parts.iter().for_each(|many| _ = part(&mut world, *many));
         }
-        world.told = 0;
+        world.delivered = 0;
         for many in parts.iter().cycle() {
-            if world.told >= EVENTS {
+            if world.delivered >= EVENTS {
                 break;
             }
             assert_eq!(part(&mut world, *many), 0, "of {many} changes with {indexes} indexes");
@@ -237,7 +237,7 @@ fn object(n: usize, version: usize) -> String {
 fn an_event_is_read_without_an_allocation_of_its_own() {
     let mut world = World::new(0);
     READS.iter().for_each(|changes| world.read(*changes));
-    // What is read at a time takes a buffer for its bytes and one for what is noted of it, which doubles as it grows.
+    // Each read allocates one buffer for its bytes, and one for its entries that grows by doubling.
     for changes in [64, 200] {
         world.read(changes);
         assert!(world.reading <= 24, "{} allocations for {changes} events", world.reading);
@@ -248,35 +248,38 @@ fn an_event_is_read_without_an_allocation_of_its_own() {
 fn a_change_reaches_its_handler_without_an_allocation() {
     for indexes in 0..=2 {
         let mut world = World::new(indexes);
-        // Buffers grow to what the largest read needs: also that of the batch which was the last to come back.
+        // Warm up twice, so that the last recycled buffer also grows to the largest read.
         for _ in 0..2 {
             READS.iter().for_each(|changes| world.read(*changes));
         }
-        (world.allocations, world.told) = (0, 0);
+        world.allocations = 0;
+        world.delivered = 0;
         for changes in READS.iter().cycle() {
-            if world.told >= EVENTS {
+            if world.delivered >= EVENTS {
                 break;
             }
             world.read(*changes);
         }
         assert_eq!(world.store.version().as_str(), world.version.to_string(), "every change came through");
-        assert_eq!(world.allocations, 0, "for {} changes with {indexes} indexes", world.told);
+        assert_eq!(world.allocations, 0, "for {} changes with {indexes} indexes", world.delivered);
     }
 }
 
-/// Of an object that did not change nothing is built, kept or told.
+/// An unchanged object is not decoded, stored or reported.
 #[test]
 fn an_unchanged_object_is_listed_again_without_an_allocation_of_its_own() {
     for indexes in 0..=2 {
         let mut world = World::new(indexes);
         let expired = r#"{"type":"ERROR","object":{"kind":"Status","status":"Failure","reason":"Expired","code":410}}"#;
-        let (list, requests, told) = (list(), world.requests, world.told);
+        let list = list();
+        let requests = world.requests;
+        let delivered = world.delivered;
         world.input(Input::Body { id: RequestId(requests), bytes: format!("{expired}\n").as_bytes() });
         world.now = world.now + Duration::from_secs(60);
         world.input(Input::Tick);
-        assert_eq!(world.requests, requests + 1, "what is too old for a watch is listed");
+        assert_eq!(world.requests, requests + 1, "an expired watch causes a relist");
         let allocations = measure(|| world.list(&list)).count_total;
-        assert_eq!((world.informer.stats().lists, world.store.len(), world.told), (2, OBJECTS, told));
+        assert_eq!((world.informer.stats().lists, world.store.len(), world.delivered), (2, OBJECTS, delivered));
         assert!(allocations < OBJECTS as u64 / 5, "{allocations} allocations for {OBJECTS} objects, {indexes} indexes");
     }
 }

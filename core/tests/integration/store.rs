@@ -1,6 +1,5 @@
-//! The store against a naive one: a sorted map, changed one object at a time. Whatever events, lists, indexes and copies
-//! come: the same objects, the same notifications in the same order, the same version; indexes as a recomputation says; and
-//! every snapshot still what it was when it was taken.
+//! Compares the store with a sorted map under random events, lists, indexes and clones. Objects, notifications and
+//! versions must agree, indexes must equal a recomputation, and snapshots must not change.
 
 use informer_core::fifo::InOrderQueue;
 use informer_core::store::{IndexDef, Snapshot, Store};
@@ -9,7 +8,7 @@ use informer_core::{Key, Obj, Uid, Version};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The value of an object is the version at which it came.
+/// An object whose value is its version.
 type Number = Obj<u32>;
 
 /// uid and version of each object, by key.
@@ -19,13 +18,13 @@ type Model = BTreeMap<u8, (u8, u32)>;
 enum Step {
     /// Key, uid and kind of each.
     Events(Vec<(u8, u8, usize)>),
-    /// By key, the uid with which it is there anew; `None` where it is as it was. And whether it has what was there from the
-    /// beginning, as it is.
+    /// The listed keys, each with a new uid or `None` if unchanged. The flag says whether the initial objects are
+    /// listed too.
     List(BTreeMap<u8, Option<u8>>, bool),
     Snapshot,
     AddIndex,
     RemoveIndex,
-    /// Goes on with a copy, as a large list does.
+    /// Continues with a clone, as a large relist does.
     Clone,
 }
 
@@ -55,7 +54,7 @@ fn object(key: u8, uid: u8, version: u32) -> Number {
     Obj::new(key, Uid::new(&format!("u{uid}")), Version::new(&version.to_string()), version)
 }
 
-/// What the naive store tells of an object that is there now.
+/// Inserts an object into the model, and returns the expected notifications.
 fn put(model: &mut Model, key: u8, uid: u8, version: u32, cause: &str) -> Vec<String> {
     let at = name(key);
     match model.insert(key, (uid, version)) {
@@ -68,7 +67,7 @@ fn put(model: &mut Model, key: u8, uid: u8, version: u32, cause: &str) -> Vec<St
     }
 }
 
-/// Every object, and whether every way to it agrees.
+/// Describes each object by its key, version, uid and value, sorted.
 fn content<'a>(all: impl Iterator<Item = &'a Number>) -> Vec<String> {
     let mut all: Vec<_> = all.map(|object| format!("{object:?} {} {}", object.uid(), **object)).collect();
     all.sort();
@@ -118,22 +117,24 @@ impl World {
         self.version
     }
 
-    /// Queues events, and says what is to be told of them.
+    /// Queues events and returns the expected notifications.
     fn events(&mut self, queue: &mut InOrderQueue<u32>, events: Vec<(u8, u8, usize)>) -> Vec<String> {
-        let mut told = Vec::new();
+        let mut notifications = Vec::new();
         for (key, uid, kind) in events {
-            let (version, kind) = (self.next(), KINDS[kind]);
+            let version = self.next();
+            let kind = KINDS[kind];
             queue.push_event(kind, object(key, uid, version));
             if kind != ItemKind::Deleted {
-                told.extend(put(&mut self.model, key, uid, version, "Watch"));
+                notifications.extend(put(&mut self.model, key, uid, version, "Watch"));
             } else if self.model.remove(&key).is_some() {
-                told.push(format!("deleted {}@{version} by Watch", name(key)));
+                notifications.push(format!("deleted {}@{version} by Watch", name(key)));
             }
         }
-        told
+        notifications
     }
 
-    /// Queues a list, and says what is to be told of it: how many deletions, in no fixed order, come first.
+    /// Queues a list. Returns the number of deletions, which come first in unspecified order, and the expected
+    /// notifications.
     fn list(
         &mut self,
         queue: &mut InOrderQueue<u32>,
@@ -143,20 +144,21 @@ impl World {
         let first = !self.populated && self.model.is_empty();
         self.populated = true;
         let gone: Vec<u8> = self.model.keys().filter(|key| !list.contains_key(key)).copied().collect();
-        let mut told: Vec<_> = gone
+        let mut notifications: Vec<_> = gone
             .iter()
             .filter_map(|key| self.model.remove(key).map(|(_, version)| (name(*key), version)))
             .map(|(at, version)| format!("deleted {at}@{version} (final state unknown) by Relist"))
             .collect();
-        told.sort();
+        notifications.sort();
         let mut objects = Vec::new();
         // Not in the order of the keys.
-        for (key, anew) in list.into_iter().rev() {
-            let (uid, version) = match (anew, self.model.get(&key)) {
+        for (key, new_uid) in list.into_iter().rev() {
+            let (uid, version) = match (new_uid, self.model.get(&key)) {
                 (None, Some(known)) => *known,
-                (anew, _) => {
-                    let (uid, version) = (anew.unwrap_or(0), self.next());
-                    told.extend(put(&mut self.model, key, uid, version, "Relist"));
+                (new_uid, _) => {
+                    let uid = new_uid.unwrap_or(0);
+                    let version = self.next();
+                    notifications.extend(put(&mut self.model, key, uid, version, "Relist"));
                     (uid, version)
                 }
             };
@@ -164,30 +166,34 @@ impl World {
         }
         let version = self.next();
         queue.push_list(objects, Version::new(&version.to_string()), store);
-        (gone.len(), if first { Vec::new() } else { told })
+        (gone.len(), if first { Vec::new() } else { notifications })
     }
 }
 
 proptest! {
     #[test]
-    fn the_store_does_what_the_naive_one_does(
-        // More than lie together in one piece of the store, now and then.
+    fn store_matches_naive_model(
+        // Sometimes more objects than fit in one chunk.
         many in prop::sample::select(&[10u8, 10, 10, 80, 210][..]),
         steps in prop::collection::vec(step(), 0..40),
     ) {
-        let (mut store, mut queue, mut world) = (Store::new(7), InOrderQueue::default(), World::default());
+        let mut store = Store::new(7);
+        let mut queue = InOrderQueue::default();
+        let mut world = World::default();
         let mut indexed = false;
         let first = Step::Events((10..many).map(|key| (key, 0, 0)).collect());
         for step in [first].into_iter().chain(steps) {
             let revision = store.revision();
-            let (mut deletions, mut wanted_told, was_empty) = (0, Vec::new(), store.is_empty());
+            let mut deletions = 0;
+            let mut expected = Vec::new();
+            let was_empty = store.is_empty();
             match step {
-                Step::Events(events) => wanted_told = world.events(&mut queue, events),
+                Step::Events(events) => expected = world.events(&mut queue, events),
                 Step::List(mut list, keeps) => {
                     if keeps {
                         list.extend(world.model.range(10..).map(|(key, _)| (*key, None)));
                     }
-                    (deletions, wanted_told) = world.list(&mut queue, &store, list);
+                    (deletions, expected) = world.list(&mut queue, &store, list);
                 }
                 Step::Snapshot => world.snapshots.push((store.snapshot(), world.model.clone())),
                 Step::AddIndex => {
@@ -200,18 +206,18 @@ proptest! {
                 }
                 Step::Clone => store = store.clone(),
             }
-            let mut told = Vec::new();
+            let mut notifications = Vec::new();
             while let Some(commit) = queue.pop() {
-                told.extend(store.commit(commit).notifications.iter().map(|told| format!("{told:?}")));
+                notifications.extend(store.commit(commit).notifications.iter().map(|notification| format!("{notification:?}")));
             }
-            if let Some(deletions) = told.get_mut(..deletions) {
+            if let Some(deletions) = notifications.get_mut(..deletions) {
                 deletions.sort();
             }
-            prop_assert_eq!(&told, &wanted_told);
+            prop_assert_eq!(&notifications, &expected);
             if world.version > 0 {
                 prop_assert_eq!(store.version().to_string(), world.version.to_string());
             }
-            let moved = !told.is_empty() || was_empty && !store.is_empty();
+            let moved = !notifications.is_empty() || was_empty && !store.is_empty();
             prop_assert_eq!(store.revision() > revision, moved);
             prop_assert_eq!(content(store.iter()), wanted(&world.model));
             for key in 0..=u8::MAX {

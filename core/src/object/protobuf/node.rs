@@ -69,7 +69,8 @@ impl<'a> Repeated<'a> {
 
     /// Takes the consecutive fields with this number from the front of `input`.
     fn take(input: &mut &'a [u8], number: u64, element: &'static Type) -> Result<Self, Invalid> {
-        let (mut repeated, mut rest) = (Repeated { element, bytes: input, len: 0 }, *input);
+        let mut repeated = Repeated { element, bytes: input, len: 0 };
+        let mut rest = *input;
         while !rest.is_empty() && reader::field(&mut rest)?.0 == number {
             repeated.len += 1;
             *input = rest;
@@ -148,10 +149,12 @@ impl<'a> Members<'a> {
             }
             let Some(field) = cursor.fields.first().filter(|field| u64::from(field.number) == number) else {
                 // A field of a newer server, which may repeat.
-                (cursor.bytes, cursor.next_number) = (rest, number);
+                cursor.bytes = rest;
+                cursor.next_number = number;
                 continue;
             };
-            (cursor.fields, cursor.next_number) = (&cursor.fields[1..], number + 1);
+            cursor.fields = &cursor.fields[1..];
+            cursor.next_number = number + 1;
             let mut from_field = core::mem::replace(&mut cursor.bytes, rest);
             if field.empty == Empty::Omit && matches!(payload, Payload::Varint(0) | Payload::Bytes([])) {
                 continue;

@@ -18,7 +18,9 @@ pub(super) fn format(seconds: i64, micros: Option<u32>, buffer: &mut [u8; 27]) -
     }
     let seconds = (seconds + SHIFT_SECONDS) as u64;
     let (year, month, day) = civil(seconds / 86_400);
-    let (hour, minute, fraction) = (seconds / 3600 % 24, seconds / 60 % 60, micros.unwrap_or(0).into());
+    let hour = seconds / 3600 % 24;
+    let minute = seconds / 60 % 60;
+    let fraction = micros.unwrap_or(0).into();
     *buffer = TEMPLATE;
     let parts =
         [(4, year - SHIFT_YEARS), (7, month), (10, day), (13, hour), (16, minute), (19, seconds % 60), (26, fraction)];

@@ -37,7 +37,8 @@ fn check(node: &Node<'_>) -> Result<(), Invalid> {
         Node::Time { seconds, micros: None | Some(..1_000_000) } if ORDINARY_SECONDS.contains(&seconds) => Ok(()),
         Node::Time { .. } | Node::Null | Node::Json(_) => Err(Invalid),
         Node::Root(&Kind { message, .. }, bytes) | Node::Struct(message, bytes) => {
-            let (mut members, mut value) = (Members::new(message, bytes, None), Node::Null);
+            let mut members = Members::new(message, bytes, None);
+            let mut value = Node::Null;
             let mut missing = message.0.iter().filter(|field| is_required(field)).count();
             while let Some(name) = members.next(&mut value)? {
                 if matches!(value, Node::Time { .. }) && REQUIRED_TIMES.contains(&name) {

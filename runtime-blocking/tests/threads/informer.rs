@@ -260,8 +260,8 @@ fn answers_that_are_cut_short_or_no_http_are_failures_and_tried_again() {
     let expected = [
         "closed inside the body",
         "closed inside the body",
-        "no HTTP/1.1",
-        "no HTTP/1.1",
+        "invalid HTTP/1.1 response",
+        "invalid HTTP/1.1 response",
         "closed the connection without a response",
     ];
     for (failure, expected) in failures.lines().iter().zip(expected) {

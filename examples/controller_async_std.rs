@@ -25,15 +25,13 @@ async fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     let client = Client::connect(world.config())?;
     let factory = Factory::new(client);
     let widgets = factory.try_informer(InformerSpec::<Widget>::new().namespace(world.namespace()))?;
-    let config_maps = factory.try_informer(InformerSpec::<ConfigMap>::new().namespace(world.namespace()))?;
 
-    let controller =
-        Controller::new(widgets).field_manager("informer-example").manages(&config_maps).start(|key, cx| async move {
-            // Kubernetes deletes the children of a deleted widget.
-            if let Some(widget) = cx.get(&key).filter(|widget| widget.metadata.deletion_timestamp.is_none()) {
-                cx.apply_child(&widget, &desired(&widget)).await?;
-                cx.prune_children(&widget).await?;
-            }
+    let controller = Controller::new(widgets)
+        .field_manager("informer-example")
+        .manages_kind::<ConfigMap>()
+        .start_with_object(|widget, cx| async move {
+            cx.apply_child(&widget, &desired(&widget)).await?;
+            cx.prune_children(&widget).await?;
             Ok(Outcome::done())
         });
     factory.start();

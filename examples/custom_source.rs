@@ -11,7 +11,7 @@ use informer_blocking::Notification;
 use informer_blocking::objects::LossyObjectMeta;
 use informer_blocking::objects::Version;
 use informer_blocking::sources::{SourceError, SourceEvent};
-use informer_blocking::{InformerSpec, ListerWatcher, Object, Resource, RunningInformer};
+use informer_blocking::{InformerSpec, ListerWatcher, Resource, RunningInformer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -26,17 +26,7 @@ struct Sensor {
     celsius: i32,
 }
 
-impl Object for Sensor {
-    type Meta = LossyObjectMeta;
-
-    fn resource() -> Resource {
-        Resource::cluster("example.com", "v1", "sensors", "Sensor")
-    }
-
-    fn metadata(&self) -> &LossyObjectMeta {
-        &self.metadata
-    }
-}
+informer_core::impl_object!(Sensor, Resource::cluster("example.com", "v1", "sensors", "Sensor"), LossyObjectMeta);
 
 #[derive(Default)]
 struct Table {

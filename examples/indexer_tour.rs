@@ -24,17 +24,7 @@ struct Pod {
     priority: u8,
 }
 
-impl Object for Pod {
-    type Meta = Metadata;
-
-    fn resource() -> Resource {
-        Resource::namespaced("", "v1", "pods", "Pod")
-    }
-
-    fn metadata(&self) -> &Metadata {
-        &self.metadata
-    }
-}
+informer_core::impl_object!(Pod, Resource::namespaced("", "v1", "pods", "Pod"));
 
 /// What a pod serves: values of an index may be of a type of one's own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -16,7 +16,8 @@ rules:
   # Server-side apply needs `patch`, and `create` for a new object.
   - {apiGroups: [apps], resources: [deployments], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [services], verbs: [get, list, watch, create, patch, delete]}
-  - {apiGroups: [""], resources: [secrets], verbs: [list, watch]}
+  # Only metadata is listed and watched. `get` fetches the Secrets that Apps name.
+  - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   # Leader election. `create` cannot be restricted by name.
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}

@@ -19,7 +19,7 @@ fn main() -> std::process::ExitCode {
 fn manager(config: &Config, options: ManagerOptions, release: Release) -> Result<Manager> {
     let manager = Manager::new(Client::connect(config.clone())?, options)?;
     let apps = manager.factory().informer_with(InformerSpec::new().namespace(&config.namespace));
-    Operator::with_release(manager.factory(), &config.namespace, release).start(apps);
+    Operator::with_release(manager.factory(), release).start(apps);
     Ok(manager)
 }
 

@@ -16,11 +16,6 @@ pub mod reconcile;
 mod testkit_tests;
 pub mod world;
 
-/// The README's programs compile, and those that need no cluster run.
-#[cfg(doctest)]
-#[doc = include_str!("../../README.md")]
-struct Readme;
-
 #[cfg(doctest)]
 mod manual;
 

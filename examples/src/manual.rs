@@ -1,4 +1,4 @@
-//! Compiles the Rust code in the pages under `docs/` as doc tests.
+//! Compiles the Rust code in the pages under `docs/` as doc tests. `.ci/package` builds and runs that of `getting-started.md`.
 
 macro_rules! page {
     ($module:ident, $file:literal) => {
@@ -14,7 +14,6 @@ page!(discovery, "discovery.md");
 page!(command, "command.md");
 page!(custom_sources, "custom-sources.md");
 page!(runtimes, "runtimes.md");
-page!(getting_started, "getting-started.md");
 page!(controllers, "controllers.md");
 page!(optional_kinds, "optional-kinds.md");
 page!(workqueue, "workqueue.md");

@@ -3,7 +3,8 @@
 use crate::informer::run_handler;
 use crate::shared::Inner;
 use informer_core::controller::{Outcome, ReconcileError};
-use informer_core::{Key, Object};
+use informer_core::{Key, Obj, Object};
+use informer_runtime::__private::live_object;
 use informer_runtime::Error;
 use informer_runtime::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use informer_runtime::guard::{self, Quiet};
@@ -121,6 +122,18 @@ impl<T: Object> Controller<T> {
         let watched = Arc::clone(&core);
         factory.spawn("informer-watchdog", Some(lives.enter()), move || watch(&watched));
         RunningController { workers: Workers { core, lives, factory } }
+    }
+
+    /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is gone or
+    /// being deleted, whose children Kubernetes deletes.
+    ///
+    /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
+    pub fn start_with_object<F>(mut self, reconcile: F) -> RunningController
+    where
+        F: Fn(Obj<T>, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
+    {
+        self.builder = self.builder.skips_deletions();
+        self.start(move |key, cx| live_object(&cx, &key).map_or(Ok(Outcome::done()), |object| reconcile(object, cx)))
     }
 
     /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.

@@ -5,9 +5,10 @@ pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest}
 pub use crate::api::plan_log::{PlanEntry, PlanSwitch};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::context::context_controller;
-pub use crate::controller::context::{context_client, with_context_client};
+pub use crate::controller::context::{context_client, live_object, with_context_client};
 pub use crate::controller::declarative::{
-    Pending, SendRequest, apply_child, delete_children, finish_blocking, may_roll_out, prune_children, set_status,
+    Pending, SendRequest, apply_child, delete_children, fetch, finish_blocking, may_roll_out, prune_children,
+    set_status,
 };
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::factory::catch_up::FactoryCatchUp;

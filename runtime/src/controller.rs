@@ -16,6 +16,7 @@ mod inferred_owner;
 mod own_writes;
 mod plan;
 mod reconcile;
+mod related;
 mod running;
 #[cfg(all(test, shuttle))]
 mod schedules;

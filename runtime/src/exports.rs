@@ -16,6 +16,7 @@ pub mod __shown {
     pub use crate::sharding::Sharding;
     pub use crate::{Config, Error};
     pub use informer_core::controller::{Child, Outcome, Plan, Readiness, ReconcileError, Rollout};
+    pub use informer_core::impl_object;
     pub use informer_core::listener::Notification;
     pub use informer_core::object::{
         Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource,
@@ -89,6 +90,7 @@ pub mod monitoring {
 /// The parts of an object, owner references and conditions.
 pub mod objects {
     pub use crate::api::set_condition;
+    pub use informer_core::controller::IntoChild;
     pub use informer_core::object::{
         AsObject, DecodeError, Foreign, Identity, KeyError, KeyRef, LossyObjectMeta, ManagedFields, OwnerError,
         OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef, Version,

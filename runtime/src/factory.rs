@@ -49,6 +49,8 @@ pub(crate) type RunCondition = Arc<OnceLock<Arc<dyn Fn() -> bool + Send + Sync>>
 pub struct FactoryCore {
     config: Config,
     shared: Arc<Shared>,
+    /// For a shard: that of its manager's factory.
+    parent_shared: Weak<Shared>,
     gate: Option<Gate>,
     registry: Arc<InformerRegistry>,
     /// Those that run; their workers keep them.
@@ -95,6 +97,7 @@ impl FactoryCore {
                 decode_pool: Arc::new(make(helpers, Arc::clone(&lives))),
                 discovery: Default::default(),
             }),
+            parent_shared: options.parent_shared,
             gate: options.gate,
             registry: Arc::new(InformerRegistry::new(options.parent, options.needs_fresh_caches)),
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
@@ -175,6 +178,26 @@ impl FactoryCore {
     pub fn informer<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<InformerHandle<T>, Error> {
         self.refuse_offline(&spec)?;
         self.registry.informer(spec, &self.shared, false)
+    }
+
+    /// Like [`informer`](Self::informer). In the factory of a shard, it returns an informer of the manager's factory.
+    pub(crate) fn shared_informer<T: Send + Sync + 'static>(
+        &self,
+        spec: InformerSpec<T>,
+    ) -> Result<InformerHandle<T>, Error> {
+        match self.registry.parent().zip(self.parent_shared.upgrade()) {
+            Some((registry, shared)) => registry.informer(spec, &shared, false),
+            None => self.informer(spec),
+        }
+    }
+
+    /// Makes a factory with these options a shard of this one.
+    pub(crate) fn adopt_as_shard(&self, options: FactoryOptions) -> FactoryOptions {
+        FactoryOptions {
+            parent: Arc::downgrade(&self.registry),
+            parent_shared: Arc::downgrade(&self.shared),
+            ..options
+        }
     }
 
     /// Like [`informer`](Self::informer), but the informer stops with its last lease unless it was also requested

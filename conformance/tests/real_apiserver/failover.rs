@@ -79,7 +79,7 @@ fn start(
             Ok(Outcome::done())
         });
     };
-    let example = example_operator::threads::Operator::new(manager.factory(), namespace);
+    let example = example_operator::threads::Operator::new(manager.factory());
     let (scope, factory) = (namespace.to_string(), manager.factory().clone());
     let typed = move || InformerSpec::new().namespace(&scope).strategy(ListStrategy::Paged);
     if sharded {

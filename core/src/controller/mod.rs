@@ -96,7 +96,7 @@ pub(crate) mod rollout;
 mod source;
 pub(crate) mod status;
 
-pub use children::Child;
+pub use children::{Child, IntoChild};
 pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;

@@ -19,15 +19,7 @@
 //!     size: u32,
 //! }
 //!
-//! impl Object for Widget {
-//!     type Meta = Metadata;
-//!     fn resource() -> Resource {
-//!         Resource::namespaced("example.com", "v1", "widgets", "Widget")
-//!     }
-//!     fn metadata(&self) -> &Metadata {
-//!         &self.metadata
-//!     }
-//! }
+//! informer_core::impl_object!(Widget, Resource::namespaced("example.com", "v1", "widgets", "Widget"));
 //!
 //! let json = br#"{"metadata": {"name": "a", "namespace": "ns"}, "spec": {"size": 3}}"#;
 //! let widget = Widget::decode(json, &Widget::resource()).unwrap();
@@ -40,6 +32,7 @@ mod dynamic;
 mod foreign;
 mod from_value;
 mod identity;
+mod impl_object;
 #[cfg(feature = "k8s-openapi")]
 mod interop;
 pub(crate) mod json;
@@ -84,13 +77,14 @@ use triomphe::ThinArc;
 /// A type that an informer can cache.
 ///
 /// The feature `k8s-openapi` implements it for the types of that crate. The feature `kube` implements it for every
-/// `kube::Resource`, including those derived with `kube::CustomResource`. For your own type, see the example in the
-/// [module](self). [`DynamicObject`] holds the JSON of any kind.
+/// `kube::Resource`, including those derived with `kube::CustomResource`. For your own type, use
+/// [`impl_object!`](crate::impl_object). [`DynamicObject`] holds the JSON of any kind.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` cannot be cached by an informer: it does not implement `Object`",
+    message = "`{Self}` does not implement `Object`, so its Kubernetes resource is unknown",
     note = "k8s-openapi's types implement it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
             and kube's types, including those derived with `kube::CustomResource`, with the feature `kube`",
-    note = "a type of your own needs `resource` and `metadata`: the README shows them; `DynamicObject` holds any kind",
+    note = "for your own struct with a field `metadata: Metadata`, add `impl_object!({Self}, Resource::namespaced(group, version, \
+            plural, kind));`. `DynamicObject` holds any kind",
     note = "for a type of another major version of kube or k8s-openapi, use `informer_of::<Foreign<{Self}>>(resource)`"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {

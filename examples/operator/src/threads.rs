@@ -31,34 +31,24 @@ pub fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
 
 /// Adds the informers and the controller to `factory`.
 pub fn setup(factory: &Factory, namespace: &str) -> RunningController {
-    Operator::new(factory, namespace).start(factory.informer_with(InformerSpec::new().namespace(namespace)))
+    Operator::new(factory).start(factory.informer_with(InformerSpec::new().namespace(namespace)))
 }
 
 /// What all reconciles share.
 pub struct Operator {
-    // Children are cached as JSON, which is smaller than typed objects.
-    deployments: Informer<DynamicObject>,
-    services: Informer<DynamicObject>,
-    secrets: Informer<Secret>,
     events: EventRecorder,
     release: Release,
 }
 
 impl Operator {
-    /// Adds the informers of related objects to `factory`.
-    pub fn new(factory: &Factory, namespace: &str) -> Arc<Self> {
-        Operator::with_release(factory, namespace, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
+    /// Takes its settings from the environment.
+    pub fn new(factory: &Factory) -> Arc<Self> {
+        Operator::with_release(factory, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
     }
 
     /// The same with other settings than those of the environment.
-    pub fn with_release(factory: &Factory, namespace: &str, release: Release) -> Arc<Self> {
-        Arc::new(Operator {
-            deployments: factory.informer_with(InformerSpec::of(Deployment::resource()).namespace(namespace)),
-            services: factory.informer_with(InformerSpec::of(Service::resource()).namespace(namespace)),
-            secrets: factory.informer_with(InformerSpec::new().namespace(namespace).without_managed_fields()),
-            events: factory.client().event_recorder("example.com/app-operator"),
-            release,
-        })
+    pub fn with_release(factory: &Factory, release: Release) -> Arc<Self> {
+        Arc::new(Operator { events: factory.client().event_recorder("example.com/app-operator"), release })
     }
 
     /// Starts the controller, for all Apps or for those of one shard.
@@ -66,9 +56,9 @@ impl Operator {
         Controller::new(apps)
             .named("app")
             .field_manager("app-operator")
-            .manages(&self.deployments)
-            .manages(&self.services)
-            .reads(&self.secrets)
+            .manages_kind::<Deployment>()
+            .manages_kind::<Service>()
+            .fetches::<Secret>()
             .rollout(self.release.rollout.clone())
             // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
             .supports_plan()
@@ -86,7 +76,7 @@ impl Operator {
             return Ok(Outcome::done());
         };
 
-        let Some(secret) = cx.read(&self.secrets.lister(), &Key::new(key.namespace(), &app.spec.secret))? else {
+        let Some(secret) = cx.fetch::<Secret>(&Key::new(key.namespace(), &app.spec.secret))? else {
             let message = format!("Secret {} does not exist", app.spec.secret);
             let [deployed, ready] =
                 ["Deployed", "Ready"].map(|name| Condition::new(name, false, "SecretNotFound", &message));

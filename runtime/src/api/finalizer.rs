@@ -101,6 +101,14 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
     /// The next request, whose result goes to [`record`](Self::record); `None` when the edit is complete.
     pub fn operation(&self) -> Result<Option<Operation<Stored<T>>>, Error> {
         let key = self.object.key();
+        if self.goal == Goal::Add
+            && super::scope::current().is_some_and(|scope| scope.skips_deletion_of(&self.verbs.resource, key))
+        {
+            return Err(Error::Context(format!(
+                "cannot add a finalizer to {key}: start_with_object does not reconcile an object that is being deleted, so the \
+                 finalizer would never be removed; use Controller::start"
+            )));
+        }
         let Operation::<T> { request, .. } = match self.next {
             Next::Patch => self.verbs.patch(key, None, PatchType::Json, &self.patch())?,
             Next::Get => self.verbs.get(key, None)?,

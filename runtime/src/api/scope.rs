@@ -3,6 +3,7 @@
 use super::plan_log::PlanEntry;
 use super::report::RequestReport;
 use super::tracked_write::WriteCallback;
+use informer_core::{KeyRef, Resource};
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -26,6 +27,10 @@ pub trait RequestScope: Send + Sync {
     }
     /// Called when the code in the scope reads a cache that has not synced, and that its manager did not wait for.
     fn read_too_early(&self, _subject: &str) {}
+    /// True if the scope is the reconcile of this object, and its reconciler is not called once the object is being deleted.
+    fn skips_deletion_of(&self, _resource: &Resource, _key: KeyRef<'_>) -> bool {
+        false
+    }
     /// If the calls belong to a plan, their writes become dry runs, and are recorded here.
     fn plan(&self) -> Option<PlanEntry> {
         None

@@ -1,7 +1,8 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
 use super::caches::SourceCaches;
-use super::declarative::{ChildKind, Declarative, ReadSource, Staging, child_kind};
+use super::declarative::{ChildKind, Declarative, ReadSource, Staging, Stamp, child_kind};
+use super::related::related_informer;
 use super::running::{ControllerCore, PRIMARY, State};
 use super::scope::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
@@ -19,7 +20,7 @@ use informer_core::__private::{Admission, ReadinessRule};
 use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, Readiness, Rollout};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
-use informer_core::{Key, Object, Resource};
+use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -44,6 +45,35 @@ fn plan<T: Object>(
     (name, cache, Box::new(attach))
 }
 
+fn plan_children<U: Object + Serialize>(
+    informer: &InformerHandle<U>,
+    owners: Arc<dyn AnyCache>,
+) -> (Box<dyn ChildKind>, Planned) {
+    let kind = child_kind(informer);
+    let waiting = Some(Arc::clone(kind.waiting()));
+    (kind, plan(informer, |informer, sink| source::owned(informer, Sink { waiting, ..sink }, Vec::new(), owners)))
+}
+
+fn plan_reads<U: Object>(informer: &InformerHandle<U>, source: Arc<ReadSource>) -> Planned {
+    plan(informer, |informer, sink| source.attach(informer, sink))
+}
+
+#[track_caller]
+fn plan_children_as_json(
+    factory: &FactoryCore,
+    owners: Arc<dyn AnyCache>,
+    resource: Resource,
+) -> (Box<dyn ChildKind>, Planned) {
+    plan_children(&related_informer::<DynamicObject>(factory, &*owners, resource), owners)
+}
+
+#[track_caller]
+fn plan_fetches(factory: &FactoryCore, primary: &dyn AnyCache, resource: Resource) -> (Arc<ReadSource>, Planned) {
+    let informer = related_informer::<Stamp>(factory, primary, resource);
+    let source = ReadSource::fetching(&informer);
+    (Arc::clone(&source), plan_reads(&informer, source))
+}
+
 /// A controller's sources and settings. The adapters' `Controller` documents each method.
 pub struct ControllerBuilder<T> {
     primary: InformerHandle<T>,
@@ -64,6 +94,7 @@ pub struct ControllerBuilder<T> {
     rules: Vec<(Resource, ReadinessRule)>,
     staging: Option<Staging>,
     supports_plan: bool,
+    skips_deletions: bool,
     reads: Vec<Arc<ReadSource>>,
 }
 
@@ -89,6 +120,7 @@ impl<T: Object> ControllerBuilder<T> {
             rules: Vec::new(),
             staging: None,
             supports_plan: false,
+            skips_deletions: false,
             reads: Vec::new(),
         }
     }
@@ -153,13 +185,33 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Declares a kind of children.
     pub fn manages<U: Object + Serialize>(mut self, informer: &InformerHandle<U>) -> Self {
-        let kind = child_kind(informer);
-        let waiting = Some(Arc::clone(kind.waiting()));
-        let owners = Arc::clone(&self.primary.0);
+        let (kind, source) = plan_children(informer, self.primary.0.clone());
         self.kinds.push(kind);
-        self.sources.push(plan(informer, |informer, sink| {
-            source::owned(informer, Sink { waiting, ..sink }, Vec::new(), owners)
-        }));
+        self.sources.push(source);
+        self
+    }
+
+    /// Declares a kind of children that is cached as JSON.
+    #[track_caller]
+    pub fn manages_kind(mut self, factory: &FactoryCore, resource: Resource) -> Self {
+        let (kind, source) = plan_children_as_json(factory, self.primary.0.clone(), resource);
+        self.kinds.push(kind);
+        self.sources.push(source);
+        self
+    }
+
+    /// Declares a kind whose objects are fetched when they are read.
+    #[track_caller]
+    pub fn fetches(mut self, factory: &FactoryCore, resource: Resource) -> Self {
+        let (reads, source) = plan_fetches(factory, &*self.primary.0, resource);
+        self.reads.push(reads);
+        self.sources.push(source);
+        self
+    }
+
+    /// Notes that the reconciler is not called for an object that is being deleted.
+    pub fn skips_deletions(mut self) -> Self {
+        self.skips_deletions = true;
         self
     }
 
@@ -186,7 +238,7 @@ impl<T: Object> ControllerBuilder<T> {
     pub fn reads<U: Object>(mut self, informer: &InformerHandle<U>) -> Self {
         let source = ReadSource::new(informer);
         self.reads.push(Arc::clone(&source));
-        self.sources.push(plan(informer, |informer, sink| source.attach(informer, sink)));
+        self.sources.push(plan_reads(informer, source));
         self
     }
 
@@ -295,6 +347,7 @@ impl<T: Object> ControllerBuilder<T> {
                 tracks_writes: self.own_writes_timeout.is_some(),
                 condition: factory.run_condition(),
                 aborted: AtomicBool::new(false),
+                skipped_deletions: self.skips_deletions.then(|| self.primary.resource().clone()),
                 term: AtomicU64::new(0),
                 has_terms: factory.rejoins,
                 on_abort: Signal::new(),

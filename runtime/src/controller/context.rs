@@ -6,8 +6,9 @@ use crate::api::adapter::ClientSettings;
 use crate::cache::lister::Lister;
 use crate::factory::AnyClient;
 use crate::sync::{Arc, Lives};
+use informer_core::object::Meta;
 use informer_core::store::Lookup;
-use informer_core::{Key, Obj};
+use informer_core::{Key, Obj, Object};
 use std::any::Any;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
@@ -141,6 +142,11 @@ impl<T: Send + Sync + 'static> Context<T> {
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
+}
+
+/// The cached object, unless it is being deleted.
+pub fn live_object<T: Object>(cx: &Context<T>, key: &Key) -> Option<Obj<T>> {
+    cx.get(key).filter(|object| !object.metadata().is_terminating())
 }
 
 /// Implements `ContextExt::client`.

@@ -5,6 +5,7 @@
 mod applied;
 mod apply;
 mod details;
+mod fetch;
 mod gate;
 mod kinds;
 mod once;
@@ -20,6 +21,8 @@ mod set_status;
 
 pub use applied::AppliedChild;
 pub use apply::apply_child;
+pub(super) use fetch::Stamp;
+pub use fetch::fetch;
 pub use gate::may_roll_out;
 pub(super) use kinds::{ChildKind, child_kind};
 pub use prune::{delete_children, prune_children};
@@ -66,14 +69,17 @@ impl Declarative {
     /// Call it before the key can run again.
     pub(super) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
         let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
-        for dependencies in self.dependencies() {
-            dependencies.lock().finish(key, succeeded);
-        }
+        self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
     }
 
-    fn dependencies(&self) -> impl Iterator<Item = &Mutex<Dependencies>> {
-        let reads = self.reads.iter().map(|source| &source.dependencies);
-        reads.chain(self.kinds.iter().map(|kind| &**kind.waiting()))
+    /// Calls `remove` with the dependencies on each source, under their lock.
+    fn remove_reads(&self, key: &Key, remove: impl Fn(&mut Dependencies)) {
+        for source in &self.reads {
+            source.remove_reads(key, &remove);
+        }
+        for kind in &self.kinds {
+            remove(&mut kind.waiting().lock());
+        }
     }
 
     /// Lets every delayed repair go ahead. For the test kit.
@@ -98,13 +104,12 @@ impl Declarative {
             return;
         }
         self.records.lock().remove(key);
-        for dependencies in self.dependencies() {
+        self.remove_reads(key, |dependencies| {
             // Checked again under the lock, because a new object of this name may be registering its reads.
-            let mut dependencies = dependencies.lock();
             if is_deleted() {
                 dependencies.forget(key);
             }
-        }
+        });
     }
 
     fn record<R>(&self, key: &Key, access: impl FnOnce(&mut KeyRecord) -> R) -> R {

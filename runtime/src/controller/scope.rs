@@ -9,8 +9,8 @@ use crate::factory::{AnyClient, RunCondition};
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
 use informer_core::__private::HoldReason;
-use informer_core::Key;
 use informer_core::controller::Verdict;
+use informer_core::{Key, KeyRef, Resource};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 
@@ -22,6 +22,8 @@ pub(super) struct ControllerScope {
     pub(super) client: Option<AnyClient>,
     pub(super) declarative: Weak<Declarative>,
     pub(super) tracks_writes: bool,
+    /// The primary resource, if the reconciler does not see its objects while they are being deleted.
+    pub(super) skipped_deletions: Option<Resource>,
     pub(super) condition: RunCondition,
     pub(super) aborted: AtomicBool,
     /// How often the Lease was lost. Each reconcile belongs to one term.
@@ -95,6 +97,11 @@ impl RequestScope for ReconcileScope {
 
     fn has_ended(&self) -> bool {
         self.shared.term.load(Ordering::SeqCst) != self.term
+    }
+
+    fn skips_deletion_of(&self, resource: &Resource, key: KeyRef<'_>) -> bool {
+        let is_primary = |primary: &Resource| primary.group == resource.group && primary.plural == resource.plural;
+        self.shared.skipped_deletions.as_ref().is_some_and(is_primary) && key == self.key.borrowed()
     }
 
     fn read_too_early(&self, subject: &str) {

@@ -35,6 +35,7 @@ pub struct FactoryOptions {
     /// First lists are consistent reads, and controllers wait until the manager has confirmed the caches.
     pub(crate) needs_fresh_caches: bool,
     pub(crate) rejoins: bool,
+    pub(crate) parent_shared: Weak<crate::informer::Shared>,
     /// Controllers keep the recent runs of each key, for the status page.
     pub(crate) records_runs: bool,
 }

@@ -188,6 +188,10 @@ impl InformerRegistry {
         (scope, subject)
     }
 
+    pub(crate) fn parent(&self) -> Option<Arc<InformerRegistry>> {
+        self.parent.upgrade()
+    }
+
     pub(crate) fn has_unstarted(&self) -> bool {
         !self.members.lock().unstarted.is_empty()
     }

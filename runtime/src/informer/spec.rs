@@ -227,7 +227,7 @@ impl<T: 'static> InformerSpec<T> {
     /// Allows the resource not to be installed, as with the CRD of another project.
     ///
     /// While discovery confirms that it is not, the informer is synced, empty and healthy, and
-    /// [`is_installed`](super::InformerHandle::is_installed) is false. It notices within about 4 s when the resource appears,
+    /// [`is_installed`](super::InformerHandle::is_installed) is false. It notices within 30 s when the resource appears,
     /// and controllers that have it as a source then reconcile their objects again. Any other failure, including a 403, is
     /// still a failure.
     #[doc(alias = "NewDelayedInformer")]

@@ -178,11 +178,8 @@ impl ManagerCore {
 
     /// The options of each shard's factory. Shards decode in parallel, so one decode thread each is the default.
     pub fn shard_factory_options(&self) -> FactoryOptions {
-        FactoryOptions {
-            decode_threads: self.factory_options.decode_threads.or(Some(1)),
-            parent: Arc::downgrade(self.handle.factory().registry()),
-            ..self.factory_options.clone()
-        }
+        let decode_threads = self.factory_options.decode_threads.or(Some(1));
+        self.handle.factory().adopt_as_shard(FactoryOptions { decode_threads, ..self.factory_options.clone() })
     }
 
     /// Implements `Manager::run`. The host must be able to spawn.

@@ -13,7 +13,7 @@ macro_rules! __context_ext {
             use super::Client;
             use $crate::__private;
             use $crate::api::adapter::imports::Serialize;
-            use $crate::exports::{AppliedChild, Child, Condition, Context, Error, Obj, Object, Operation};
+            use $crate::exports::{AppliedChild, Child, Condition, Context, Error, IntoChild, Key, Obj, Object, Operation};
 
             struct Sender(Client);
 
@@ -46,7 +46,7 @@ macro_rules! __context_ext {
                 /// Makes a child of `parent` exist as given, with an owner reference. It sends nothing if the child is up to date.
                 ///
                 /// `parent` is the object that is being reconciled. Declare the child's kind with
-                /// [`Controller::manages`](crate::Controller::manages). Fields that an earlier reconcile set and this one omits are
+                /// [`Controller::manages_kind`](crate::Controller::manages_kind). Fields that an earlier reconcile set and this one omits are
                 /// removed, except `spec.replicas`. [`Child`] has the options.
                 ///
                 /// If another client's edit makes the apply invalid, the conflicting fields are removed. If that client keeps
@@ -59,7 +59,17 @@ macro_rules! __context_ext {
                 /// while `parent` is. If its optional kind [is not installed](Error::is_not_installed), the other kinds can still
                 /// be pruned.
                 #[doc(alias = "CreateOrUpdate")]
-                fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?);
+                fn apply_child(&self, parent: &Obj<T>, child: impl IntoChild) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?);
+
+                /// Returns a related object, and reconciles this key again when that object is created, changed or deleted.
+                ///
+                /// Declare its kind with [`Controller::fetches`](crate::Controller::fetches). It sends a request only if the object
+                /// has changed since a key last read it. The result is at least as new as that of [`Context::read`] would be.
+                ///
+                /// # Errors
+                ///
+                /// If the kind was not declared, the key's namespace is not watched, the request fails, or the object does not fit `K`.
+                fn fetch<K: Object>(&self, key: &Key) -> $crate::__context_ext!(@returns Option<K> $(, $await)?);
 
                 /// Returns true if this reconcile may apply the children whose change disrupts `parent`. Otherwise, return early;
                 /// the key runs again when its turn comes.
@@ -133,8 +143,13 @@ macro_rules! __context_ext {
                     __private::with_context_client(self, client)
                 }
 
-                fn apply_child(&self, parent: &Obj<T>, child: impl Into<Child>) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?) {
-                    let call = __private::apply_child(self, parent, child.into(), Box::new(Sender(self.client())));
+                fn apply_child(&self, parent: &Obj<T>, child: impl IntoChild) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?) {
+                    let call = __private::apply_child(self, parent, Child::new(child), Box::new(Sender(self.client())));
+                    $crate::__context_ext!(@run call $(, $await)?)
+                }
+
+                fn fetch<K: Object>(&self, key: &Key) -> $crate::__context_ext!(@returns Option<K> $(, $await)?) {
+                    let call = __private::fetch(self, key, Box::new(Sender(self.client())));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 

@@ -54,7 +54,25 @@ macro_rules! controller_methods {
                 /// [`prune_children`](crate::ContextExt::prune_children).
                 ///
                 /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. The
-                /// informer should keep `managedFields`; without them, every child is read once after a restart.
+                /// objects are cached as JSON, in the namespace of the primary informer if that has exactly one, and otherwise in all.
+                /// All controllers and shards of a factory share that cache.
+                ///
+                /// # Panics
+                ///
+                /// Where [`Factory::informer`](crate::Factory::informer) does.
+                #[must_use]
+                #[track_caller]
+                pub fn manages_kind<U: Object>(mut self) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own: pass its informer to manages()") };
+                    self.builder = self.builder.manages_kind(&self.factory.core, U::resource());
+                    self
+                }
+
+                /// Like [`manages_kind`](Self::manages_kind), with an informer of your own: one with a selector or other namespaces, or
+                /// of an optional kind.
+                ///
+                /// The informer should keep `managedFields`; without them, every child is read once after a restart. Each type of
+                /// informer adds seconds to the build, so prefer one of `DynamicObject`. Children can still be typed.
                 #[must_use]
                 pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
                     mut self,
@@ -89,6 +107,23 @@ macro_rules! controller_methods {
                     T: $crate::api::adapter::imports::Serialize,
                 {
                     self.builder = self.builder.rollout(rollout);
+                    self
+                }
+
+                /// Declares a kind for [`fetch`](crate::ContextExt::fetch). Use it for Secrets and ConfigMaps, of which an operator
+                /// reads only a few.
+                ///
+                /// Only names and versions are watched, in the same namespaces as for [`manages_kind`](Self::manages_kind). An object
+                /// is requested when it is read, and kept while a key has read it. That needs the verbs `get`, `list` and `watch`.
+                ///
+                /// # Panics
+                ///
+                /// Where [`Factory::informer`](crate::Factory::informer) does.
+                #[must_use]
+                #[track_caller]
+                pub fn fetches<U: Object>(mut self) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
+                    self.builder = self.builder.fetches(&self.factory.core, U::resource());
                     self
                 }
 
@@ -428,6 +463,25 @@ macro_rules! async_controller {
                 Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
             {
                 RunningController { workers: Workers::start(self.factory, self.builder, &self.handle, reconcile) }
+            }
+
+            /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is
+            /// gone or being deleted, whose children Kubernetes deletes.
+            ///
+            /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
+            pub fn start_with_object<F, Fut>(mut self, reconcile: F) -> RunningController
+            where
+                F: Fn(crate::Obj<T>, Context<T>) -> Fut + Send + Sync + 'static,
+                Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
+            {
+                self.builder = self.builder.skips_deletions();
+                self.start(move |key, cx| {
+                    let call = $crate::__private::live_object(&cx, &key).map(|object| reconcile(object, cx));
+                    async move {
+                        let Some(call) = call else { return Ok(Outcome::done()) };
+                        call.await
+                    }
+                })
             }
 
             /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.

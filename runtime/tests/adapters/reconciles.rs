@@ -1,6 +1,8 @@
 //! Controller guarantees on every runtime. The including module defines `adapter`, `on_runtime`, `key_source` and
 //! `ignore_stop`, and the macros `reconcile!` (the body of a reconciler), `wait!` (awaits a call) and `background!` (runs a body on a new thread).
 
+#[path = "reconciles/by_type.rs"]
+mod by_type;
 #[path = "reconciles/declarative.rs"]
 mod declarative;
 #[path = "reconciles/freshness.rs"]

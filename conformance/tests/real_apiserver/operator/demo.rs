@@ -12,7 +12,7 @@ use std::process::ExitCode;
 fn manager(config: &Config, options: ManagerOptions, release: Release) -> Result<Manager> {
     let manager = Manager::new(Client::connect(config.clone())?, options)?;
     let apps = manager.factory().informer_with(InformerSpec::new().namespace(&config.namespace));
-    threads::Operator::with_release(manager.factory(), &config.namespace, release).start(apps);
+    threads::Operator::with_release(manager.factory(), release).start(apps);
     Ok(manager)
 }
 

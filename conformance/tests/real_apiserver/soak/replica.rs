@@ -27,7 +27,7 @@ macro_rules! manager {
         // No Deployment becomes ready on this server, so each App would keep its slot until the timeout.
         let mut release = tasks::Release::new(None);
         release.rollout = release.rollout.repair_timeout(Duration::from_secs(1));
-        let operator = $example::Operator::with_release(manager.factory(), &namespace, release);
+        let operator = $example::Operator::with_release(manager.factory(), release);
         let tokens = manager.factory().informer_with(InformerSpec::<ConfigMap>::new().namespace(&namespace));
         let setup = move |apps: $runtime::Informer<App>| {
             Arc::clone(&operator).start(apps.clone());

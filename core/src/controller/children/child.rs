@@ -43,8 +43,8 @@ pub enum Dependents {
 
 impl Child {
     /// A child that is created, kept up to date, and deleted when it is no longer wanted.
-    pub fn new(object: impl Into<Child>) -> Self {
-        object.into()
+    pub fn new(object: impl IntoChild) -> Self {
+        object.into_child()
     }
 
     /// Creates the child if it is missing, and leaves its contents alone otherwise. Use it for a generated password.
@@ -120,6 +120,25 @@ impl Child {
     pub fn keep_nulls(mut self) -> Self {
         self.options.keep_nulls = true;
         self
+    }
+}
+
+/// What can be applied as a child: a reference to a typed object, JSON, a [`Child`], or anything else that converts into one.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be applied as a child",
+    note = "pass a typed object by reference, as in `&deployment`. Its type must implement `Serialize` and `Object`",
+    note = "the types of k8s-openapi and kube get `Object` from the feature `k8s-openapi` or `kube`, and your own from `impl_object!`",
+    note = "for a type that is only `Serialize` and has `apiVersion` and `kind`, pass `serde_json::to_value(&object)?`"
+)]
+pub trait IntoChild {
+    /// Converts it.
+    fn into_child(self) -> Child;
+}
+
+#[diagnostic::do_not_recommend]
+impl<T: Into<Child>> IntoChild for T {
+    fn into_child(self) -> Child {
+        self.into()
     }
 }
 

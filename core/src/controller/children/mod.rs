@@ -32,7 +32,7 @@ mod step;
 mod tests;
 
 pub use carry::Carried;
-pub use child::{Child, Dependents};
+pub use child::{Child, Dependents, IntoChild};
 pub(super) use coverage::is_built_in_group;
 pub use desired::Desired;
 pub use fight::{Rewrites, Rival};

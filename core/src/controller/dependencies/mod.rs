@@ -152,6 +152,11 @@ impl Dependencies {
         }
     }
 
+    /// True if any key has made this read.
+    pub fn is_read(&self, query: &Query) -> bool {
+        self.readers.find(query.topic(&self.hasher), |known| *known.query == *query).is_some()
+    }
+
     /// The reads of a key.
     pub fn of(&self, reader: &Key) -> impl Iterator<Item = &Query> {
         self.by_key.get(reader).into_iter().flatten().map(|query| &**query)

@@ -9,6 +9,7 @@ use informer_core::controller::Readiness;
 use informer_core::{Key, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::fmt;
 
 const ONLY_METADATA: &str = "its informer caches only metadata; pass `manages` an informer of whole objects";
@@ -50,13 +51,16 @@ impl AppliedChild {
     /// If the object does not fit `K`, or the child's informer caches only metadata. The message names the field, but
     /// not its value.
     pub fn parse<K: DeserializeOwned>(&self) -> Result<K, Error> {
-        let parsed = match &self.child.state {
-            State::Cached(cached) => decode_json(cached.to_json()?.to_string().as_bytes()),
-            State::Parsed(object) => decode_json(object.to_string().as_bytes()),
-            State::Response(body) => decode_json(body),
-            State::MetadataOnly => return Err(Error::Context(format!("cannot decode the child: {ONLY_METADATA}"))),
-        };
-        parsed.map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
+        decode_json(&self.json()?).map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
+    }
+
+    fn json(&self) -> Result<Cow<'_, [u8]>, Error> {
+        match &self.child.state {
+            State::Cached(cached) => Ok(cached.to_json()?.to_string().into_bytes().into()),
+            State::Parsed(object) => Ok(object.to_string().into_bytes().into()),
+            State::Response(body) => Ok(body.into()),
+            State::MetadataOnly => Err(Error::Context(format!("cannot decode the child: {ONLY_METADATA}"))),
+        }
     }
 
     /// Whether the applied spec is fully in effect, by the rule of `Controller::ready_when` or else the built-in one.

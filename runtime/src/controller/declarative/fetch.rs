@@ -1,0 +1,154 @@
+//! Implements `cx.fetch`: a tracked read of an object whose informer caches only its identity.
+//!
+//! The informer decides whether the object exists, and how new it must be. A copy that is at least that new is as fresh as a
+//! cached object would be. Copies are kept while a key has read them.
+
+use super::reads::ReadSource;
+use super::session::{Header, Pending, Revision, SendRequest, decode};
+use crate::api::adapter::Verbs;
+use crate::cache::lister::Lister;
+use crate::controller::Context;
+use crate::error::Error;
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Mutex};
+use informer_core::__private::{Query, decode_json};
+use informer_core::object::DecodeError;
+use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
+use serde::Deserialize;
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+/// An object of which nothing is cached but the key, uid and version in its handle. Even its annotations are dropped, because
+/// kubectl's `last-applied-configuration` repeats the data.
+#[derive(Deserialize)]
+pub(crate) struct Stamp {}
+
+impl Object for Stamp {
+    type Meta = LossyObjectMeta;
+    const DYNAMIC: bool = true;
+
+    fn resource() -> Resource {
+        unreachable!("its informer is created for a given resource")
+    }
+
+    fn metadata(&self) -> &LossyObjectMeta {
+        static EMPTY: LazyLock<LossyObjectMeta> = LazyLock::new(LossyObjectMeta::default);
+        &EMPTY
+    }
+
+    fn is_metadata_only() -> bool {
+        true
+    }
+
+    fn decode(_: &[u8], _: &Resource) -> Result<Self, DecodeError> {
+        Ok(Stamp {})
+    }
+}
+
+/// The objects of one kind that a controller has fetched.
+pub(crate) struct Fetched {
+    pub(super) stamps: Lister<Stamp>,
+    /// Locked after the source's dependencies.
+    pub(super) copies: Mutex<HashMap<Key, KeptObject>>,
+}
+
+pub(super) struct KeptObject {
+    json: Json,
+    version: Version,
+    /// The informer's lists before the request. A restored server reuses versions, and makes the informer list again.
+    lists: u64,
+}
+
+type Json = std::sync::Arc<[u8]>;
+
+/// How a fetch continues after it has looked at the caches.
+enum Start {
+    Done(Option<Json>),
+    /// With the source to keep the copy in, unless the context has no controller.
+    Request(Option<Arc<ReadSource>>),
+}
+
+/// Implements `ContextExt::fetch`.
+pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Box<dyn SendRequest>) -> Pending<'static, Option<K>> {
+    let resource = K::resource();
+    let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
+    let json = finish(start(cx, &resource, &key), resource, key.clone(), client);
+    Box::pin(async move {
+        let object = json.await?.map(|json| decode_json(&json)).transpose();
+        object.map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
+    })
+}
+
+fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Error> {
+    let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
+    let state = scope.shared.declarative.upgrade();
+    let mut sources =
+        state.iter().flat_map(|state| &state.reads).filter(|source| source.cache.scope().resource == *resource);
+    let Some((source, fetched)) = sources.find_map(|source| Some((source, source.fetched.as_ref()?))) else {
+        let kind = &resource.kind;
+        return Err(Error::Context(format!("cannot fetch {kind} {key}: call Controller::fetches::<{kind}>()")));
+    };
+    let Some(stamp) = cx.read(&fetched.stamps, key)? else {
+        fetched.copies.lock().remove(key);
+        return Ok(Start::Done(None));
+    };
+    Ok(match fetched.copies.lock().get(key).filter(|copy| copy.is_current(&stamp, source)) {
+        Some(copy) => Start::Done(Some(copy.json.clone())),
+        None => Start::Request(Some(Arc::clone(source))),
+    })
+}
+
+fn finish(
+    start: Result<Start, Error>,
+    resource: Resource,
+    key: Key,
+    client: Box<dyn SendRequest>,
+) -> Pending<'static, Option<Json>> {
+    Box::pin(async move {
+        let source = match start? {
+            Start::Done(json) => return Ok(json),
+            Start::Request(source) => source,
+        };
+        let lists = source.as_deref().map_or(0, completed_lists);
+        let get = Verbs::new(resource, "").get::<DynamicObject>(key.borrowed(), None)?;
+        let json: Json = match client.send_request(get.undecoded()).await {
+            // The deletion is on its way to the informer, and will run this key again.
+            Err(error) if error.is_not_found() => return Ok(None),
+            response => response?.into(),
+        };
+        if let Some(source) = source {
+            let Header::<Revision> { metadata } = decode(&json)?;
+            source
+                .keep(key, KeptObject { json: json.clone(), version: Version::new(&metadata.resource_version), lists });
+        }
+        Ok(Some(json))
+    })
+}
+
+fn completed_lists(source: &ReadSource) -> u64 {
+    source.cache.status().lists.load(Ordering::Relaxed)
+}
+
+impl KeptObject {
+    /// The server may have been ahead of the informer.
+    fn is_current(&self, stamp: &Obj<Stamp>, source: &ReadSource) -> bool {
+        let is_as_new = stamp.version() == self.version || stamp.version().is_before(&self.version);
+        is_as_new && self.lists == completed_lists(source)
+    }
+}
+
+impl ReadSource {
+    fn keep(&self, key: Key, copy: KeptObject) {
+        let dependencies = self.dependencies.lock();
+        let Some(fetched) = self.fetched.as_ref().filter(|_| dependencies.is_read(&Query::Key(key.clone()))) else {
+            return;
+        };
+        let mut copies = fetched.copies.lock();
+        // Of two requests at once, the older response can arrive last.
+        let is_outdated =
+            copies.get(&key).is_some_and(|kept| kept.lists == copy.lists && copy.version.is_before(&kept.version));
+        if !is_outdated {
+            copies.insert(key, copy);
+        }
+    }
+}

@@ -18,6 +18,7 @@
 //! pitfall. `conformance/invariants.md` explains the codes, and `conformance/rules.tsv` maps rules to tests.
 #![no_std]
 #![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 extern crate alloc;
 #[cfg(test)]

@@ -16,7 +16,7 @@ spec:
       containers:
         - name: operator
           # Replace with your image. The Dockerfile in this folder builds one.
-          image: registry.example.com/app-operator:0.1.1
+          image: registry.example.com/app-operator:0.1.2
           args: [--replica]
           env:
             # Every IPv4 and IPv6 address.

@@ -32,6 +32,7 @@
 //!
 //! Only the default feature `kube5` depends on kube. For another major version, turn it off, add a [`FenceLayer`] to your
 //! client, and cache your types as [`Foreign`](informer_tokio::objects::Foreign).
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod action;
 mod controller;

@@ -108,6 +108,7 @@
 //! `informer-dial` thread that times out stays until its call returns; until then, the client's requests that need such a call
 //! wait for it and fail with an error that says so.
 #![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod client;
 mod controller;

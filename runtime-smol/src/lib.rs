@@ -54,6 +54,7 @@
 //! Tasks run on smol's global executor, which has one thread unless `SMOL_THREADS` is set. For async-std, enable the
 //! `async-std` feature and call [`Factory::start`] from async-std code. For your own executor, use [`Factory::start_on`].
 #![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod client;
 mod controller;

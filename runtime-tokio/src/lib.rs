@@ -138,6 +138,7 @@
 //! Pausing needs tokio's `test-util` feature. Use fed informers in such tests: while tasks wait for a server, the clock jumps
 //! ahead and the request times out.
 #![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod client;
 mod controller;

@@ -3,6 +3,7 @@
 //! Applications depend on an adapter such as `informer-tokio` or `informer-blocking`, which re-exports what they need. An adapter
 //! adds sockets, a clock, and threads or tasks. The items that only adapters use are hidden from this documentation.
 #![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 #[doc(hidden)]
 pub mod __private;

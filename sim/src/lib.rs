@@ -47,6 +47,7 @@
 //! [optional](Server::enable_garbage_collection). Namespaces need not exist, and deleting one leaves its objects. A deleted Pod
 //! that is bound to a node stays until it is deleted with grace period 0.
 #![forbid(unsafe_code)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 #[doc(hidden)]
 pub mod __private;

@@ -17,6 +17,8 @@ pub fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
         ManagerOptions::new().leader_election(LeaderElection::new("app-operator")).standby_on_lease_loss();
     if let Ok(address) = std::env::var("LISTEN") {
         options = options.listen(address.parse::<std::net::SocketAddr>().map_err(|error| format!("LISTEN: {error}"))?);
+        // Anyone who can reach the port can read the page.
+        options = options.status_page(std::env::var_os("STATUS_PAGE").is_some());
     }
     let manager = Manager::new(client.clone(), options)?;
     setup(manager.factory(), &client.config().namespace);

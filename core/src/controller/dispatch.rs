@@ -3,16 +3,16 @@
 //! ```text
 //!            open                    stop, drain
 //!   gated ─────────► running ──────────────────────► ending ──► stopped
-//!     │               next: a run per free worker     what runs ends;
-//!     └── stop ──►    finished: forget, delay, retry   drain: what is queued runs, too
+//!     │               next: a run per free worker     running reconciles finish;
+//!     └── stop ──►    finished: forget, delay, retry   drain: queued keys run too
 //! ```
 //!
-//! The machine starts nothing itself: the driver calls [`next`](Controller::next) until it returns `None`, runs the
-//! reconciles, reports each with [`finished`](Controller::finished), and comes back at
-//! [`next_deadline`](Controller::next_deadline). The [module](super) shows all of it.
+//! The machine runs nothing itself. The driver calls [`next`](Controller::next) until it returns `None`, runs the
+//! reconciles, reports each with [`finished`](Controller::finished), and calls again at
+//! [`next_deadline`](Controller::next_deadline). The [module documentation](super) has a complete example.
 //!
-//! With a deadline for reconciles the driver also cuts each run short that it can ([`cut_short`](Controller::cut_short) at
-//! [`Run::deadline`]), and is told of those that it cannot ([`overdue`](Controller::overdue)):
+//! If reconciles have a deadline, the driver cancels a run at its [`Run::deadline`] and reports that with
+//! [`cut_short`](Controller::cut_short). [`overdue`](Controller::overdue) returns the runs that it could not cancel:
 //!
 //! ```
 //! use informer_core::Key;
@@ -27,17 +27,17 @@
 //! let deadline = controller.next_deadline().unwrap().at;
 //! assert_eq!((run.deadline(), deadline), (Some(deadline), Time::from_millis(30_000)));
 //! assert_eq!(controller.overdue(deadline).unwrap().key, *run.key());
-//! assert!(controller.overdue(deadline).is_none(), "each is told once");
+//! assert!(controller.overdue(deadline).is_none(), "each run is reported once");
 //! assert_eq!(controller.stuck(deadline).count(), 1);
 //!
 //! controller.enqueue(deadline, Key::new("web", "a"));
-//! assert!(controller.next(deadline).is_none(), "a key that runs is not run beside itself");
+//! assert!(controller.next(deadline).is_none(), "a key never runs twice concurrently");
 //! controller.finished(deadline, run, Verdict::Done);
 //! assert!(controller.next(deadline).is_some());
 //! ```
 
 use super::outcome::Verdict;
-use super::overdue::{CUT_PATIENCE, Overdue, Underway, WAY_OUT};
+use super::overdue::{CANCELLATION_GRACE, DEADLINE_ADVICE, Overdue, RunTracker};
 use crate::escape::Escaped;
 use crate::object::Key;
 use crate::queue::{KeyState, Limiter, Place, Priority, QueueConfig, Ticket, WorkQueue};
@@ -46,29 +46,29 @@ use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use core::fmt;
 
-/// How a [`Controller`] is set up.
+/// Settings of a [`Controller`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ControllerConfig {
     /// How many keys run at a time, at least 1.
     pub workers: usize,
-    /// The queue.
+    /// Settings of the work queue.
     pub queue: QueueConfig,
-    /// How long a run may take; for ever if `None`, or if it is zero. See [`Run::deadline`] and [`Controller::overdue`].
+    /// How long a run may take; unlimited if `None` or zero. See [`Run::deadline`] and [`Controller::overdue`].
     pub reconcile_deadline: Option<Duration>,
-    /// The driver cuts runs [short](Controller::cut_short) at their deadline. So one that is still there is
-    /// [overdue](Controller::overdue) only a second later.
+    /// The driver [cancels](Controller::cut_short) runs at their deadline, so a run is reported as
+    /// [overdue](Controller::overdue) only if it is still running a second later.
     pub cuts_short: bool,
     /// How long a key waits after its first event, so that a burst causes one run. Later events do not extend the wait.
     pub debounce: Duration,
 }
 
 impl ControllerConfig {
-    /// 4: enough that one slow object does not stop the others, and a server does not notice (an unbounded number has
-    /// brought controllers down).
+    /// The default number of workers: enough that one slow object does not block the others, and too few to load the
+    /// server. Unbounded concurrency has caused controller outages.
     pub const WORKERS: usize = 4;
 
-    /// The default workers and queue, and the queue's seed.
+    /// Returns the default settings. `seed` drives the queue's jitter.
     pub const fn new(seed: u64) -> Self {
         ControllerConfig {
             workers: Self::WORKERS,
@@ -79,28 +79,28 @@ impl ControllerConfig {
         }
     }
 
-    /// The same with another number of workers; 0 counts as 1.
+    /// Sets the number of workers; 0 counts as 1.
     #[must_use]
     pub const fn workers(mut self, workers: usize) -> Self {
         self.workers = if workers == 0 { 1 } else { workers };
         self
     }
 
-    /// The same with another limiter for retries.
+    /// Sets the rate limiter for retries.
     #[must_use]
     pub fn limiter(mut self, limiter: Limiter) -> Self {
         self.queue.limiter = limiter;
         self
     }
 
-    /// The same with a deadline for each run; none if it is zero.
+    /// Sets the deadline for each run; zero disables it.
     #[must_use]
     pub const fn reconcile_deadline(mut self, deadline: Duration) -> Self {
         self.reconcile_deadline = Some(deadline);
         self
     }
 
-    /// The same for a driver that can drop what is overdue.
+    /// Declares that the driver cancels runs at their deadline.
     #[must_use]
     pub const fn cuts_short(mut self) -> Self {
         self.cuts_short = true;
@@ -108,8 +108,8 @@ impl ControllerConfig {
     }
 }
 
-/// One run of the reconcile that is under way. It must come back with [`Controller::finished`], whatever happens to
-/// the code that it runs, or its key is never run again and its worker is never free (B153).
+/// One reconcile in progress. Pass it to [`Controller::finished`] whatever happens, even after a panic. Otherwise its
+/// key never runs again and its worker is never freed.
 #[derive(Debug)]
 #[must_use = "report it with `Controller::finished`, or its key never runs again"]
 pub struct Run {
@@ -142,7 +142,7 @@ impl Run {
         self.min_retry_delay = self.min_retry_delay.max(delay);
     }
 
-    /// What to reconcile.
+    /// The key to reconcile.
     pub fn key(&self) -> &Key {
         &self.key
     }
@@ -152,7 +152,7 @@ impl Run {
         self.attempt
     }
 
-    /// When it is to have ended, if the controller has a deadline: the moment for [`Controller::cut_short`].
+    /// When to cancel this run and call [`Controller::cut_short`], if the controller has a deadline.
     pub fn deadline(&self) -> Option<Time> {
         self.deadline
     }
@@ -204,7 +204,7 @@ impl fmt::Display for Finished {
                     "retrying"
                 }
                 Verdict::CutShort(deadline) => {
-                    write!(f, "was cut short at its deadline of {deadline:?} ({WAY_OUT})")?;
+                    write!(f, "was cancelled at its deadline of {deadline:?} ({DEADLINE_ADVICE})")?;
                     "retrying"
                 }
             };
@@ -243,12 +243,12 @@ pub struct Counts {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// Some cache has not synced: a reconcile would not find objects that exist (B162).
+    /// A cache has not synced, so a reconcile could miss objects that exist.
     Gated,
     Running,
-    /// What is queued still runs.
+    /// Queued keys still run, but none are added.
     Draining,
-    /// Nothing more starts.
+    /// No further run starts.
     Stopping,
 }
 
@@ -260,18 +260,18 @@ pub struct Controller {
     workers: usize,
     phase: Phase,
     counts: Counts,
-    underway: Underway,
+    tracker: RunTracker,
     debounce: Duration,
-    /// The keys that wait for it, with the source of their first event.
+    /// The keys that are waiting out the debounce, with the source of their first event.
     debounced: BTreeMap<Key, u16>,
 }
 
 impl Controller {
-    /// A controller that runs nothing yet: see [`open`](Self::open).
+    /// Creates a controller, which starts no run before [`open`](Self::open).
     pub fn new(config: ControllerConfig) -> Self {
-        let patience = if config.cuts_short { CUT_PATIENCE } else { Duration::ZERO };
+        let grace = if config.cuts_short { CANCELLATION_GRACE } else { Duration::ZERO };
         Controller {
-            underway: Underway::new(config.reconcile_deadline, patience),
+            tracker: RunTracker::new(config.reconcile_deadline, grace),
             clock: Clock::default(),
             queue: WorkQueue::new(config.queue),
             workers: config.workers.max(1),
@@ -282,19 +282,18 @@ impl Controller {
         }
     }
 
-    /// Lets runs start: all caches that reconciles read, the secondary ones included, have synced (B162). No effect
-    /// once the controller is ending.
+    /// Allows runs to start. Call it when all caches that reconciles read have synced, including secondary ones. It has
+    /// no effect after [`stop`](Self::stop) or [`drain`](Self::drain).
     pub fn open(&mut self) {
         if self.phase == Phase::Gated {
             self.phase = Phase::Running;
         }
     }
 
-    /// A notification is about this key: it runs as soon as a worker is free, after those that came before and after the
-    /// [debounce](ControllerConfig::debounce). The limiter has no part in it (B149), and a wait for a retry does not hold
-    /// it back (B147).
+    /// Enqueues a key because of an event. It runs after the [debounce](ControllerConfig::debounce) and after the keys
+    /// queued before it, as soon as a worker is free. Neither the rate limiter nor a pending retry delays it.
     ///
-    /// False if the controller is ending; then nothing has changed.
+    /// Returns false, and changes nothing, if the controller is stopping or draining.
     pub fn enqueue(&mut self, now: Time, key: Key) -> bool {
         self.enqueue_event(now, key, Priority::Normal, 0)
     }
@@ -335,7 +334,7 @@ impl Controller {
         self.check_step();
     }
 
-    /// The next run to start; call it until it returns `None`, after every other call and at every deadline.
+    /// Returns the next run to start. Call it until it returns `None`, after every other call and at every deadline.
     ///
     /// `None` if no worker is free, no key is ready, the caches are not synced, or the controller is stopping.
     #[allow(clippy::should_implement_trait)] // an Iterator has no clock
@@ -362,7 +361,7 @@ impl Controller {
         };
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
-        let (number, deadline) = self.underway.start(now, &key, attempt);
+        let (number, deadline) = self.tracker.start(now, &key, attempt);
         self.check_step();
         Some(Run {
             key,
@@ -377,7 +376,7 @@ impl Controller {
         })
     }
 
-    /// Resets the backoff of a key that [`next_if`](Self::next_if) removed for good.
+    /// Resets the backoff of a key that [`next_if`](Self::next_if) removed permanently.
     #[doc(hidden)]
     pub fn forget(&mut self, key: &Key) {
         self.queue.forget(key);
@@ -392,7 +391,7 @@ impl Controller {
         open && self.queue.processing() < self.workers
     }
 
-    /// A run has ended. Its worker is free, and its key can run again: at once if it changed meanwhile.
+    /// Records the end of a run and frees its worker. If its key was enqueued during the run, it is ready immediately.
     ///
     /// # Panics
     ///
@@ -400,16 +399,16 @@ impl Controller {
     pub fn finished(&mut self, now: Time, run: Run, verdict: Verdict) -> Finished {
         let now = self.clock.advance(now);
         let Run { key, attempt, ticket, number, queued_at, started, min_retry_delay, .. } = run;
-        let promised = match &verdict {
+        let is_scheduled = match &verdict {
             Verdict::Done => {
                 self.counts.done += 1;
                 self.queue.forget(&key);
                 false
             }
-            Verdict::RequeueAfter(span) => {
+            Verdict::RequeueAfter(delay) => {
                 self.counts.requeued += 1;
                 self.queue.forget(&key);
-                self.queue.add_after(now, key.clone(), *span)
+                self.queue.add_after(now, key.clone(), *delay)
             }
             Verdict::Retry(_) => {
                 self.counts.failures += 1;
@@ -437,68 +436,69 @@ impl Controller {
                 false
             }
         };
-        // Without a wait the key is ready already, and has no due time.
-        let due = promised.then(|| self.queue.state(&key).and_then(|state| state.due).unwrap_or(now));
+        // With a zero delay the key is ready already, and has no due time.
+        let due = is_scheduled.then(|| self.queue.state(&key).and_then(|state| state.due).unwrap_or(now));
         self.queue.done(now, ticket);
-        self.underway.end(number);
+        self.tracker.end(number);
         self.check_step();
-        let (queued_for, duration) = (started.since(queued_at), now.since(started));
+        let queued_for = started.since(queued_at);
+        let duration = now.since(started);
         Finished { key, attempt, verdict, at: now, due, controller: Arc::default(), queued_for, duration }
     }
 
-    /// A run is at its [deadline](Run::deadline), and what ran for it was dropped: nothing of it goes on. That is a
-    /// failure, and its key is retried with a growing wait. An answer that would have come later cannot come: the run is
-    /// given up for this.
+    /// Records that a run was cancelled at its [deadline](Run::deadline). That counts as a failure, and its key is
+    /// retried with backoff. This consumes the run, so no late result can be reported for it.
     ///
-    /// Not for what cannot be dropped, such as a function on a thread: its key must stay in its hand.
+    /// Call it only after the reconcile has really stopped. One that cannot be cancelled, such as a function on a
+    /// thread, must keep its run, or its key could run twice concurrently.
     ///
     /// # Panics
     ///
     /// If the run has no deadline, or another controller started it.
     pub fn cut_short(&mut self, now: Time, run: Run) -> Finished {
-        let deadline = self.underway.deadline().filter(|_| run.deadline.is_some());
-        let deadline = deadline.expect("Controller::cut_short: only a controller with a deadline cuts its runs short");
+        let deadline = self.tracker.deadline().filter(|_| run.deadline.is_some());
+        let deadline = deadline.expect("Controller::cut_short requires a reconcile deadline");
         self.finished(now, run, Verdict::CutShort(deadline))
     }
 
-    /// The next run that is over its deadline and was not told yet; each is told once. Call it until it returns `None`,
-    /// when [`next`](Self::next) is called, also at the end. Nothing changes by it: the run goes on, and comes back with
+    /// Returns the next run that is past its deadline and has not been reported yet. Call it until it returns `None`
+    /// whenever you call [`next`](Self::next), also while stopping. The run continues, and ends with
     /// [`finished`](Self::finished) like any other.
     #[must_use]
     pub fn overdue(&mut self, now: Time) -> Option<Overdue> {
-        let overdue = self.underway.poll(self.clock.advance(now))?;
+        let overdue = self.tracker.poll(self.clock.advance(now))?;
         self.counts.overdue += 1;
         Some(overdue)
     }
 
-    /// The runs that are over their deadline and go on, the oldest first.
+    /// Returns the runs that are still running past their deadline, oldest first.
     pub fn stuck(&self, now: Time) -> impl Iterator<Item = Overdue> {
-        self.underway.overdue_at(now.max(self.clock.now()))
+        self.tracker.overdue_at(now.max(self.clock.now()))
     }
 
-    /// When to call [`next`](Self::next) and [`overdue`](Self::overdue) again if nothing else happens: a delayed key is
-    /// due, or a run will be over its deadline. Delayed keys do not count while no run could start: then
-    /// [`finished`](Self::finished) or [`open`](Self::open) comes first.
+    /// Returns when to call [`next`](Self::next) and [`overdue`](Self::overdue) again: when a delayed key is due, or a
+    /// run becomes overdue. Delayed keys are ignored while no run could start, because [`finished`](Self::finished) or
+    /// [`open`](Self::open) must come first.
     pub fn next_deadline(&self) -> Option<Deadline> {
         Deadline::sooner(self.queue.next_deadline().filter(|_| self.may_start()), self.overdue_deadline())
     }
 
-    /// The part of [`next_deadline`](Self::next_deadline) that is about [`overdue`](Self::overdue).
+    /// Returns when the next run becomes [`overdue`](Self::overdue). [`next_deadline`](Self::next_deadline) includes
+    /// it.
     pub fn overdue_deadline(&self) -> Option<Deadline> {
-        self.underway.due().map(|at| Deadline { at, why: "a run is overdue" })
+        self.tracker.due().map(|at| Deadline { at, why: "a run is overdue" })
     }
 
-    /// Ends the controller: no run starts any more, delayed and queued keys are left ([`unfinished`](Self::unfinished)
-    /// tells them), and what is running is waited for. Also cuts a [`drain`](Self::drain) short.
+    /// Stops the controller: running reconciles may finish, but no further one starts. [`unfinished`](Self::unfinished)
+    /// returns the keys that stay queued, and delayed keys do not run. It also ends a [`drain`](Self::drain) early.
     pub fn stop(&mut self) {
         self.phase = Phase::Stopping;
         self.queue.shut_down();
         self.check_step();
     }
 
-    /// Ends the controller after the work that it has: nothing is added any more, delayed keys are left, and what is
-    /// queued or running is waited for. A failure is not retried. Without [`open`](Self::open) nothing can run, and
-    /// this is [`stop`](Self::stop).
+    /// Stops the controller after its queued and running keys are done. New keys are rejected, delayed keys do not run,
+    /// and failures are not retried. Before [`open`](Self::open) nothing can run, so this acts as [`stop`](Self::stop).
     pub fn drain(&mut self) {
         match self.phase {
             Phase::Gated => self.stop(),
@@ -520,8 +520,8 @@ impl Controller {
         }
     }
 
-    /// True if nothing runs and nothing is to run now: no key is ready; some may be delayed. False before
-    /// [`open`](Self::open): what is to run is not known then. What a stop leaves undone does not count.
+    /// Returns true if no key is running or ready; some may be delayed. Keys that stay queued after a stop do not
+    /// count. Returns false before [`open`](Self::open), because the initial keys are not known yet.
     pub fn is_idle(&self) -> bool {
         match self.phase {
             Phase::Gated => false,
@@ -530,36 +530,36 @@ impl Controller {
         }
     }
 
-    /// How many workers there are.
+    /// Returns the number of workers.
     pub fn workers(&self) -> usize {
         self.workers
     }
 
-    /// What has happened so far.
+    /// Returns the reconcile counters.
     pub fn counts(&self) -> Counts {
         self.counts
     }
 
-    /// What is known of a key; `None` if nothing: it neither waits nor runs, and its last run did not fail.
+    /// Returns the state of a key, or `None` if it is not queued, delayed or running and has no recorded failure.
     pub fn state(&self, key: &Key) -> Option<KeyState> {
         self.queue.state(key)
     }
 
-    /// The keys that run or wait for a worker: what a stop leaves undone.
+    /// Returns the keys that are running or waiting for a worker.
     pub fn unfinished(&self) -> impl Iterator<Item = &Key> {
         self.queue.unfinished()
     }
 
-    /// The queue, to look at.
+    /// Returns the work queue, for inspection.
     pub fn queue(&self) -> &WorkQueue<Key> {
         &self.queue
     }
 
-    /// Asserts everything that holds between two calls. It looks at every key: for tests.
+    /// Asserts all invariants. It visits every key, so it is meant for tests.
     ///
     /// # Panics
     ///
-    /// If the controller is broken, with a message that names the rule.
+    /// If an invariant is violated. The message names it.
     pub fn check(&self) {
         self.queue.check();
         self.check_counts();
@@ -568,7 +568,7 @@ impl Controller {
     #[cfg(not(debug_assertions))]
     fn check_step(&self) {}
 
-    /// After every call of a debug build; the queue checks itself.
+    /// The cheap checks, which debug builds run after each change. The queue checks itself.
     #[cfg(debug_assertions)]
     fn check_step(&self) {
         self.check_counts();
@@ -577,13 +577,13 @@ impl Controller {
     fn check_counts(&self) {
         assert!(self.queue.processing() <= self.workers, "more runs than workers");
         let ending = matches!(self.phase, Phase::Draining | Phase::Stopping);
-        assert_eq!(ending, self.queue.is_shutting_down(), "the queue ends with its controller");
+        assert_eq!(ending, self.queue.is_shutting_down(), "the queue shuts down with its controller");
         let Counts { reconciles, done, requeued, failures, given_up, panics, unanswered, cut_short, overdue: _ } =
             self.counts;
         let ended = done + requeued + failures + given_up + panics + unanswered + cut_short;
         assert_eq!(reconciles, ended + self.queue.processing() as u64, "a run was lost");
-        let watched = if self.underway.deadline().is_some() { self.queue.processing() } else { 0 };
-        assert_eq!(self.underway.len(), watched, "each run that is under way has its deadline");
+        let watched = if self.tracker.deadline().is_some() { self.queue.processing() } else { 0 };
+        assert_eq!(self.tracker.len(), watched, "the deadline of each running reconcile is tracked");
     }
 }
 
@@ -629,9 +629,9 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_is_idle_neither_before_it_is_open_nor_while_a_key_is_ready_or_runs() {
+    fn controller_is_idle_only_when_open_with_no_ready_or_running_key() {
         let mut controller = Controller::new(ControllerConfig::new(1));
-        assert!(!controller.is_idle(), "what is to run is not known yet");
+        assert!(!controller.is_idle(), "the initial keys are not known yet");
         controller.open();
         assert!(controller.is_idle());
         controller.enqueue(Time::ZERO, key("a"));
@@ -640,16 +640,17 @@ mod tests {
         assert!(!controller.is_idle());
         controller.enqueue(Time::ZERO, key("b"));
         controller.stop();
-        assert!(!controller.is_idle(), "what runs is waited for");
+        assert!(!controller.is_idle(), "a reconcile is still running");
         controller.finished(Time::ZERO, run, Verdict::Done);
-        assert!(controller.is_idle(), "what a stop leaves undone will not run");
+        assert!(controller.is_idle(), "keys that stay queued after a stop do not count");
     }
 
     #[test]
     fn debounce_is_bounded_from_the_first_event() {
         let mut config = ControllerConfig::new(1);
         config.debounce = Duration::from_millis(100);
-        let (mut controller, mut runs) = (open(config), Vec::new());
+        let mut controller = open(config);
+        let mut runs = Vec::new();
         for millis in 0..1_000 {
             let now = Time::from_millis(millis);
             if let Some(run) = controller.next(now) {
@@ -667,7 +668,8 @@ mod tests {
     fn debounce_skips_backlogs_and_queued_keys_and_keeps_events_during_a_run() {
         let mut config = ControllerConfig::new(1);
         config.debounce = Duration::from_millis(100);
-        let (mut controller, at) = (open(config), Time::from_millis);
+        let mut controller = open(config);
+        let at = Time::from_millis;
         controller.enqueue_event(at(0), key("a"), Priority::Low, 0);
         controller.enqueue(at(0), key("a"));
         let run = controller.next(at(0)).unwrap();
@@ -681,7 +683,7 @@ mod tests {
     }
 
     #[test]
-    fn b143_success_leaves_nothing_behind_and_so_does_giving_up() {
+    fn success_and_giving_up_leave_no_state() {
         let mut controller = open(ControllerConfig::new(1).workers(1));
         let mut now = Time::ZERO;
         for n in 0..20_000 {
@@ -702,7 +704,7 @@ mod tests {
     }
 
     #[test]
-    fn b144_a_periodic_requeue_resets_the_failures() {
+    fn periodic_requeue_resets_the_failures() {
         let mut controller = open(ControllerConfig::new(1));
         let mut now = Time::ZERO;
         controller.enqueue(now, key("a"));
@@ -722,7 +724,7 @@ mod tests {
     }
 
     #[test]
-    fn b145_what_was_asked_for_is_what_happens() {
+    fn each_verdict_sets_its_due_time_and_log_line() {
         let mut controller = open(ControllerConfig::new(1));
         let now = Time::from_millis(1_000);
         for (name, verdict, due, retries, line) in [
@@ -769,7 +771,7 @@ mod tests {
     }
 
     #[test]
-    fn a_requeue_without_a_delay_runs_at_once_behind_the_others() {
+    fn requeue_without_a_delay_runs_after_the_queued_keys() {
         let mut controller = open(ControllerConfig::new(1).workers(1));
         let now = Time::ZERO;
         controller.enqueue(now, key("a"));
@@ -785,7 +787,7 @@ mod tests {
     }
 
     #[test]
-    fn b149_initial_objects_do_not_wait_for_the_limiter() {
+    fn initial_objects_bypass_the_rate_limiter() {
         let limiter = Limiter::default().with_bucket(Bucket::per_second(10.0, 100));
         let mut controller = open(ControllerConfig::new(1).limiter(limiter));
         for n in 0..5_000 {
@@ -798,7 +800,7 @@ mod tests {
     }
 
     #[test]
-    fn b153_a_key_that_changes_while_it_panics_runs_again_once_and_is_retried() {
+    fn key_that_changes_during_a_panic_runs_once_more_and_is_retried() {
         for changes_during_the_run in [false, true] {
             let mut controller = open(ControllerConfig::new(1));
             let now = Time::ZERO;
@@ -807,7 +809,7 @@ mod tests {
             if changes_during_the_run {
                 controller.enqueue(now, key("x"));
             }
-            assert!(controller.next(now).is_none(), "x is in one hand only");
+            assert!(controller.next(now).is_none(), "x does not run twice concurrently");
             controller.finished(now, run, Verdict::Panicked(String::from("oh")));
             if !changes_during_the_run {
                 controller.enqueue(now, key("x"));
@@ -816,13 +818,13 @@ mod tests {
             assert_eq!((run.key().name(), run.attempt()), ("x", 2));
             controller.finished(now, run, Verdict::Done);
             assert!(controller.next(now).is_none());
-            // The retry that was promised comes, too: an event does not cancel it.
+            // The scheduled retry still happens, because an event does not cancel it.
             assert_eq!(controller.next_deadline().unwrap().at, now + Limiter::BASE);
         }
     }
 
     #[test]
-    fn b158_ten_thousand_keys_with_twenty_triggers_each_go_through_one_worker() {
+    fn one_worker_serves_ten_thousand_keys_fairly() {
         let mut controller = open(ControllerConfig::new(1).workers(1));
         let mut now = Time::ZERO;
         for _ in 0..20 {
@@ -841,7 +843,7 @@ mod tests {
     }
 
     #[test]
-    fn b161_a_poisoned_object_does_not_stop_the_others() {
+    fn panicking_key_does_not_block_the_others() {
         let mut controller = open(ControllerConfig::new(1).workers(2));
         let mut now = Time::ZERO;
         let mut panicked_at = Vec::new();
@@ -865,20 +867,21 @@ mod tests {
         assert_eq!(controller.counts().panics, 6);
         assert_eq!((controller.workers(), controller.is_idle()), (2, true));
 
-        // Without events in between, the waits grow.
+        // Without events in between, the delays grow.
         let mut controller = open(ControllerConfig::new(1));
         controller.enqueue(Time::ZERO, key("a"));
-        let (mut now, mut waits) = (Time::ZERO, Vec::new());
+        let mut now = Time::ZERO;
+        let mut delays = Vec::new();
         for _ in 0..5 {
             let run = wait(&mut controller, &mut now);
             let finished = controller.finished(now, run, Verdict::Panicked(String::from("poison")));
-            waits.push(finished.due.unwrap().since(now).as_millis());
+            delays.push(finished.due.unwrap().since(now).as_millis());
         }
-        assert_eq!(waits, [5, 10, 20, 40, 80]);
+        assert_eq!(delays, [5, 10, 20, 40, 80]);
     }
 
     #[test]
-    fn b162_nothing_runs_before_all_caches_are_synced() {
+    fn nothing_runs_before_all_caches_are_synced() {
         let mut controller = Controller::new(ControllerConfig::new(1));
         controller.enqueue(Time::ZERO, key("a"));
         controller.enqueue(Time::ZERO, key("b"));
@@ -891,7 +894,7 @@ mod tests {
     }
 
     #[test]
-    fn there_are_never_more_runs_than_workers_and_no_timer_is_set_that_nobody_could_serve() {
+    fn runs_never_exceed_workers_and_busy_workers_set_no_timer() {
         let mut controller = open(ControllerConfig::new(1).workers(2));
         let now = Time::ZERO;
         for name in ["a", "b", "c"] {
@@ -899,7 +902,8 @@ mod tests {
         }
         let run = controller.next(now).unwrap();
         controller.finished(now, run, failed());
-        let (b, c) = (controller.next(now).unwrap(), controller.next(now).unwrap());
+        let b = controller.next(now).unwrap();
+        let c = controller.next(now).unwrap();
         assert!(controller.next(now + Duration::from_secs(1)).is_none());
         assert_eq!(controller.next_deadline(), None);
         let later = now + Duration::from_secs(1);
@@ -910,13 +914,14 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_starts_nothing_and_waits_for_what_runs() {
+    fn stop_starts_nothing_and_waits_for_running_reconciles() {
         let mut controller = open(ControllerConfig::new(1));
         let now = Time::ZERO;
         for name in ["a", "b", "c"] {
             controller.enqueue(now, key(name));
         }
-        let (a, b) = (controller.next(now).unwrap(), controller.next(now).unwrap());
+        let a = controller.next(now).unwrap();
+        let b = controller.next(now).unwrap();
         controller.enqueue(now, key("b"));
         controller.stop();
         assert!(controller.next(now).is_none() && !controller.is_stopped());
@@ -931,7 +936,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_runs_what_is_queued_and_retries_nothing() {
+    fn drain_runs_queued_keys_without_retries() {
         let mut controller = open(ControllerConfig::new(1).workers(1));
         let now = Time::ZERO;
         for name in ["a", "b"] {
@@ -948,7 +953,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_is_cut_short_by_a_stop_and_never_waits_behind_the_gate() {
+    fn drain_ends_at_a_stop_and_does_not_wait_for_open() {
         let mut controller = open(ControllerConfig::new(1));
         controller.enqueue(Time::ZERO, key("a"));
         controller.drain();
@@ -966,12 +971,13 @@ mod tests {
     }
 
     #[test]
-    fn random_controllers_run_each_key_once_at_a_time_and_come_to_rest() {
+    fn random_controllers_never_run_a_key_twice_concurrently_and_become_idle() {
         for seed in 0..200 {
             let mut rng = Rng::new(seed);
             let workers = 1 + rng.below(4) as usize;
             let mut controller = open(ControllerConfig::new(seed).workers(workers));
-            let (mut now, mut runs) = (Time::ZERO, Vec::<Run>::new());
+            let mut now = Time::ZERO;
+            let mut runs = Vec::<Run>::new();
             for _ in 0..300 {
                 match rng.below(4) {
                     0 => _ = controller.enqueue(now, key(rng.below(8))),
@@ -998,8 +1004,10 @@ mod tests {
                 }
                 controller.check();
             }
-            // From here on everything works: what was promised is run, and then nothing is left.
-            runs.into_iter().for_each(|run| _ = controller.finished(now, run, Verdict::Done));
+            // From here on every run succeeds, so the scheduled retries run and then nothing is left.
+            for run in runs {
+                controller.finished(now, run, Verdict::Done);
+            }
             for _ in 0..100 {
                 while let Some(run) = controller.next(now) {
                     controller.finished(now, run, Verdict::Done);

@@ -1,4 +1,4 @@
-//! From a notification to a reconcile that runs, fails, is retried and stops: the parts without IO.
+//! The parts of a controller that need no IO: filtering events, mapping them to keys, and scheduling reconciles.
 //!
 //! ```text
 //! notification ─► predicate ─► mapper ─► queue ─► run ─► your reconcile ─► verdict ─► queue
@@ -6,15 +6,15 @@
 //!                                        delays   at a time                requeue
 //! ```
 //!
-//! - A [`Predicate`] says which notifications matter: [`generation_changed`], [`resource_version_changed`], a closure,
-//!   and combinations.
-//! - A [`Mapper`] says which keys they are about: [`itself`], [`controller_of`] or [`owners_of`] an object,
-//!   [`mapped`] by a function.
+//! - A [`Predicate`] selects the notifications that matter: [`generation_changed`], [`resource_version_changed`], a
+//!   closure, or a combination.
+//! - A [`Mapper`] returns the keys to reconcile: the object [`itself`], its owners ([`controller_of`], [`owners_of`]),
+//!   or keys [`mapped`] by a function.
 //! - A reconcile returns an [`Outcome`] or a [`ReconcileError`].
 //! - The [`Controller`] decides which key runs when. An adapter runs your code and reports a [`Verdict`].
-//! - A run over its deadline is cut short, or told as [`Overdue`] if it cannot be.
+//! - A run that exceeds its deadline is cancelled, or reported as [`Overdue`] if it cannot be.
 //!
-//! A whole controller by hand, in virtual time:
+//! A complete controller, driven manually in virtual time:
 //!
 //! ```
 //! use informer_core::controller::{
@@ -37,13 +37,14 @@
 //! let mut reconcile = |key: &Key| -> Result<Outcome, ReconcileError> {
 //!     calls += 1;
 //!     if calls == 1 {
-//!         return Err(ReconcileError::retry("the cloud does not answer"));
+//!         return Err(ReconcileError::retry("cloud API timed out"));
 //!     }
-//!     key.name().parse::<Key>()?; // any error can be given on with `?`; it is retried
+//!     key.name().parse::<Key>()?; // `?` accepts any error, and the key is retried
 //!     Ok(Outcome::requeue_after(Duration::from_secs(60)))
 //! };
 //!
-//! let (predicate, mapper) = (generation_changed(), itself());
+//! let predicate = generation_changed();
+//! let mapper = itself();
 //! let mut controller = Controller::new(ControllerConfig::new(42));
 //! let mut now = Time::ZERO;
 //! let mut log = Vec::new();
@@ -56,7 +57,9 @@
 //!     if predicate.passes(&event) {
 //!         let mut keys = Keys::default();
 //!         mapper.map(&event, &mut keys);
-//!         keys.into_iter().for_each(|key| _ = controller.enqueue(now, key));
+//!         for key in keys {
+//!             controller.enqueue(now, key);
+//!         }
 //!     }
 //! }
 //! assert!(controller.next(now).is_none()); // the caches are not synced yet
@@ -72,7 +75,7 @@
 //! assert_eq!(
 //!     log,
 //!     [
-//!         "ns/a: attempt 1 failed: the cloud does not answer; retrying in 5ms",
+//!         "ns/a: attempt 1 failed: cloud API timed out; retrying in 5ms",
 //!         "ns/a: attempt 2 done; again in 60s",
 //!     ]
 //! );

@@ -24,7 +24,7 @@ use core::fmt;
 
 /// How long after its deadline a run that should have been cancelled is reported as overdue. A busy driver may cancel
 /// slightly late, which is not worth a report.
-pub(super) const CUT_PATIENCE: Duration = Duration::from_secs(1);
+pub(super) const CANCELLATION_GRACE: Duration = Duration::from_secs(1);
 
 /// A reconcile that is still running past its deadline. `Display` gives a log line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,24 +54,24 @@ impl fmt::Display for Overdue {
         Escaped::write(f, |f| {
             write!(
                 f,
-                "{}: attempt {} has been running for {:?}, over its deadline of {:?}; it keeps its key and its worker until it \
-             returns: {}",
+                "{}: attempt {} has been running for {:?}, past its deadline of {:?}; it blocks its key and its worker \
+                 until it returns: {}",
                 self.key,
                 self.attempt,
                 self.running(),
                 self.deadline,
-                WAY_OUT
+                DEADLINE_ADVICE
             )
         })
     }
 }
 
 /// The advice in messages about a slow reconcile.
-pub(super) const WAY_OUT: &str = "set a time limit for what it waits for, or raise the deadline";
+pub(super) const DEADLINE_ADVICE: &str = "add timeouts to the reconciler's calls, or raise the deadline";
 
 /// The running reconciles. Records nothing if there is no deadline.
 #[derive(Debug)]
-pub(super) struct Underway {
+pub(super) struct RunTracker {
     deadline: Option<Duration>,
     grace: Duration,
     runs: BTreeMap<u64, Started>,
@@ -88,11 +88,11 @@ struct Started {
     at: Time,
 }
 
-impl Underway {
+impl RunTracker {
     /// A deadline of zero means no deadline.
     pub(super) fn new(deadline: Option<Duration>, grace: Duration) -> Self {
         let deadline = deadline.filter(|deadline| !deadline.is_zero());
-        Underway { deadline, grace, runs: BTreeMap::new(), next: 0, reported: 0 }
+        RunTracker { deadline, grace, runs: BTreeMap::new(), next: 0, reported: 0 }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -192,7 +192,7 @@ mod tests {
         let finished = controller.cut_short(now + DEADLINE, run);
         assert_eq!(
             finished.to_string(),
-            "ns/a: attempt 4 was cut short at its deadline of 30s (set a time limit for what it waits for, or raise the \
+            "ns/a: attempt 4 was cancelled at its deadline of 30s (add timeouts to the reconciler's calls, or raise the \
              deadline); retrying in 40ms"
         );
         assert_eq!((controller.counts().cut_short, controller.counts().overdue), (4, 0));
@@ -211,8 +211,8 @@ mod tests {
         assert_eq!((reported.started, reported.running()), (Time::ZERO, DEADLINE));
         assert_eq!(
             reported.to_string(),
-            "ns/hangs: attempt 1 has been running for 30s, over its deadline of 30s; it keeps its key and its worker until \
-             it returns: set a time limit for what it waits for, or raise the deadline"
+            "ns/hangs: attempt 1 has been running for 30s, past its deadline of 30s; it blocks its key and its worker \
+             until it returns: add timeouts to the reconciler's calls, or raise the deadline"
         );
         assert_eq!((controller.overdue(secs(90)), controller.next_deadline()), (None, None), "once");
 
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "only a controller with a deadline cuts its runs short")]
+    #[should_panic(expected = "Controller::cut_short requires a reconcile deadline")]
     fn cut_short_without_deadline_panics() {
         let mut controller = open(ControllerConfig::new(1));
         controller.enqueue(Time::ZERO, key("a"));
@@ -291,7 +291,7 @@ mod tests {
             let cuts = rng.below(2) == 0;
             let mut config = ControllerConfig::new(seed).workers(workers).reconcile_deadline(deadline);
             config.cuts_short = cuts;
-            let due = deadline + if cuts { CUT_PATIENCE } else { Duration::ZERO };
+            let due = deadline + if cuts { CANCELLATION_GRACE } else { Duration::ZERO };
             let mut controller = open(config);
             let mut now = Time::ZERO;
             let mut runs = Vec::<(Run, Time)>::new();
@@ -353,7 +353,9 @@ mod tests {
                 controller.check();
             }
             // From here on, every run finishes immediately.
-            runs.drain(..).for_each(|(run, _)| drop(controller.finished(now, run, Verdict::Done)));
+            for (run, _) in runs.drain(..) {
+                controller.finished(now, run, Verdict::Done);
+            }
             for _ in 0..100 {
                 while let Some(run) = controller.next(now) {
                     wanted.remove(run.key());

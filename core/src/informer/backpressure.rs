@@ -7,35 +7,40 @@ use crate::time::Time;
 use crate::wire::RequestId;
 use alloc::vec::Vec;
 
-/// Steps that wait for an effect before what is held of a compressed body is left alone: bookmarks are no bytes to decode,
-/// and still take room.
-const WAITING_WORK: usize = 1024;
+/// A held body is not read further while more work items than this are queued. Bookmarks take memory but do not count
+/// towards `waiting_bytes`.
+const MAX_QUEUED_WORK: usize = 1024;
 
-/// What was read of the body in flight and stands for more than there is room for: gzip makes a thousand bytes of one.
-/// While there is some, the body is paused, so this is no more than what the driver had read by then.
+/// Received bytes of the response body that are not parsed yet, because gzip can expand them a thousandfold.
+///
+/// The body is paused while there are any, so they are limited to what the driver had read before the pause.
 pub(super) struct Held {
     id: RequestId,
     bytes: Vec<u8>,
-    /// How the answer ended behind them, if it did.
+    /// How the response ended after these bytes, if it has.
     end: Option<End>,
 }
 
 impl<T> Informer<T> {
-    /// True while a handler is full ([`Input::Backlog`](super::Input::Backlog)): nothing is committed then, and nothing is to be fed.
+    /// Returns true while a handler is full ([`Input::Backlog`](super::Input::Backlog)). Nothing is committed then, and
+    /// nothing may be fed.
     pub fn is_held_up(&self) -> bool {
         self.handlers.iter().any(|handler| handler.full)
     }
 
-    /// Pauses the body while too much waits to be decoded, and goes on at half of that; and while a handler is full.
-    pub(super) fn flow(&mut self, now: Time) {
-        let held_up = self.held.is_some() || self.is_held_up();
+    /// Pauses the body while bytes are held, a handler is full, or more than `in_flight_bytes` await decoding. Resumes
+    /// it when none are held, no handler is full, and at most half of that is left.
+    pub(super) fn apply_backpressure(&mut self, now: Time) {
+        let is_blocked = self.held.is_some() || self.is_held_up();
         match (self.paused, self.reflector.reading()) {
-            (None, Some(id)) if self.waiting_bytes > self.in_flight_bytes || held_up => {
+            (None, Some(id)) if self.waiting_bytes > self.in_flight_bytes || is_blocked => {
                 self.paused = Some(id);
                 self.reflector.pause(now, id);
                 self.outputs.push_back(Output::Pause(id));
             }
-            (Some(paused), Some(id)) if paused == id && self.waiting_bytes <= self.in_flight_bytes / 2 && !held_up => {
+            (Some(paused), Some(id))
+                if paused == id && self.waiting_bytes <= self.in_flight_bytes / 2 && !is_blocked =>
+            {
                 self.paused = None;
                 self.reflector.resume(now, paused);
                 self.outputs.push_back(Output::Resume(id));
@@ -44,7 +49,7 @@ impl<T> Informer<T> {
         }
     }
 
-    /// Reads a part of a body, or keeps it behind what is held already.
+    /// Parses a chunk of the body, or appends it to the held bytes.
     pub(super) fn body(&mut self, now: Time, id: RequestId, mut bytes: &[u8]) {
         match &mut self.held {
             Some(held) => held.bytes.extend_from_slice(bytes),
@@ -56,7 +61,7 @@ impl<T> Informer<T> {
         }
     }
 
-    /// The answer is over, as soon as all of its body is read.
+    /// Passes the end of a response to the reflector, or defers it until the held bytes are parsed.
     pub(super) fn end(&mut self, now: Time, id: RequestId, end: &End) {
         self.sent = None;
         match &mut self.held {
@@ -68,13 +73,13 @@ impl<T> Informer<T> {
         }
     }
 
-    /// Goes on reading what is held, if there is room for what it stands for. False if there is nothing to do.
+    /// Parses more of the held bytes if there is room. Returns false if it made no progress.
     pub(super) fn read_held(&mut self, now: Time) -> bool {
         let Some(mut held) = self.held.take() else { return false };
         if self.reflector.in_flight() != Some(held.id) {
             return true;
         }
-        if self.waiting_bytes > self.in_flight_bytes / 2 || self.work.len() > WAITING_WORK || self.is_held_up() {
+        if self.waiting_bytes > self.in_flight_bytes / 2 || self.work.len() > MAX_QUEUED_WORK || self.is_held_up() {
             self.held = Some(held);
             return false;
         }

@@ -12,16 +12,19 @@ pub(super) struct Handler {
     /// Its ring began with the preloaded state.
     pub(super) begun: bool,
     pub(super) attached: bool,
-    /// The informer waits for it.
+    /// Its ring is full, which blocks the informer.
     pub(super) full: bool,
 }
 
 impl<T> Informer<T> {
     pub(super) fn add_handler(&mut self, now: Time, id: HandlerId, resync: Option<Duration>) {
-        assert!(self.handlers.iter().all(|handler| handler.id != id), "{id:?} is in use: give each handler its own");
-        let asked = resync.filter(|period| !period.is_zero());
-        let resync = asked.map(|period| period.max(self.min_resync));
-        if let (Some(asked), true) = (asked, asked != resync) {
+        assert!(
+            self.handlers.iter().all(|handler| handler.id != id),
+            "{id:?} is already in use: each handler needs its own id"
+        );
+        let requested = resync.filter(|period| !period.is_zero());
+        let resync = requested.map(|period| period.max(self.min_resync));
+        if let Some(asked) = requested.filter(|period| *period < self.min_resync) {
             self.outputs.push_back(Output::Notice(Notice::ResyncRaised { handler: id, asked }));
         }
         let next_resync = resync.map(|period| now + period);
@@ -31,7 +34,7 @@ impl<T> Informer<T> {
         }
     }
 
-    pub(super) fn resyncs(&mut self, now: Time) {
+    pub(super) fn emit_due_resyncs(&mut self, now: Time) {
         if self.phase() == Phase::Stopped {
             return;
         }
@@ -40,7 +43,7 @@ impl<T> Informer<T> {
             if next > now {
                 continue;
             }
-            // Periods that were missed (a suspend) are one resync, not many.
+            // Periods that were missed, as in a suspend, cause only one resync.
             handler.next_resync = Some(now + period);
             if handler.attached {
                 self.outputs.push_back(Output::Resync(handler.id));

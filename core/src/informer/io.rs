@@ -30,7 +30,7 @@ pub enum Input<'a, T> {
     Head {
         /// The request's id.
         id: RequestId,
-        /// The chunk.
+        /// The status and headers.
         head: &'a Head,
     },
     /// A chunk of the response body arrived. It may be split anywhere.
@@ -94,7 +94,7 @@ pub enum Input<'a, T> {
 /// An action for the driver to perform.
 ///
 /// A driver must perform every action, so this enum is exhaustive, and adding a variant is a breaking change.
-#[must_use = "an output that is not carried out is lost"]
+#[must_use = "the driver must perform every output"]
 pub enum Output<T> {
     /// Send a request, and pass back `Connected`, `Head`, `Body` and `End` with its id.
     Send(Request),
@@ -154,7 +154,7 @@ pub enum Notice {
     Installed,
 }
 
-/// A line for a log.
+/// Formats the notice as a log line.
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -165,13 +165,13 @@ impl fmt::Display for Notice {
             Notice::NotInstalled => f.write_str("not installed"),
             Notice::Installed => f.write_str("installed"),
             Notice::ResyncRaised { handler: HandlerId(id), asked } => {
-                write!(f, "handler {id} asked for a resync every {asked:?}, which was raised to the minimum period")
+                write!(f, "the resync period of handler {id}, {asked:?}, was raised to the minimum")
             }
         }
     }
 }
 
-/// What is asked for, without the objects.
+/// Shows the action, without the objects.
 impl<T> fmt::Debug for Output<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

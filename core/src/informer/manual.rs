@@ -1,8 +1,8 @@
 //! Populates an informer manually instead of from a server.
 //!
 //! ```text
-//! a source of one's own ─► Fed::list, Fed::changes ─► index ─► Input::Fed ─► queue ─► Commit ─► Committed, Attach …
-//!                            objects that are built     user code      from here on as for what was read and decoded
+//! your source ─► Fed::list, Fed::changes ─► index ─► Input::Fed ─► queue ─► Commit ─► Committed, Attach …
+//!                decoded objects           user code               the same path as objects from a server
 //! ```
 //!
 //! Use this to cache data from outside Kubernetes, to test a controller without a server, or to share a store between
@@ -33,7 +33,8 @@
 //! let mut config = InformerConfig::new(Resource::namespaced("example.com", "v1", "lights", "Light"));
 //! config.fed = true;
 //! let mut informer = Informer::new(config, 7);
-//! let (mut store, mut ring) = (Store::new(7), Ring::new(Overflow::default()));
+//! let mut store = Store::new(7);
+//! let mut ring = Ring::new(Overflow::default());
 //!
 //! let mut changes = Fed::changes([Change::Applied(light("a", "3", false)), Change::Deleted(light("b", "4", true))]);
 //! changes.index(&store.indexers(), &NoGuard);
@@ -56,14 +57,14 @@
 //!         }
 //!     }
 //! }
-//! let told: Vec<_> = std::iter::from_fn(|| ring.pop())
+//! let received: Vec<_> = std::iter::from_fn(|| ring.pop())
 //!     .map(|delivery| match delivery {
 //!         Delivery::Notification(notification) => notification.to_string(),
 //!         _ => "synced".to_string(),
 //!     })
 //!     .collect();
 //! assert_eq!(
-//!     told,
+//!     received,
 //!     ["added hall/a@1", "added hall/b@2", "synced", "updated hall/a@3 (was 1)", "deleted hall/b@4"]
 //! );
 //! assert!(!**store.get("hall/a").unwrap() && store.version() == *"4");
@@ -98,7 +99,7 @@ impl<T> Change<T> {
         }
     }
 
-    /// The object that came with it.
+    /// Returns the object, unless the change has only a key.
     pub fn object(&self) -> Option<&Obj<T>> {
         match self {
             Change::Applied(object) | Change::Deleted(object) => Some(object),
@@ -130,39 +131,40 @@ impl<T> fmt::Debug for Change<T> {
 }
 
 /// A complete state, or changes in order, for [`Input::Fed`](crate::informer::Input::Fed).
-#[must_use = "it is in no cache before an informer was given it"]
+#[must_use = "it has no effect until it is passed to an informer as `Input::Fed`"]
 pub struct Fed<T> {
     items: Vec<Item<T>>,
-    /// Objects without a name: nobody gets them, and whoever drives drops them.
-    unfit: Vec<Obj<T>>,
-    /// What a complete state stands for; `None` for changes.
+    /// Objects without a name. They are never cached, and go to the driver to be dropped.
+    nameless: Vec<Obj<T>>,
+    /// The resource version of a list; `None` for changes.
     list: Option<Version>,
 }
 
 impl<T> Fed<T> {
-    /// A complete state that stands for `version`. Of a key that comes twice the last object counts. What the store has at
-    /// the same uid and version stays, and nobody is told of it. An empty version is one that cannot be waited for.
+    /// Creates a complete state at `version`. If a key occurs twice, the last object wins. An object that the store has
+    /// at the same uid and version is kept, without a notification. An empty version cannot be waited for.
     pub fn list(objects: impl IntoIterator<Item = Obj<T>>, version: Version) -> Self {
         let items = objects.into_iter().map(|object| {
-            // Whether the store has this very object is seen when it is committed: it may change until then.
+            // The comparison happens at the commit, because the store may change until then.
             let same: Option<fn(&T, &T) -> bool> = if object.version().is_empty() { None } else { Some(|_, _| true) };
             Item::Fresh { known: None, fresh: Fresh { same, ..Fresh::bare(object) } }
         });
-        let mut fed = Fed { items: items.collect(), unfit: Vec::new(), list: Some(version) };
-        fed.put_nameless_aside();
+        let mut fed = Fed { items: items.collect(), nameless: Vec::new(), list: Some(version) };
+        fed.quarantine_nameless();
         fed
     }
 
-    /// Changes, in the order in which they happened. The store stands for the version of the last one that has one.
+    /// Creates a batch of changes, in the order in which they happened. The store's version becomes that of the last
+    /// change that has one.
     pub fn changes(changes: impl IntoIterator<Item = Change<T>>) -> Self {
         Fed::changes_in(Vec::new(), changes)
     }
 
-    /// The same in memory that is there: see [`Informer::changes`](crate::informer::Informer::changes).
+    /// Like [`changes`](Self::changes), but reuses the allocation of `items`, which must be empty.
     pub(crate) fn changes_in(items: Vec<Item<T>>, changes: impl IntoIterator<Item = Change<T>>) -> Self {
-        debug_assert!(items.is_empty(), "memory, and no change");
+        debug_assert!(items.is_empty(), "the reused buffer is empty");
         let changes = changes.into_iter();
-        let mut fed = Fed { items, unfit: Vec::new(), list: None };
+        let mut fed = Fed { items, nameless: Vec::new(), list: None };
         fed.items.reserve(changes.size_hint().0);
         fed.items.extend(changes.map(|change| match change {
             Change::Applied(object) => Item::Fresh { known: None, fresh: Fresh::bare(object) },
@@ -171,31 +173,35 @@ impl<T> Fed<T> {
                 Item::Gone { known: None, gone: Gone::Named { key, version: Version::default() } }
             }
         }));
-        fed.put_nameless_aside();
+        fed.quarantine_nameless();
         fed
     }
 
-    /// What has no name cannot be an object. A loop of its own, so that many objects are waited for together: it is the
-    /// first look at each, and its count will be wanted, too.
-    fn put_nameless_aside(&mut self) {
+    /// Replaces each object without a name by a quarantined item.
+    ///
+    /// This is the first access to each object, so a separate tight loop lets their cache misses overlap. It also
+    /// prefetches the reference count, which is needed later.
+    fn quarantine_nameless(&mut self) {
         for item in &mut self.items {
             let Item::Fresh { fresh: Fresh { object, .. }, .. } = item else { continue };
             hint::black_box(Obj::is_last(object));
             let key = Obj::key_bytes(object);
             if key.is_empty() || key.ends_with(b"/") {
                 let bad = BadItem::new(None, object.version().to_version(), "it has no name").into();
-                let unfit = core::mem::replace(item, Item::Bad { known: None, bad });
-                self.unfit.extend(unfit.into_object());
+                let nameless = core::mem::replace(item, Item::Bad { known: None, bad });
+                self.nameless.extend(nameless.into_object());
             }
         }
     }
 
-    /// Looks up what the store has. Of a list that is objects that it has already: their index values need not be computed.
-    /// Of changes it is the places of their objects, which the commit need not look for. Call it under the read lock; it runs
-    /// no user code. It may be left out.
+    /// Looks up the objects in the store, as an optional optimization. For a list, it finds the unchanged objects,
+    /// which need no index values. For changes, it finds their slots, which saves the commit a lookup. Call it under
+    /// the read lock; it runs no user code.
     pub fn probe(&mut self, store: &Store<T>) {
         if self.list.is_none() {
-            self.items.chunks_mut(COMMIT_EVENTS).for_each(|items| probe_changes(items, store));
+            for items in self.items.chunks_mut(COMMIT_EVENTS) {
+                probe_changes(items, store);
+            }
             return;
         }
         for item in &mut self.items {
@@ -205,13 +211,13 @@ impl<T> Fed<T> {
         }
     }
 
-    /// Computes index values: user code, to be called under no lock; an object on which it panics is quarantined, with the
-    /// guard's word for it. What this has not done the commit does, as for an index that came later
-    /// ([`Commit::reindex`](crate::store::Commit::reindex)).
+    /// Computes index values. This runs user code, so hold no lock. An object on which an index function panics is
+    /// quarantined with the guard's message. Any values still missing are computed for the commit, as for an index that
+    /// was added later ([`Commit::reindex`](crate::store::Commit::reindex)).
     pub fn index(&mut self, indexers: &Indexers<T>, guard: &dyn Guard) {
         for item in &mut self.items {
             let Item::Fresh { known, fresh } = item else { continue };
-            // What a list has as the store has it does not come into the store.
+            // An unchanged object of a list is not stored.
             if self.list.is_some() && known.is_some() {
                 continue;
             }
@@ -221,36 +227,36 @@ impl<T> Fed<T> {
         }
     }
 
-    /// True for a complete state.
+    /// Returns true for a complete state, and false for changes.
     pub fn is_list(&self) -> bool {
         self.list.is_some()
     }
 
-    /// How many objects or changes there are.
+    /// Returns the number of objects or changes.
     pub fn len(&self) -> usize {
         self.items.len()
     }
 
-    /// True if there are none: a list that deletes everything, or no change.
+    /// Returns true for an empty list, which deletes everything, or an empty batch of changes.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
-    /// All objects of it, for what comes too late.
-    pub(crate) fn give_up(self, unwanted: &mut Vec<Obj<T>>) {
-        unwanted.extend(self.items.into_iter().filter_map(Item::into_object).chain(self.unfit));
+    /// Moves all objects to `unwanted`, because the informer has stopped.
+    pub(crate) fn discard(self, unwanted: &mut Vec<Obj<T>>) {
+        unwanted.extend(self.items.into_iter().filter_map(Item::into_object).chain(self.nameless));
     }
 
-    /// What the queue is given.
+    /// Converts this to work for the queue, and moves the objects without a name to `unwanted`.
     pub(crate) fn into_work(mut self, unwanted: &mut Vec<Obj<T>>) -> FedWork<T> {
-        unwanted.append(&mut self.unfit);
+        unwanted.append(&mut self.nameless);
         let Fed { items, list, .. } = self;
         match list {
             Some(version) => {
                 let mut staged = Staged::unprobed();
                 for item in items {
                     staged.push(match item {
-                        // Where it lay when it was probed may be another's place by now.
+                        // The probed slot may hold another object by now.
                         Item::Fresh { known: _, fresh } => Item::Fresh { known: None, fresh },
                         other @ (Item::Unchanged(_) | Item::Gone { .. } | Item::Bad { .. }) => other,
                     });
@@ -262,7 +268,7 @@ impl<T> Fed<T> {
     }
 }
 
-/// Where the objects lie that changes are of.
+/// Records the store slot of each changed object.
 fn probe_changes<T>(items: &mut [Item<T>], store: &Store<T>) {
     if let [Item::Fresh { known, fresh }] = items {
         *known = store.find_bytes(Obj::key_bytes(&fresh.object));

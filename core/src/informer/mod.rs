@@ -34,7 +34,8 @@
 //! let mut config = InformerConfig::new(pods);
 //! config.reflector.strategy = ListStrategy::Paged;
 //! let mut informer = Informer::new(config, 7);
-//! let (mut store, mut ring) = (Store::new(7), Ring::new(Overflow::default()));
+//! let mut store = Store::new(7);
+//! let mut ring = Ring::new(Overflow::default());
 //!
 //! let list = br#"{"kind":"PodList","metadata":{"resourceVersion":"5"},"items":[{"metadata":
 //!     {"name":"a","namespace":"web","uid":"u","resourceVersion":"4"}}]}"#;
@@ -104,17 +105,17 @@ use core::fmt;
 use handlers::Handler;
 use manual::{Change, Fed, FedWork};
 
-/// Raw bytes that are decoded at a time. What arrives in small pieces while a batch waits or is decoded is one batch, so that
-/// a driver can share it among threads; one of this size takes a thread two milliseconds. An item is never cut.
+/// The most raw bytes that small batches are merged into, which one thread decodes in about two milliseconds. Merging
+/// gives the driver batches that are worth sharing among threads. An item is never split.
 pub const DECODE_BYTES: usize = 256 * 1024;
 
-/// Of a list that no attempt of the reflector has read.
+/// The attempt number of a manually fed list. The reflector's attempts start at 1.
 const NO_ATTEMPT: u64 = 0;
 
 enum Work<T> {
     Fed(Fed<T>),
     Decode(Ticket, RawBatch),
-    Finish { attempt: u64, phase: Phase, version: Version, set_back: bool },
+    Finish { attempt: u64, phase: Phase, version: Version, rolled_back: bool },
     NotInstalled { attempt: u64, version: Version, clear: bool },
     Bookmark(Version),
     CaughtUp(u64),
@@ -123,17 +124,25 @@ enum Work<T> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Busy {
     No,
-    /// `Decode` is out, for so many bytes. Not `wanted` if its list was given up meanwhile.
+    /// An `Output::Decode` of `bytes` is outstanding. `wanted` is false if its list has been aborted since.
     Decoding {
         ticket: Ticket,
         bytes: usize,
         wanted: bool,
     },
-    /// `Commit` is out; of a finished list, with its attempt and how it was asked for.
-    Committing(Option<(u64, Phase)>),
+    /// An `Output::Commit` is outstanding, of this list or else of events.
+    Committing(Option<FinishedList>),
 }
 
-/// The machine.
+/// A complete list on its way into the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct FinishedList {
+    attempt: u64,
+    /// `Listing` or `Streaming`, for failure reports.
+    phase: Phase,
+}
+
+/// The state machine of one informer. The [module documentation](self) shows how to drive it.
 pub struct Informer<T> {
     reflector: Reflector,
     strict: bool,
@@ -145,23 +154,23 @@ pub struct Informer<T> {
     waiting_bytes: usize,
     paused: Option<RequestId>,
     held: Option<Held>,
-    /// The request that has ended for the driver, and not yet for us.
+    /// A request whose response has ended for the driver while some of its body was still in `held`.
     ended: Option<RequestId>,
-    /// The request that the driver carries out.
+    /// The request that the driver has in flight.
     sent: Option<RequestId>,
     staged: Staged<T>,
-    /// Whose items are in `staged`.
+    /// The attempt whose items are in `staged`.
     staging: u64,
-    /// Until a list of this attempt or a later one is in the store, handlers are told of every object.
+    /// Until a list of this attempt or a later one is committed, no object counts as unchanged.
     refresh: Option<u64>,
     queue: Queue<T>,
-    finished: Option<(u64, Phase)>,
+    finished: Option<FinishedList>,
     busy: Busy,
     handlers: Vec<Handler>,
     preloaded: bool,
     fed: bool,
-    /// A list was fed.
-    begun: bool,
+    /// The first list has been fed.
+    has_fed_list: bool,
     populated: bool,
     /// The last attempt that found the resource not installed, until a later list is in the store.
     absent: Option<u64>,
@@ -175,18 +184,19 @@ pub struct Informer<T> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Stats {
-    /// Complete lists that came into the store.
+    /// Complete lists that were committed to the store.
     pub lists: u64,
     /// Requests sent.
     pub requests: u64,
-    /// Answers to requests that were given up before, dropped.
+    /// Inputs that were dropped because their request was no longer in flight.
     pub stale_answers: u64,
     /// Failures reported.
     pub failures: u64,
 }
 
 impl<T> Informer<T> {
-    /// A machine that has not started. `seed` drives its jitter: same seed and inputs, same outputs.
+    /// Creates an informer that has not started. `seed` drives its jitter, so equal seeds and inputs give equal
+    /// outputs.
     pub fn new(config: InformerConfig, seed: u64) -> Self {
         // Informers that differ in any of these draw different jitter.
         let ReflectorConfig { resource, namespace, label_selector, field_selector, .. } = &config.reflector;
@@ -218,7 +228,7 @@ impl<T> Informer<T> {
             handlers: Vec::new(),
             preloaded,
             fed: config.fed,
-            begun: false,
+            has_fed_list: false,
             populated: false,
             absent: None,
             unwanted: Vec::new(),
@@ -227,14 +237,14 @@ impl<T> Informer<T> {
         }
     }
 
-    /// Where the reflector stands. An informer that is fed is idle until its first list is in the store, and watches from
-    /// then on.
+    /// Returns the reflector's phase. A manually fed informer is `Idle` until its first list is committed, and then
+    /// `Watching`.
     pub fn phase(&self) -> Phase {
         let phase = self.reflector.phase();
         if self.fed && self.populated && phase == Phase::Idle { Phase::Watching } else { phase }
     }
 
-    /// How it stands with its server.
+    /// Returns the state of the connection to the server.
     pub fn health(&self) -> Health {
         self.reflector.health()
     }
@@ -249,26 +259,26 @@ impl<T> Informer<T> {
         self.reflector.caught_up()
     }
 
-    /// Counters.
+    /// Returns the counters.
     pub fn stats(&self) -> Stats {
         self.stats
     }
 
-    /// The collection.
+    /// Returns the resource that this informer reads.
     pub fn resource(&self) -> &Resource {
         &self.reflector.config().resource
     }
 
-    /// Takes one input. `now` may be any time; one before the last is taken for the last.
+    /// Handles one input. If `now` is earlier than in a previous call, the later time is used.
     ///
     /// # Panics
     ///
-    /// If `Decoded` or `Committed` answers something that was not asked, a handler's number is used twice, or something is
-    /// fed that cannot be: a driver's mistakes.
+    /// On a bug in the driver: `Decoded` or `Committed` was not requested, a handler id is already in use, or
+    /// [`Input::Fed`] breaks its rules.
     pub fn handle(&mut self, now: Time, input: Input<'_, T>) {
         let now = self.clock.advance(now);
         self.reflector.tick(now);
-        self.resyncs(now);
+        self.emit_due_resyncs(now);
         match input {
             Input::Start if self.fed => {}
             Input::Start => self.reflector.start(now),
@@ -276,7 +286,7 @@ impl<T> Informer<T> {
                 self.reflector.stop();
                 for work in self.work.drain(..) {
                     if let Work::Fed(fed) = work {
-                        fed.give_up(&mut self.unwanted);
+                        fed.discard(&mut self.unwanted);
                     }
                 }
                 self.waiting_bytes = 0;
@@ -323,32 +333,31 @@ impl<T> Informer<T> {
             }
             Input::CatchUp(round) => self.reflector.request_catch_up(round),
             Input::Refresh => {
-                // Same uid and version do not mean same bytes: nothing of this list counts as unchanged.
+                // The same uid and version may have different content, so no object of this list counts as unchanged.
                 self.refresh = self.reflector.refresh(now).or(self.refresh);
             }
         }
         self.pump(now);
     }
 
-    /// [`Fed::changes`] in the memory of earlier ones, if that is back. So an informer that is fed up to
-    /// [`COMMIT_EVENTS`](crate::fifo::COMMIT_EVENTS) changes at a time allocates nothing for them once it has run for a
-    /// while.
+    /// Like [`Fed::changes`], but reuses the buffer of an earlier batch that has been committed. In the steady state,
+    /// feeding up to [`COMMIT_EVENTS`](crate::fifo::COMMIT_EVENTS) changes at a time then allocates nothing.
     pub fn changes(&mut self, changes: impl IntoIterator<Item = Change<T>>) -> Fed<T> {
         Fed::changes_in(self.queue.take_memory(), changes)
     }
 
-    /// The next thing to do. [`Output::Wait`] when there is nothing.
+    /// Returns the next action for the driver, or [`Output::Wait`] if there is none.
     pub fn poll_output(&mut self) -> Output<T> {
         self.outputs.pop_front().unwrap_or_else(|| Output::Wait(self.deadline()))
     }
 
-    /// When the machine wants to be called again.
+    /// Returns when the driver must next pass [`Input::Tick`].
     pub fn deadline(&self) -> Option<Deadline> {
         let resync = self.handlers.iter().filter(|handler| handler.attached).filter_map(|handler| handler.next_resync);
         let resync =
             resync.min().filter(|_| self.phase() != Phase::Stopped).map(|at| Deadline { at, why: why::RESYNC });
         let soonest = Deadline::sooner(self.reflector.deadline(), resync)?;
-        // What came due while outputs were carried out is fired by the next input, at the earliest one tick from now.
+        // A timer that is already due fires with the next input, so report a deadline just after the current time.
         let at = soonest.at.max(self.clock.now() + Duration::from_nanos(1));
         Some(Deadline { at, ..soonest })
     }
@@ -364,7 +373,7 @@ impl<T> Informer<T> {
         current
     }
 
-    /// Carries effects and work forward as far as they go without the driver.
+    /// Processes the reflector's effects and the queued work until the driver has to act.
     fn pump(&mut self, now: Time) {
         loop {
             self.reflector.advance_catch_up(now);
@@ -379,7 +388,7 @@ impl<T> Informer<T> {
                 break;
             }
         }
-        self.flow(now);
+        self.apply_backpressure(now);
         if !self.unwanted.is_empty() {
             self.outputs.push_back(Output::Unwanted(core::mem::take(&mut self.unwanted)));
         }
@@ -389,37 +398,37 @@ impl<T> Informer<T> {
     #[cfg(not(debug_assertions))]
     fn check(&self) {}
 
-    /// Asserts the invariants of the module header, and what the counters promise.
+    /// Asserts the invariants in the module documentation, and that `waiting_bytes` is exact.
     #[cfg(debug_assertions)]
     fn check(&self) {
         let attached = self.handlers.iter().filter(|handler| handler.attached).count();
         assert_eq!(
             attached,
             if self.populated { self.handlers.len() } else { 0 },
-            "attached as soon as there is a list"
+            "handlers are attached exactly when the informer has synced"
         );
         if self.reflector.phase() == Phase::Stopped {
-            assert!(self.work.is_empty() && self.deadline().is_none(), "nothing is left to do after a stop");
+            assert!(self.work.is_empty() && self.deadline().is_none(), "a stopped informer has no work or deadline");
             return;
         }
         assert!(
             self.busy != Busy::No || self.is_held_up() || self.work.is_empty() && self.held.is_none(),
-            "work waits for an effect that is out or for a full handler, and for nothing else"
+            "work waits only for an outstanding Decode or Commit, or for a full handler"
         );
         if self.is_held_up() {
             let read = self.reflector.reading().filter(|id| self.paused != Some(*id));
             assert_eq!(read, None, "no body is read while a handler is full");
         }
         let decoding = if let Busy::Decoding { bytes, .. } = self.busy { bytes } else { 0 };
-        let of = |work: &Work<T>| if let Work::Decode(_, batch) = work { batch.bytes_len() } else { 0 };
-        let waiting: usize = self.work.iter().map(of).sum();
-        assert_eq!(waiting + decoding, self.waiting_bytes, "every byte that waits is counted once");
+        let bytes_of = |work: &Work<T>| if let Work::Decode(_, batch) = work { batch.bytes_len() } else { 0 };
+        let waiting: usize = self.work.iter().map(bytes_of).sum();
+        assert_eq!(waiting + decoding, self.waiting_bytes, "waiting_bytes counts every undecoded byte once");
     }
 
     fn effect(&mut self, effect: Effect) {
         match effect {
             Effect::Send(request) => {
-                debug_assert_eq!(self.sent, None, "at most one request is in flight (I27)");
+                debug_assert_eq!(self.sent, None, "at most one request is in flight");
                 self.sent = Some(request.id);
                 self.stats.requests += 1;
                 self.paused = None;
@@ -430,7 +439,7 @@ impl<T> Informer<T> {
                 if self.paused == Some(id) {
                     self.paused = None;
                 }
-                // What has ended for the driver is nothing that it can cancel.
+                // The driver cannot cancel a request that has already ended for it.
                 if self.ended != Some(id) {
                     self.outputs.push_back(Output::Cancel(id));
                 }
@@ -443,18 +452,18 @@ impl<T> Informer<T> {
                 };
                 let ticket = Ticket { attempt, staged, trust };
                 if !self.join_job(ticket, &batch) {
-                    self.wait_for_decode(ticket, batch);
+                    self.queue_for_decode(ticket, batch);
                 }
             }
-            Effect::Finish { attempt, phase, version, set_back } => {
-                self.work.push_back(Work::Finish { attempt, phase, version, set_back });
+            Effect::Finish { attempt, phase, version, rolled_back } => {
+                self.work.push_back(Work::Finish { attempt, phase, version, rolled_back });
             }
             Effect::NotInstalled { attempt, version, clear } => {
                 self.work.push_back(Work::NotInstalled { attempt, version, clear });
             }
             Effect::Discard { attempt } => self.discard(attempt),
             Effect::Bookmark(version) => match self.work.back_mut() {
-                // Bookmarks are no bytes, so nothing else bounds how many wait.
+                // Bookmarks do not count towards `waiting_bytes`, so coalesce them to bound the queue.
                 Some(Work::Bookmark(waiting)) => *waiting = version,
                 _ => self.work.push_back(Work::Bookmark(version)),
             },
@@ -465,8 +474,8 @@ impl<T> Informer<T> {
         }
     }
 
-    /// Adds a batch to a job that nobody has taken yet: a driver may hand over all that there is before it polls. False if
-    /// there is none.
+    /// Appends a batch to a `Decode` that the driver has not polled yet, since a driver may pass many chunks before it
+    /// polls. Returns false if there is no such job, or the batch cannot join it.
     fn join_job(&mut self, ticket: Ticket, batch: &RawBatch) -> bool {
         let (Some(Output::Decode(job)), Busy::Decoding { bytes, .. }) = (self.outputs.back_mut(), &mut self.busy)
         else {
@@ -480,8 +489,8 @@ impl<T> Informer<T> {
         joins
     }
 
-    /// Has a batch wait, together with one that waits already if both are small.
-    fn wait_for_decode(&mut self, ticket: Ticket, batch: RawBatch) {
+    /// Queues a batch for decoding, merged with the previous one if they fit in [`DECODE_BYTES`].
+    fn queue_for_decode(&mut self, ticket: Ticket, batch: RawBatch) {
         match self.work.back_mut() {
             Some(Work::Decode(known, waiting))
                 if *known == ticket && waiting.bytes_len() + batch.bytes_len() <= DECODE_BYTES =>
@@ -492,18 +501,18 @@ impl<T> Informer<T> {
         }
     }
 
-    /// Drops what was read of the list of `attempt`. An earlier list that is complete, and events, go on.
+    /// Drops what was read of the list of `attempt`. Earlier complete lists and watch events are kept.
     fn discard(&mut self, attempt: u64) {
-        let of_it = |ticket: &Ticket| ticket.staged && ticket.attempt == attempt;
+        let is_discarded = |ticket: &Ticket| ticket.staged && ticket.attempt == attempt;
         if let Busy::Decoding { ticket, wanted, .. } = &mut self.busy {
-            *wanted &= !of_it(ticket);
+            *wanted &= !is_discarded(ticket);
         }
         if self.staging == attempt {
             self.unwanted.extend(core::mem::take(&mut self.staged).into_objects());
         }
         let bytes = &mut self.waiting_bytes;
         self.work.retain(|work| match work {
-            Work::Decode(ticket, batch) if of_it(ticket) => {
+            Work::Decode(ticket, batch) if is_discarded(ticket) => {
                 *bytes -= batch.bytes_len();
                 false
             }
@@ -512,7 +521,7 @@ impl<T> Informer<T> {
         });
     }
 
-    /// Drops the events that follow a list which was not accepted: they build on it.
+    /// Drops the events that follow a rejected list, because they depend on it.
     fn drop_events(&mut self) {
         while let Some(Work::Decode(Ticket { staged: false, .. }, _) | Work::Bookmark(_) | Work::CaughtUp(_)) =
             self.work.front()
@@ -523,12 +532,12 @@ impl<T> Informer<T> {
         }
     }
 
-    /// One piece of work, if there is one: commits before decodes, so that the queue stays short.
+    /// Starts one piece of work, and returns false if there is none. Commits go first, so that the queue stays short.
     fn step(&mut self, now: Time) -> bool {
         if let Some(commit) = self.queue.pop() {
             let list = if commit.is_list() { self.finished.take() } else { None };
             if list.is_some() && self.preloaded && !self.populated {
-                // What was saved is where handlers begin, and the list is what changed since.
+                // Handlers first receive the preloaded state, and then the list as changes to it.
                 for handler in &mut self.handlers {
                     handler.begun = true;
                     self.outputs.push_back(Output::Begin(handler.id));
@@ -545,11 +554,11 @@ impl<T> Informer<T> {
                 self.outputs.push_back(Output::Decode(DecodeJob::new(ticket, batch, self.resource())));
                 true
             }
-            Some(Work::Finish { attempt, phase, version, set_back }) => {
+            Some(Work::Finish { attempt, phase, version, rolled_back }) => {
                 if !version.is_empty() {
                     self.staged.require_versions();
                 }
-                let staged = core::mem::take(&mut self.staged).complete(set_back);
+                let staged = core::mem::take(&mut self.staged).complete(rolled_back);
                 match staged.first_bad().filter(|_| self.strict) {
                     Some(bad) => {
                         let text = format!("{bad}");
@@ -558,7 +567,7 @@ impl<T> Informer<T> {
                         self.reflector.rejected(now, attempt, &text);
                     }
                     None => {
-                        self.finished = Some((attempt, phase));
+                        self.finished = Some(FinishedList { attempt, phase });
                         self.queue.replace(staged, version);
                     }
                 }
@@ -580,7 +589,7 @@ impl<T> Informer<T> {
                 match fed.into_work(&mut self.unwanted) {
                     FedWork::Changes(items) => self.queue.push_together(items, &mut self.unwanted),
                     FedWork::List(staged, version) => {
-                        self.finished = Some((NO_ATTEMPT, Phase::Listing));
+                        self.finished = Some(FinishedList { attempt: NO_ATTEMPT, phase: Phase::Listing });
                         self.queue.replace(staged, version);
                     }
                 }
@@ -594,8 +603,9 @@ impl<T> Informer<T> {
             self.outputs.push_back(Output::Notice(Notice::NotInstalled));
         }
         if clear || !(self.populated || self.preloaded) {
-            self.finished = Some((attempt, Phase::Listing));
-            self.queue.replace(Staged::default().complete(false), version);
+            self.finished = Some(FinishedList { attempt, phase: Phase::Listing });
+            let rolled_back = false;
+            self.queue.replace(Staged::default().complete(rolled_back), version);
             return;
         }
         self.reflector.absence_applied(attempt);
@@ -605,23 +615,23 @@ impl<T> Informer<T> {
     }
 
     fn feed(&mut self, fed: Fed<T>) {
-        assert!(
-            self.fed,
-            "Input::Fed is for an informer that was made with InformerConfig::fed: this one reads a server"
-        );
+        assert!(self.fed, "Input::Fed requires InformerConfig::fed, but this informer reads from a server");
         if self.phase() == Phase::Stopped {
-            fed.give_up(&mut self.unwanted);
+            fed.discard(&mut self.unwanted);
             return;
         }
-        assert!(!self.is_held_up(), "nothing is fed while a handler is full: ask Informer::is_held_up before");
-        self.begun |= fed.is_list();
-        assert!(self.begun, "the first thing that is fed is a list, which may be empty; {fed:?} came before it");
+        assert!(
+            !self.is_held_up(),
+            "cannot feed an informer while a handler is full: check Informer::is_held_up first"
+        );
+        self.has_fed_list |= fed.is_list();
+        assert!(self.has_fed_list, "the first Input::Fed must be a list, which may be empty; got {fed:?}");
         self.work.push_back(Work::Fed(fed));
     }
 
     fn decoded(&mut self, decoded: Decoded<T>) {
         let Busy::Decoding { bytes, wanted, .. } = self.busy else {
-            panic!("Decoded answers a Decode, and none is out")
+            panic!("Input::Decoded without an outstanding Output::Decode")
         };
         self.busy = Busy::No;
         self.waiting_bytes = self.waiting_bytes.saturating_sub(bytes);
@@ -632,22 +642,28 @@ impl<T> Informer<T> {
         }
         if ticket.staged {
             self.staging = ticket.attempt;
-            items.into_iter().for_each(|item| self.staged.push(item));
-            self.unwanted.append(self.staged.passed_over());
+            for item in items {
+                self.staged.push(item);
+            }
+            self.unwanted.append(self.staged.discarded_mut());
         } else {
-            items.into_iter().for_each(|item| self.queue.push(item, &mut self.unwanted));
+            for item in items {
+                self.queue.push(item, &mut self.unwanted);
+            }
         }
     }
 
     fn committed(&mut self, now: Time, receipt: Receipt<T>) {
-        let Busy::Committing(list) = self.busy else { panic!("Committed answers a Commit, and none is out") };
+        let Busy::Committing(list) = self.busy else {
+            panic!("Input::Committed without an outstanding Output::Commit")
+        };
         self.busy = Busy::No;
         self.queue.give_back(receipt.spare);
         for bad in receipt.quarantined {
             let config = self.reflector.config();
             self.failure(Failure {
                 subject: subject(&config.resource, config.namespace.as_deref()),
-                phase: list.map_or(Phase::Watching, |(_, phase)| phase),
+                phase: list.map_or(Phase::Watching, |list| list.phase),
                 code: 0,
                 reason: reason::UNDECODABLE.into(),
                 message: format!("{bad}"),
@@ -656,7 +672,7 @@ impl<T> Informer<T> {
                 quarantined: true,
             });
         }
-        let Some((attempt, _)) = list else { return };
+        let Some(FinishedList { attempt, .. }) = list else { return };
         self.stats.lists += 1;
         self.refresh = self.refresh.filter(|from| attempt < *from);
         self.reflector.applied(now, attempt);
@@ -666,11 +682,11 @@ impl<T> Informer<T> {
         if !self.populated {
             assert!(
                 !(receipt.first_list && self.preloaded),
-                "InformerConfig::preloaded is for a store that was given its state with Store::preload"
+                "InformerConfig::preloaded is set, but the store was not filled with Store::preload"
             );
             debug_assert!(
                 receipt.first_list || self.preloaded,
-                "the store had something that this informer was not told of: give each informer a store of its own, and \
+                "the store was populated before this informer's first list: give each informer its own store, and set \
                  InformerConfig::preloaded if it was preloaded"
             );
             self.mark_synced();
@@ -686,8 +702,8 @@ impl<T> Informer<T> {
         for handler in &mut self.handlers {
             debug_assert!(!handler.attached, "a handler is attached once");
             handler.attached = true;
-            let (id, begun) = (handler.id, handler.begun);
-            self.outputs.push_back(if begun { Output::Complete(id) } else { Output::Attach(id) });
+            let output = if handler.begun { Output::Complete(handler.id) } else { Output::Attach(handler.id) };
+            self.outputs.push_back(output);
         }
     }
 
@@ -715,11 +731,13 @@ mod tests {
         format!(r#"{{"metadata":{{"name":"n{n}","uid":"u","resourceVersion":"1"}},"pad":"{}"}},"#, "x".repeat(bytes))
     }
 
-    /// A machine whose list has begun, and the batches that it wants decoded so far.
+    /// Returns an informer that has received `pieces` of its list, and the decode jobs that it has emitted.
     fn listing(pieces: &[String]) -> (Informer<DynamicObject>, Vec<DecodeJob>) {
         let mut config = InformerConfig::new(Resource::namespaced("", "v1", "pods", "Pod"));
         config.reflector.strategy = ListStrategy::Paged;
-        let (mut machine, head, id) = (Informer::new(config, 7), Head::new(200), RequestId(1));
+        let mut machine = Informer::new(config, 7);
+        let head = Head::new(200);
+        let id = RequestId(1);
         machine.handle(Time::ZERO, Input::Start);
         machine.handle(Time::ZERO, Input::Head { id, head: &head });
         let begin = br#"{"kind":"PodList","metadata":{"resourceVersion":"5"},"items":["#;
@@ -731,7 +749,7 @@ mod tests {
         (machine, jobs)
     }
 
-    #[allow(clippy::wildcard_enum_match_arm)] // what else comes out is no job
+    #[allow(clippy::wildcard_enum_match_arm)] // other outputs are irrelevant
     fn jobs(machine: &mut Informer<DynamicObject>) -> Vec<DecodeJob> {
         let mut jobs = Vec::new();
         loop {
@@ -743,33 +761,33 @@ mod tests {
         }
     }
 
-    /// Answers a job with nothing decoded of it.
-    fn answer(machine: &mut Informer<DynamicObject>, job: &DecodeJob) {
+    /// Completes a job with no items.
+    fn complete_job(machine: &mut Informer<DynamicObject>, job: &DecodeJob) {
         machine.handle(Time::ZERO, Input::Decoded(Decoded { ticket: job.ticket, items: Default::default() }));
     }
 
     #[test]
-    fn small_pieces_that_come_before_a_job_is_taken_are_part_of_it_and_those_that_come_later_wait_as_one_batch() {
+    fn small_chunks_join_an_unpolled_job_and_later_ones_form_one_batch() {
         let pieces: Vec<String> = (0..10).map(|n| item(n, 10)).collect();
         let (mut machine, first) = listing(&pieces[..4]);
-        assert_eq!(first.iter().map(DecodeJob::len).collect::<Vec<_>>(), [4], "one effect is out at a time");
+        assert_eq!(first.iter().map(DecodeJob::len).collect::<Vec<_>>(), [4], "one job is outstanding at a time");
         for piece in &pieces[4..] {
             machine.handle(Time::ZERO, Input::Body { id: RequestId(1), bytes: piece.as_bytes() });
-            assert!(jobs(&mut machine).is_empty(), "what was taken is not changed");
+            assert!(jobs(&mut machine).is_empty(), "the first job is still outstanding");
         }
-        answer(&mut machine, &first[0]);
+        complete_job(&mut machine, &first[0]);
         assert_eq!(jobs(&mut machine).iter().map(DecodeJob::len).collect::<Vec<_>>(), [6]);
     }
 
     #[test]
-    fn a_batch_that_waits_does_not_grow_beyond_its_bound() {
+    fn merged_batch_does_not_exceed_decode_bytes() {
         let pieces: Vec<String> = (0..8).map(|n| item(n, DECODE_BYTES / 3)).collect();
         let (mut machine, mut found) = listing(&pieces);
         let mut sizes = Vec::new();
         while let Some(job) = found.pop() {
             assert!(job.bytes() <= DECODE_BYTES);
             sizes.push(job.len());
-            answer(&mut machine, &job);
+            complete_job(&mut machine, &job);
             found = jobs(&mut machine);
         }
         assert_eq!(sizes, [2, 2, 2, 2]);

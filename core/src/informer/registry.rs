@@ -44,7 +44,7 @@ use alloc::vec::Vec;
 use core::any::TypeId;
 use core::fmt;
 
-/// What an informer reads: two with equal scopes would read the same.
+/// The objects that an informer reads. Informers with equal scopes read the same objects.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub struct Scope {
@@ -52,15 +52,15 @@ pub struct Scope {
     pub resource: Resource,
     /// One namespace, or all.
     pub namespace: Option<String>,
-    /// Label selector, with its requirements in one order.
+    /// The label selector, in canonical form.
     pub label_selector: Option<String>,
-    /// Field selector, with its requirements in one order.
+    /// The field selector, in canonical form.
     pub field_selector: Option<String>,
 }
 
 impl Scope {
-    /// The scope of a configuration. What means the same becomes equal: selectors are written in one way, an empty text
-    /// selects everything, and a cluster-scoped resource has no namespace. A selector that cannot be read stays as it is.
+    /// Returns the normalized scope of a configuration: selectors are put in canonical form, an empty string selects
+    /// everything, and a cluster-scoped resource has no namespace. A selector that does not parse is kept as it is.
     pub fn of(config: &ReflectorConfig) -> Self {
         let namespace = config.namespace.clone().filter(|text| config.resource.namespaced && !text.is_empty());
         let labels = config.label_selector.as_ref();
@@ -112,9 +112,9 @@ impl fmt::Display for Scope {
 pub struct Fingerprint(BTreeMap<&'static str, String>);
 
 impl Fingerprint {
-    /// The options of a configuration: all of it that is not the [`Scope`].
+    /// Returns the options of a configuration, which exclude its [`Scope`] and `preloaded`.
     pub fn of(config: &InformerConfig) -> Self {
-        // What it begins with is no way to go on.
+        // `preloaded` only affects the start, so it need not agree.
         let InformerConfig { reflector, strict_decode, queue, in_flight_bytes, min_resync, preloaded: _, fed, accept } =
             config;
         let ReflectorConfig {
@@ -131,7 +131,7 @@ impl Fingerprint {
             optional,
         } = reflector;
         Fingerprint::default()
-            .with("source", if *fed { "fed by hand" } else { "a server" })
+            .with("source", if *fed { "manual input" } else { "a server" })
             .with("strict decode", strict_decode)
             .with("encoding", if accept.prefers_protobuf() { "protobuf" } else { "JSON" })
             .with("queue", queue)
@@ -146,15 +146,15 @@ impl Fingerprint {
             .with("tuning", format_args!("{tuning:?}"))
     }
 
-    /// Adds an option of the runtime, as in the resync period or the name of the transform. The last value of a name
-    /// counts.
+    /// Adds a runtime's option, such as the resync period or the name of the transform. It replaces an earlier value of
+    /// the same name.
     #[must_use]
     pub fn with(mut self, option: &'static str, value: impl fmt::Display) -> Self {
         self.0.insert(option, value.to_string());
         self
     }
 
-    /// The first option, in the order of their names, that differs; a missing one differs from any.
+    /// Returns the alphabetically first option that differs, with both values. A missing option differs from any value.
     fn difference(&self, other: &Fingerprint) -> Option<(&'static str, String, String)> {
         let names = self.0.keys().chain(other.0.keys());
         let value = |of: &Fingerprint, name| of.0.get(name).cloned().unwrap_or_else(|| "none".to_string());
@@ -210,16 +210,16 @@ impl<V> Default for Registry<V> {
 }
 
 impl<V> Registry<V> {
-    /// Without informers.
+    /// Creates an empty registry.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The informer of `T` in `scope`: the one that is there, or what `make` makes.
+    /// Returns the informer of `T` in `scope`, creating it with `make` if there is none.
     ///
     /// # Errors
     ///
-    /// If there is one with other options. `make` is not called then, and nothing changes.
+    /// If the informer exists with different options. `make` is not called then, and nothing changes.
     pub fn get_or_insert<T: 'static>(
         &mut self,
         scope: Scope,
@@ -243,12 +243,12 @@ impl<V> Registry<V> {
         self.0.get(&(scope.clone(), TypeId::of::<T>())).map(|entry| &entry.handle)
     }
 
-    /// The same, to be changed.
+    /// Returns the informer of `T` in `scope` mutably, if there is one.
     pub fn get_mut<T: 'static>(&mut self, scope: &Scope) -> Option<&mut V> {
         self.0.get_mut(&(scope.clone(), TypeId::of::<T>())).map(|entry| &mut entry.handle)
     }
 
-    /// Takes an informer out: asked for again, it is made anew, with any options (B060).
+    /// Removes an informer. The next request for it creates a new one, which may have different options.
     pub fn remove<T: 'static>(&mut self, scope: &Scope) -> Option<V> {
         self.0.remove(&(scope.clone(), TypeId::of::<T>())).map(|entry| entry.handle)
     }
@@ -258,12 +258,12 @@ impl<V> Registry<V> {
         self.0.iter().map(|((scope, _), entry)| (scope, &entry.handle))
     }
 
-    /// How many there are.
+    /// Returns the number of informers.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// True if there are none.
+    /// Returns true if there are no informers.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_type_and_scope_is_one_informer_and_make_runs_once() {
+    fn same_type_and_scope_share_one_informer() {
         let mut registry = Registry::new();
         let mut made = 0;
         for _ in 0..3 {
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn another_type_namespace_or_selection_is_another_informer() {
+    fn different_type_namespace_or_selector_gets_its_own_informer() {
         let mut registry = Registry::new();
         let changes: [fn(&mut ReflectorConfig); 4] = [
             |_| {},
@@ -322,9 +322,8 @@ mod tests {
         assert_eq!(format!("{registry:?}").matches("pods").count(), 8, "{registry:?} names them all");
     }
 
-    /// B135: what means the same is the same.
     #[test]
-    fn a_scope_is_written_in_one_way() {
+    fn equivalent_scopes_are_equal() {
         let scope = |change: fn(&mut ReflectorConfig)| {
             let mut config = config().reflector;
             change(&mut config);
@@ -344,7 +343,7 @@ mod tests {
         let mut nodes = ReflectorConfig::new(Resource::cluster("", "v1", "nodes", "Node"));
         let everywhere = Scope::of(&nodes);
         nodes.namespace = Some("web".into());
-        assert_eq!(Scope::of(&nodes), everywhere, "a node has no namespace (B098)");
+        assert_eq!(Scope::of(&nodes), everywhere, "a node has no namespace");
         let whole = scope(|config| {
             config.namespace = Some("web".into());
             config.label_selector = Some("a".into());
@@ -353,9 +352,8 @@ mod tests {
         assert_eq!(whole.to_string(), r#"pods in namespace "web" with labels "a" with fields "metadata.name=x""#);
     }
 
-    /// Trap 77.
     #[test]
-    fn other_options_are_an_error_that_names_the_informer_and_the_option() {
+    fn conflicting_options_error_names_the_informer_and_the_option() {
         type Change = fn(&mut InformerConfig);
         let changes: [(&str, Change); 10] = [
             ("source", |config| config.fed = true),
@@ -369,7 +367,8 @@ mod tests {
             ("least resync", |config| config.min_resync = core::time::Duration::from_secs(9)),
             ("tuning", |config| config.reflector.tuning.pages = 9),
         ];
-        let (scope, options) = (Scope::of(&config().reflector), Fingerprint::of(&config()));
+        let scope = Scope::of(&config().reflector);
+        let options = Fingerprint::of(&config());
         for (option, change) in changes {
             let mut registry = Registry::new();
             registry.get_or_insert::<u8>(scope.clone(), options.clone(), || 1).unwrap();
@@ -380,12 +379,12 @@ mod tests {
                 .unwrap_err();
             assert_eq!((error.option, error.informer.as_str()), (option, "pods"));
             assert_ne!(error.has, error.asked);
-            assert_eq!(registry.get::<u8>(&scope), Some(&1), "it goes on as it is");
+            assert_eq!(registry.get::<u8>(&scope), Some(&1), "the informer is unchanged");
         }
     }
 
     #[test]
-    fn options_of_a_runtime_count_too_and_a_missing_one_is_none() {
+    fn runtime_options_conflict_and_a_missing_one_is_shown_as_none() {
         let mut registry = Registry::new();
         let scope = Scope::of(&config().reflector);
         let resync = |period| Fingerprint::of(&config()).with("resync", period);
@@ -393,7 +392,7 @@ mod tests {
         assert!(registry.get_or_insert::<u8>(scope.clone(), resync("30 s"), || 2).is_ok());
         let error = registry.get_or_insert::<u8>(scope.clone(), Fingerprint::of(&config()), || 2).unwrap_err();
         assert_eq!((error.option, error.has.as_str(), error.asked.as_str()), ("resync", "30 s", "none"));
-        // Removed, it can be asked for with any options.
+        // After its removal, it can be requested with any options.
         assert_eq!(registry.remove::<u8>(&scope), Some(1));
         assert!(registry.is_empty() && registry.remove::<u8>(&scope).is_none());
         assert_eq!(registry.get_or_insert::<u8>(scope, resync("10 s"), || 3), Ok(&mut 3));

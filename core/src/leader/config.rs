@@ -57,8 +57,11 @@ impl Timing {
 
 impl Default for Timing {
     fn default() -> Self {
-        let [lease_duration, renew_deadline, retry_period] = [15, 10, 2].map(Duration::from_secs);
-        Timing { lease_duration, renew_deadline, retry_period }
+        Timing {
+            lease_duration: Duration::from_secs(15),
+            renew_deadline: Duration::from_secs(10),
+            retry_period: Duration::from_secs(2),
+        }
     }
 }
 

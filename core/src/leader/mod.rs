@@ -236,8 +236,10 @@ impl Election {
                 self.on_write_failed(now, sent);
             }
         }
-        if let (true, Step::Due(action, _)) = (mem::take(&mut self.recheck), self.step) {
-            self.step = Step::Due(action, now);
+        if mem::take(&mut self.recheck) {
+            if let Step::Due(action, _) = self.step {
+                self.step = Step::Due(action, now);
+            }
         }
     }
 
@@ -260,7 +262,8 @@ impl Election {
     }
 
     fn on_written(&mut self, now: Time, sent: Time, lease: Record) {
-        (self.may_have_written, self.write_failed) = (true, false);
+        self.may_have_written = true;
+        self.write_failed = false;
         let until = sent + self.timing.renew_deadline;
         if lease.holder != self.identity || until <= now || matches!(self.role, Role::Releasing { .. }) {
             return self.on_read(now, Some(lease));

@@ -17,7 +17,8 @@ use alloc::sync::Arc;
 /// How long after the resource was found missing it is listed every [`POLL_INTERVAL`].
 const EAGER_PERIOD: Duration = Duration::from_secs(60);
 
-/// The delay between two lists at first, and between two looks at the shared document later. Jitter adds up to a quarter.
+/// The delay between two lists at first, and between two checks of the shared document later. Jitter adds up to a
+/// quarter.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How long a shared document is used. With [`POLL_INTERVAL`], a new CRD is noticed within 26 s.
@@ -43,9 +44,9 @@ impl Reflector {
     }
 
     pub(super) fn wait_for_install(&mut self, now: Time) {
-        self.memory.record.good();
+        self.memory.record.mark_healthy();
         self.memory.repeats.forget(Phase::Listing);
-        self.alive();
+        self.reset_failures();
         let presence = &self.memory.presence;
         let is_eager = presence.absence.as_ref().is_some_and(|absence| now.since(absence.since) < EAGER_PERIOD);
         let (interval, next) = if presence.is_passive {
@@ -62,7 +63,7 @@ impl Reflector {
     }
 
     /// Reads the sentinel from the shared cache, or requests it.
-    pub(super) fn look_for_install(&mut self, now: Time) {
+    pub(super) fn check_for_install(&mut self, now: Time) {
         let presence = &self.memory.presence;
         let Some(absence) = presence.valid_proof(now).filter(|_| !self.is_catching_up()) else {
             return self.begin_list(now);

@@ -1,29 +1,29 @@
-//! The state `Backoff`, and how long it lasts.
+//! The state `Backoff`, and the computation of its delay.
 //!
-//! There is one generator per machine. A wait is step × (1 + u) with u uniform in [0, 1), so that a fleet spreads; the
-//! step doubles up to its cap. Refused connections count steps of their own, with a lower cap.
+//! Each reflector has one backoff. A delay is step × (1 + u), with u uniform in [0, 1) so that many clients spread out.
+//! The step doubles up to its cap. Refused connections have a separate step with a lower cap.
 //!
 //! A server that restarts fails requests in several ways and then expires our version. Those failures must delay
 //! neither the list that follows nor the recovery from the next restart: see `watch_opened`, `watch_lost` and
-//! `Wait::Expired`.
+//! `Delay::Expired`.
 
 use super::tuning::{Tuning, why};
 use super::{Phase, Reflector, State};
 use crate::rng::Rng;
 use crate::time::{Deadline, Duration, Time};
 
-/// What a failed attempt waits for.
+/// How the delay after a failure is chosen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Wait {
+pub(super) enum Delay {
     /// One step.
     Step,
-    /// One step of those that count refused connections.
+    /// One of the separate steps for refused connections.
     Refused,
     /// One step, or the first step again if this is the first expired watch after an outage.
     Expired,
-    /// What the server asked for.
-    Asked(Duration),
-    /// Nothing: this failure has another way out that was not tried yet.
+    /// The server's `Retry-After`.
+    RetryAfter(Duration),
+    /// No delay, because the next request is an alternative that has not been tried yet.
     None,
 }
 
@@ -69,52 +69,54 @@ impl Backoff {
         self.had_outage |= self.is_resuming;
     }
 
-    /// An open watch ended without an error from the server. Returns the wait, if that counts as a failure.
+    /// An open watch ended without an error from the server. Returns the delay to use if that counts as a failure.
     ///
     /// If that watch ended an outage, this is the start of another one. A fast restart can pass without a refused
     /// connection, so the loss itself counts as one.
-    pub(super) fn watch_lost(&mut self, tuning: &Tuning) -> Wait {
+    pub(super) fn watch_lost(&mut self, tuning: &Tuning) -> Delay {
         if !core::mem::take(&mut self.had_outage) {
-            return Wait::Step;
+            return Delay::Step;
         }
-        (self.step, self.has_expired) = (tuning.backoff, false);
-        Wait::Refused
+        self.step = tuning.backoff;
+        self.has_expired = false;
+        Delay::Refused
     }
 
-    pub(super) fn next(&mut self, wait: Wait, tuning: &Tuning, rng: &mut Rng) -> Duration {
+    pub(super) fn next(&mut self, delay: Delay, tuning: &Tuning, rng: &mut Rng) -> Duration {
         let draw = |step: &mut Duration, cap: Duration, rng: &mut Rng| {
-            let now = (*step).min(cap);
-            *step = now.saturating_mul(2).min(cap);
-            now + rng.span(now)
+            let base = (*step).min(cap);
+            *step = base.saturating_mul(2).min(cap);
+            base + rng.span(base)
         };
-        match wait {
-            Wait::None => Duration::ZERO,
-            Wait::Step => draw(&mut self.step, tuning.backoff_cap, rng),
-            Wait::Refused => {
-                (self.was_unreachable, self.has_expired) = (true, false);
+        match delay {
+            Delay::None => Duration::ZERO,
+            Delay::Step => draw(&mut self.step, tuning.backoff_cap, rng),
+            Delay::Refused => {
+                self.was_unreachable = true;
+                self.has_expired = false;
                 draw(&mut self.refused, tuning.refused_cap, rng)
             }
-            Wait::Expired => {
+            Delay::Expired => {
                 if self.is_resuming && !core::mem::replace(&mut self.has_expired, true) {
                     self.step = tuning.backoff;
                 }
                 draw(&mut self.step, tuning.backoff_cap, rng)
             }
-            Wait::Asked(asked) => {
+            Delay::RetryAfter(retry_after) => {
                 self.had_outage = true;
-                // The step moves on too, so that a server which stops asking finds us patient.
+                // Advance the step too, so that retries stay slow if the server stops sending `Retry-After`.
                 draw(&mut self.step, tuning.backoff_cap, rng);
-                let asked = asked.min(tuning.retry_after_cap);
-                asked + rng.span(asked / 4)
+                let retry_after = retry_after.min(tuning.retry_after_cap);
+                retry_after + rng.span(retry_after / 4)
             }
         }
     }
 }
 
-/// What follows a wait.
+/// The request that follows a delay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Next {
-    /// List, by the strategy in force, then watch.
+    /// List, then watch.
     List,
     /// Watch from the last version.
     Watch,
@@ -135,8 +137,8 @@ impl BackingOff {
 }
 
 impl Reflector {
-    /// Waits until `until`, or goes on at once if that is now.
-    pub(super) fn go_on(&mut self, now: Time, until: Time, next: Next) {
+    /// Sends the `next` request at `until`, or immediately if that has passed.
+    pub(super) fn continue_at(&mut self, now: Time, until: Time, next: Next) {
         if until > now {
             self.enter(Phase::Backoff, State::Backoff(BackingOff { until, next }));
             return;
@@ -144,7 +146,7 @@ impl Reflector {
         match next {
             Next::List => self.begin_list(now),
             Next::Watch => self.begin_watch(now),
-            Next::Discovery => self.look_for_install(now),
+            Next::Discovery => self.check_for_install(now),
         }
     }
 }
@@ -154,25 +156,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_double_to_their_caps_and_refusals_count_apart() {
-        let (tuning, mut rng) = (Tuning::default(), Rng::new(3));
+    fn steps_double_to_their_caps_and_refused_connections_have_their_own() {
+        let tuning = Tuning::default();
+        let mut rng = Rng::new(3);
         let mut backoff = Backoff::new(&tuning);
         for base in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000, 30_000] {
-            let wait = backoff.next(Wait::Step, &tuning, &mut rng).as_millis();
-            assert!((base..base * 2).contains(&wait), "{wait} is not in [{base}, {})", base * 2);
+            let delay = backoff.next(Delay::Step, &tuning, &mut rng).as_millis();
+            assert!((base..base * 2).contains(&delay), "{delay} is not in [{base}, {})", base * 2);
         }
         for base in [800, 1_600, 3_000, 3_000] {
-            let wait = backoff.next(Wait::Refused, &tuning, &mut rng).as_millis();
-            assert!((base..base * 2).contains(&wait), "{wait} is not in [{base}, {})", base * 2);
+            let delay = backoff.next(Delay::Refused, &tuning, &mut rng).as_millis();
+            assert!((base..base * 2).contains(&delay), "{delay} is not in [{base}, {})", base * 2);
         }
         backoff.reset(&tuning);
-        assert!(backoff.next(Wait::Step, &tuning, &mut rng) < Duration::from_millis(1_600));
+        assert!(backoff.next(Delay::Step, &tuning, &mut rng) < Duration::from_millis(1_600));
     }
 
     #[test]
-    fn what_a_server_asks_for_is_capped() {
-        let (tuning, mut rng) = (Tuning::default(), Rng::new(3));
-        let wait = Backoff::new(&tuning).next(Wait::Asked(Duration::from_secs(1 << 40)), &tuning, &mut rng);
-        assert!((60..75).contains(&wait.as_secs()), "{wait:?}");
+    fn retry_after_is_capped() {
+        let tuning = Tuning::default();
+        let mut rng = Rng::new(3);
+        let delay = Backoff::new(&tuning).next(Delay::RetryAfter(Duration::from_secs(1 << 40)), &tuning, &mut rng);
+        assert!((60..75).contains(&delay.as_secs()), "{delay:?}");
     }
 }

@@ -14,8 +14,9 @@
 //! server that is overloaded or unreachable gets the same request again, never a list in its place.
 
 use super::failure::{Fault, reason};
+use super::memory::Freshness;
 use super::tuning::why;
-use super::{Ask, Effect, ListStrategy, Reflector, State};
+use super::{Effect, ListStrategy, Reflector, State};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{ItemKind, RawItem};
@@ -122,14 +123,16 @@ impl CatchUp {
         }
     }
 
-    pub(super) fn list_sent(&mut self, attempt: u64, ask: &Ask) {
+    pub(super) fn list_sent(&mut self, attempt: u64, freshness: &Freshness) {
         self.in_progress = self.requested;
-        self.step = if self.is_pending() && *ask == Ask::Latest { Step::Listing { attempt } } else { Step::Idle };
+        self.step =
+            if self.is_pending() && *freshness == Freshness::Latest { Step::Listing { attempt } } else { Step::Idle };
     }
 
     pub(super) fn list_committed(&mut self, committed: u64) {
         if matches!(self.step, Step::Listing { attempt } if attempt == committed) {
-            (self.confirmed, self.step) = (self.in_progress, Step::Idle);
+            self.confirmed = self.in_progress;
+            self.step = Step::Idle;
         }
     }
 
@@ -192,7 +195,7 @@ impl Reflector {
             State::Backoff(state) if may_start => {
                 let next = state.next;
                 self.backoff.reset(&self.config.tuning);
-                self.go_on(now, now, next);
+                self.continue_at(now, now, next);
             }
             State::Idle
             | State::Listing(_)
@@ -248,7 +251,8 @@ impl Reflector {
             Step::Watching { from, until, .. }
                 if from.as_ref().is_none_or(|from| from.is_before(&self.memory.version)) =>
             {
-                (*from, *until) = (Some(self.memory.version.clone()), now + SHORT_WATCH_TIMEOUT);
+                *from = Some(self.memory.version.clone());
+                *until = now + SHORT_WATCH_TIMEOUT;
                 self.send_watch(now, SHORT_WATCH_SECONDS);
             }
             Step::Probing | Step::Watching { .. } => self.list_to_catch_up(now),
@@ -267,7 +271,7 @@ impl Reflector {
     fn check_target(&mut self) {
         let catch_up = &mut self.memory.catch_up;
         let Step::Watching { target, .. } = &catch_up.step else { return };
-        let is_trusted = self.memory.set_back.is_none() && !matches!(self.state, State::Stopped);
+        let is_trusted = self.memory.rolled_back.is_none() && !matches!(self.state, State::Stopped);
         if is_trusted && self.memory.version.compare(target).is_some_and(Ordering::is_ge) {
             catch_up.step = Step::Committing;
             self.effects.push_back(Effect::CaughtUp(catch_up.in_progress));

@@ -10,7 +10,7 @@
 
 use super::absence::{Finding, Objects, Proof, Sentinel};
 use super::awaiting_install::{DiscoveryCache, PROOF_LIFETIME};
-use super::backoff::{Next, Wait};
+use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::tuning::Tuning;
@@ -66,7 +66,8 @@ impl Presence {
     }
 
     pub(super) fn count(&mut self, event: ItemKind) {
-        let [added, deleted] = [ItemKind::Added, ItemKind::Deleted].map(|kind| u64::from(event == kind));
+        let added = u64::from(event == ItemKind::Added);
+        let deleted = u64::from(event == ItemKind::Deleted);
         self.objects = (self.objects + added).saturating_sub(deleted);
     }
 }
@@ -109,7 +110,7 @@ impl Reflector {
     pub(super) fn checking_head(&mut self, now: Time, mut checking: Checking, head: &Head) {
         match checking.exchange.head(now, head).transpose() {
             Ok(reader) => self.state = State::Checking(Checking { reader, ..checking }),
-            Err(error) => self.checking_cut(now, &checking, Fault::wire(&error)),
+            Err(error) => self.abort_checking(now, &checking, Fault::wire(&error)),
         }
     }
 
@@ -123,7 +124,7 @@ impl Reflector {
                 Ok(_) => Fault::new(reason::TOO_LARGE, "a discovery response is larger than 16 MiB"),
                 Err(error) => Fault::wire(&error),
             };
-            self.checking_cut(now, &checking, fault);
+            self.abort_checking(now, &checking, fault);
             return false;
         }
         self.state = State::Checking(checking);
@@ -132,7 +133,8 @@ impl Reflector {
 
     pub(super) fn checking_end(&mut self, now: Time, checking: Checking, end: &End) {
         let Checking { exchange, mut proof, text, .. } = checking;
-        let (failure, lost) = (exchange.failure(), exchange.wait_after_loss(now, &self.config.tuning));
+        let failure = exchange.failure();
+        let loss_delay = exchange.delay_after_loss(now, &self.config.tuning);
         let is_complete = failure.is_none() && *end == End::Closed && exchange.is_open();
         let path = proof.path(&self.config.resource);
         // Only discovery is shared, not the CRD.
@@ -144,45 +146,48 @@ impl Reflector {
         if proof.is_poll() {
             return self.sentinel_read(now, is_complete.then_some(&text));
         }
-        let asked = failure.as_ref().and_then(|(_, asked)| *asked).map_or(Wait::Step, Wait::Asked);
+        let error_delay =
+            failure.as_ref().and_then(|(_, retry_after)| *retry_after).map_or(Delay::Step, Delay::RetryAfter);
         let failed = |reason, text: &str| Finding::Failed(Fault::new(reason, text));
-        let (finding, wait) = match (&failure, end) {
-            (Some((status, _)), _) => (proof.record(&self.config.resource, Err(status)), asked),
-            (None, End::Closed) if is_complete => (proof.record(&self.config.resource, Ok(&text)), Wait::Step),
-            (None, End::Closed) => (failed(reason::RESET, "the connection ended before the response headers"), lost),
-            (None, End::Broken(text)) => (failed(reason::RESET, text), lost),
-            (None, End::Refused(text)) => (failed(reason::REFUSED, text), Wait::Refused),
-            (None, End::Unsent { reason, message }) => (failed(reason, message), Wait::Step),
+        let (finding, delay) = match (&failure, end) {
+            (Some((status, _)), _) => (proof.record(&self.config.resource, Err(status)), error_delay),
+            (None, End::Closed) if is_complete => (proof.record(&self.config.resource, Ok(&text)), Delay::Step),
+            (None, End::Closed) => {
+                (failed(reason::RESET, "the connection ended before the response headers"), loss_delay)
+            }
+            (None, End::Broken(text)) => (failed(reason::RESET, text), loss_delay),
+            (None, End::Refused(text)) => (failed(reason::REFUSED, text), Delay::Refused),
+            (None, End::Unsent { reason, message }) => (failed(reason, message), Delay::Step),
         };
         match finding {
             Finding::Continue => self.send_check(now, proof),
             Finding::NotInstalled(objects) => self.not_installed(now, objects, proof.into_sentinel()),
             Finding::Known(_) if !core::mem::replace(&mut self.memory.presence.has_retried, true) => {
-                self.go_on(now, now + self.config.tuning.pace, Next::List);
+                self.continue_at(now, now + self.config.tuning.pace, Next::List);
             }
-            Finding::Known(why) => self.fail(now, Phase::Listing, not_found(&why), wait, Next::List),
-            Finding::Failed(fault) => self.fail(now, Phase::Listing, fault, wait, Next::List),
+            Finding::Known(why) => self.fail(now, Phase::Listing, not_found(&why), delay, Next::List),
+            Finding::Failed(fault) => self.fail(now, Phase::Listing, fault, delay, Next::List),
         }
     }
 
-    pub(super) fn checking_late(&mut self, now: Time, checking: &Checking) {
-        self.checking_cut(now, checking, Fault::late("the response to a discovery request"));
+    pub(super) fn checking_timed_out(&mut self, now: Time, checking: &Checking) {
+        self.abort_checking(now, checking, Fault::timeout("the response to a discovery request"));
     }
 
-    fn checking_cut(&mut self, now: Time, checking: &Checking, fault: Fault) {
+    fn abort_checking(&mut self, now: Time, checking: &Checking, fault: Fault) {
         self.effects.push_back(Effect::Cancel(checking.exchange.id));
-        self.fail(now, Phase::Listing, fault, checking.exchange.wait_after_loss(now, &self.config.tuning), Next::List);
+        self.fail(now, Phase::Listing, fault, checking.exchange.delay_after_loss(now, &self.config.tuning), Next::List);
     }
 
     fn not_installed(&mut self, now: Time, objects: Objects, sentinel: Sentinel) {
         let presence = &mut self.memory.presence;
-        let is_news = !presence.is_absent();
+        let is_first_proof = !presence.is_absent();
         let since = presence.absence.as_ref().map_or(now, |absence| absence.since);
         presence.absence = Some(Absence { since, proven_at: Some(now), sentinel });
         presence.has_retried = false;
         match objects {
             Objects::None | Objects::Deleted => presence.objects = 0,
-            Objects::Unknown if is_news => {
+            Objects::Unknown if is_first_proof => {
                 let text = format!(
                     "it is no longer served, but no deletion of its objects was seen, so they stay in the cache; allow \
                      \"get\" on the CustomResourceDefinition {} to have that checked",
@@ -192,7 +197,7 @@ impl Reflector {
             }
             Objects::Unknown => {}
         }
-        self.memory.latest = true;
+        self.memory.needs_latest = true;
         self.memory.catch_up.require_list();
         let version = self.memory.version.clone();
         self.effects.push_back(Effect::NotInstalled {

@@ -1,34 +1,34 @@
-//! One request and its answer: the part that every state with a request in flight has in common.
+//! Tracks one request and its response, for every state that has a request in flight.
 //!
 //! ```text
 //! sent ──connected──► waiting for the head ──200──► open ──end──►
 //!                                          └─else─► failing (the body is read, bounded) ──end──►
 //! ```
 
-use super::backoff::Wait;
+use super::backoff::Delay;
 use super::tuning::{Tuning, why};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Body, Head, RequestId, Status, WireError, response_status};
 use alloc::vec::Vec;
 
-/// What is kept of the body of a failed request; a Status is far smaller.
+/// How much of an error response's body is kept. A `Status` is far smaller.
 const ERROR_BODY: usize = 64 * 1024;
 
 pub(super) struct Exchange {
     pub(super) id: RequestId,
     pub(super) sent_at: Time,
-    /// When the head came.
+    /// When the response headers arrived.
     pub(super) opened_at: Time,
     last_byte: Time,
-    /// When a streaming list last delivered an initial object; at first, when the head came.
+    /// When a streaming list last delivered an initial object; at first, when the headers arrived.
     pub(super) last_object: Time,
     stage: Stage,
-    head_within: Duration,
-    /// When the server should end an open body, if it was told to.
+    head_timeout: Duration,
+    /// When the server should end the body, if the request had `timeoutSeconds`.
     ends_at: Option<Time>,
-    /// Since when the body is not being read.
+    /// When the body was paused, if it is.
     paused_at: Option<Time>,
-    /// The wall clock when the head came, if it is known.
+    /// The wall clock when the headers arrived, if known.
     unix: Option<Duration>,
 }
 
@@ -36,7 +36,7 @@ enum Stage {
     Connecting,
     AwaitingHead,
     Open,
-    /// `text` is what the body says, its content encoding undone.
+    /// An error response. `text` is its decompressed body so far.
     Failing {
         head: Head,
         body: Option<Body>,
@@ -45,7 +45,7 @@ enum Stage {
 }
 
 impl Exchange {
-    pub(super) fn new(id: RequestId, now: Time, head_within: Duration) -> Self {
+    pub(super) fn new(id: RequestId, now: Time, head_timeout: Duration) -> Self {
         Exchange {
             id,
             sent_at: now,
@@ -53,14 +53,14 @@ impl Exchange {
             last_byte: now,
             last_object: now,
             stage: Stage::Connecting,
-            head_within,
+            head_timeout,
             ends_at: None,
             paused_at: None,
             unix: None,
         }
     }
 
-    /// The server was told to end the body at `ends_at`.
+    /// Records that the request's `timeoutSeconds` expires at `ends_at`.
     pub(super) fn ending(mut self, ends_at: Time) -> Self {
         self.ends_at = Some(ends_at);
         self
@@ -72,12 +72,12 @@ impl Exchange {
         }
     }
 
-    /// What the wall clock says as the head comes: a date in it may have nothing else to be read against.
-    pub(super) fn at_unix(&mut self, unix: Option<Duration>) {
+    /// Records the wall clock, to interpret a `Retry-After` date in a response without a `Date` header.
+    pub(super) fn set_wall_clock(&mut self, unix: Option<Duration>) {
         self.unix = unix;
     }
 
-    /// Takes the head. `Some` if the answer is good: its decoder.
+    /// Handles the response headers. Returns the body's decoder if the status is 200.
     pub(super) fn head(&mut self, now: Time, head: &Head) -> Option<Result<Body, WireError>> {
         self.opened_at = now;
         self.last_object = now;
@@ -91,37 +91,38 @@ impl Exchange {
         None
     }
 
-    /// Notes bytes; keeps them if they belong to a failure. True if they are the state's to read.
+    /// Records that a chunk arrived, and buffers it if the response is an error. Returns true if the caller must parse
+    /// it.
     pub(super) fn body(&mut self, now: Time, bytes: &[u8]) -> bool {
         self.last_byte = now;
         match &mut self.stage {
             Stage::Open => true,
             Stage::Failing { body, text, .. } => {
-                keep(body, text, bytes);
+                append_error_text(body, text, bytes);
                 false
             }
             Stage::Connecting | Stage::AwaitingHead => false,
         }
     }
 
-    /// The failure that the answer is, if its head said so, and the wait it asks for.
+    /// Returns the `Status` and the `Retry-After` delay, if the response is an error.
     pub(super) fn failure(&self) -> Option<(Status, Option<Duration>)> {
         let Stage::Failing { head, text, .. } = &self.stage else { return None };
-        // A redirect or another 2xx is not an answer that this protocol has: it fails with its code.
+        // Redirects and 2xx codes other than 200 are not part of the protocol, so they are errors too.
         let status = response_status(head.status, text);
-        let asked = head.retry_after_at(self.unix).or(status.retry_after);
-        Some((status, asked))
+        let retry_after = head.retry_after_at(self.unix).or(status.retry_after);
+        Some((status, retry_after))
     }
 
     /// The backoff for a connection that broke or timed out at `now`.
     ///
     /// A proxy without a backend accepts a connection and closes it, and a host that is down does not respond at all.
     /// Both cost the server as little as a refused connection. A request that was pending for longer may have reached it.
-    pub(super) fn wait_after_loss(&self, now: Time, tuning: &Tuning) -> Wait {
+    pub(super) fn delay_after_loss(&self, now: Time, tuning: &Tuning) -> Delay {
         match self.stage {
-            Stage::Connecting => Wait::Refused,
-            Stage::AwaitingHead if now.since(self.sent_at) < tuning.short_watch => Wait::Refused,
-            Stage::AwaitingHead | Stage::Open | Stage::Failing { .. } => Wait::Step,
+            Stage::Connecting => Delay::Refused,
+            Stage::AwaitingHead if now.since(self.sent_at) < tuning.short_watch => Delay::Refused,
+            Stage::AwaitingHead | Stage::Open | Stage::Failing { .. } => Delay::Step,
         }
     }
 
@@ -129,7 +130,7 @@ impl Exchange {
         matches!(self.stage, Stage::Open)
     }
 
-    /// True until the head has come.
+    /// Returns true until the response headers have arrived.
     pub(super) fn awaits_head(&self) -> bool {
         matches!(self.stage, Stage::Connecting | Stage::AwaitingHead)
     }
@@ -142,8 +143,8 @@ impl Exchange {
         self.paused_at.get_or_insert(now);
     }
 
-    /// Goes on reading. Time in which we did not listen does not count: not as silence, not as lateness. Says when it
-    /// was paused, if it was.
+    /// Resumes reading, and extends the timeouts by the time spent paused. Returns when the pause began, if there was
+    /// one.
     pub(super) fn resume(&mut self, now: Time) -> Option<Time> {
         let from = self.paused_at.take()?;
         self.last_byte = self.last_byte + now.since(self.last_byte.max(from));
@@ -158,14 +159,14 @@ impl Exchange {
         self.ends_at.is_some_and(|at| now >= at + tuning.watch_grace)
     }
 
-    /// Until when something must have come. `silence` bounds an open body.
+    /// Returns the timeout of the current stage. `silence` is the longest gap allowed in an open body.
     pub(super) fn deadline(&self, tuning: &Tuning, silence: Option<Duration>) -> Option<Deadline> {
         if self.paused_at.is_some() {
             return None;
         }
         match self.stage {
             Stage::Connecting => Some(Deadline { at: self.sent_at + tuning.connect, why: why::CONNECTING }),
-            Stage::AwaitingHead => Some(Deadline { at: self.sent_at + self.head_within, why: why::HEAD }),
+            Stage::AwaitingHead => Some(Deadline { at: self.sent_at + self.head_timeout, why: why::HEAD }),
             Stage::Open => {
                 let silence = silence.map(|silence| Deadline { at: self.last_byte + silence, why: why::SILENCE });
                 let end = self.ends_at.map(|at| Deadline { at: at + tuning.watch_grace, why: why::END_OF_WATCH });
@@ -176,9 +177,9 @@ impl Exchange {
     }
 }
 
-/// Keeps what `bytes` add to the text of a failure, up to its bound. What cannot be read is passed over: then the code
-/// alone has to say enough.
-fn keep(body: &mut Option<Body>, text: &mut Vec<u8>, mut bytes: &[u8]) {
+/// Appends `bytes` to the text of an error response, up to [`ERROR_BODY`]. After a decompression error the rest is
+/// ignored; the status code is enough to act on.
+fn append_error_text(body: &mut Option<Body>, text: &mut Vec<u8>, mut bytes: &[u8]) {
     while let Some(reader) = body.as_mut().filter(|_| text.len() < ERROR_BODY) {
         match reader.pull(&mut bytes) {
             Ok(Some(plain)) => text.extend_from_slice(&plain[..plain.len().min(ERROR_BODY - text.len())]),

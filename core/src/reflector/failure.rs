@@ -89,7 +89,7 @@ impl Failure {
             (401, _) => "check the token or the client certificate".to_string(),
             (403, _) => format!("grant the verb \"{verb}\" on this resource, or narrow the namespace"),
             (404, _) => {
-                // A subject begins with the plural, whose characters end before a group or a namespace.
+                // The subject starts with the plural, followed by `.group` or ` in namespace`.
                 let check = check_installed(self.subject.split(['.', ' ']).next().unwrap_or_default());
                 format!("the server does not serve this resource, and the informer syncs when it appears; {check}")
             }
@@ -134,9 +134,9 @@ impl Failure {
             write!(f, ", {} times in a row", u64::from(self.repeats) + 1)?;
         }
         match self.retry_in {
-            Some(Duration::ZERO) => f.write_str("; asking in another way at once")?,
-            Some(wait) => {
-                let tenths = wait.as_millis().div_ceil(100);
+            Some(Duration::ZERO) => f.write_str("; retrying immediately")?,
+            Some(delay) => {
+                let tenths = delay.as_millis().div_ceil(100);
                 write!(f, "; retrying in {}.{} s", tenths / 10, tenths % 10)?;
             }
             None => {}
@@ -156,7 +156,7 @@ pub fn check_installed(plural: &str) -> String {
     )
 }
 
-/// `pods`, `pods in namespace "web"`.
+/// Names an informer in messages, as in `pods` or `pods in namespace "web"`.
 pub(crate) fn subject(resource: &Resource, namespace: Option<&str>) -> String {
     match namespace {
         Some(namespace) if resource.namespaced => format!("{resource} in namespace {namespace:?}"),
@@ -164,42 +164,53 @@ pub(crate) fn subject(resource: &Resource, namespace: Option<&str>) -> String {
     }
 }
 
-/// Failures in a row, of lists, streaming lists and watches: what the last one was, and how often it came before.
+/// Counts consecutive identical failures, separately for each kind of request.
 #[derive(Default)]
-pub(super) struct Repeats([Option<(u16, String, u32)>; 3]);
+pub(super) struct Repeats {
+    list: Option<LastFailure>,
+    streaming: Option<LastFailure>,
+    watch: Option<LastFailure>,
+}
+
+struct LastFailure {
+    code: u16,
+    reason: String,
+    repeats: u32,
+}
 
 impl Repeats {
-    /// How often `fault` came just before.
+    /// Records `fault`, and returns how many failures with the same code and reason directly preceded it.
     pub(super) fn count(&mut self, phase: Phase, fault: &Fault) -> u32 {
-        let last = self.of(phase);
-        match last {
-            Some((code, reason, times)) if *code == fault.code && *reason == fault.reason => {
-                *times = times.saturating_add(1);
-                *times
+        let slot = self.slot(phase);
+        match slot {
+            Some(last) if last.code == fault.code && last.reason == fault.reason => {
+                last.repeats = last.repeats.saturating_add(1);
+                last.repeats
             }
             Some(_) | None => {
-                *last = Some((fault.code, fault.reason.clone(), 0));
+                *slot = Some(LastFailure { code: fault.code, reason: fault.reason.clone(), repeats: 0 });
                 0
             }
         }
     }
 
-    /// A request of this phase did what it was for.
+    /// Resets the count, because a request of this phase succeeded.
     pub(super) fn forget(&mut self, phase: Phase) {
-        *self.of(phase) = None;
+        *self.slot(phase) = None;
     }
 
-    fn of(&mut self, phase: Phase) -> &mut Option<(u16, String, u32)> {
-        let at = match phase {
-            Phase::Listing => 0,
-            Phase::Streaming => 1,
-            Phase::Idle | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped | Phase::Polling => 2,
-        };
-        &mut self.0[at]
+    fn slot(&mut self, phase: Phase) -> &mut Option<LastFailure> {
+        match phase {
+            Phase::Listing => &mut self.list,
+            Phase::Streaming => &mut self.streaming,
+            Phase::Idle | Phase::Opening | Phase::Watching | Phase::Backoff | Phase::Stopped | Phase::Polling => {
+                &mut self.watch
+            }
+        }
     }
 }
 
-/// A failure before it is known what follows.
+/// The cause of a [`Failure`], before the retry is decided.
 #[derive(Clone, Debug)]
 pub(super) struct Fault {
     pub(super) code: u16,
@@ -212,8 +223,8 @@ impl Fault {
         Fault { code: 0, reason: reason.to_string(), message: message.to_string() }
     }
 
-    pub(super) fn late(what: &str) -> Self {
-        Fault::new(reason::DEADLINE, format_args!("nothing came in time: {what}"))
+    pub(super) fn timeout(what: &str) -> Self {
+        Fault::new(reason::DEADLINE, format_args!("timed out waiting for {what}"))
     }
 
     pub(super) fn status(status: &Status) -> Self {
@@ -243,13 +254,15 @@ impl Fault {
 mod tests {
     use super::*;
 
-    fn sentence(phase: Phase, code: u16, reason: &str, message: &str, retry_in: Option<Duration>) -> String {
-        let (subject, reason, message) = ("pods".to_string(), reason.to_string(), message.to_string());
+    fn display(phase: Phase, code: u16, reason: &str, message: &str, retry_in: Option<Duration>) -> String {
+        let subject = "pods".to_string();
+        let reason = reason.to_string();
+        let message = message.to_string();
         Failure { subject, phase, code, reason, message, repeats: 0, retry_in, quarantined: false }.to_string()
     }
 
     #[test]
-    fn a_failure_that_repeats_says_so() {
+    fn repeated_failure_shows_its_count() {
         let failure = Failure {
             subject: "pods".into(),
             phase: Phase::Watching,
@@ -267,18 +280,19 @@ mod tests {
     }
 
     #[test]
-    fn repeats_are_counted_for_each_kind_of_request_until_it_works() {
+    fn repeats_are_counted_per_request_kind_until_success() {
         let mut repeats = Repeats::default();
-        let (no, late) = (Fault { code: 403, ..Fault::new("Forbidden", "no") }, Fault::late("it"));
-        assert_eq!([&no, &no, &no].map(|fault| repeats.count(Phase::Listing, fault)), [0, 1, 2]);
-        assert_eq!([&no, &late, &no].map(|fault| repeats.count(Phase::Opening, fault)), [0, 0, 0]);
-        assert_eq!((repeats.count(Phase::Watching, &no), repeats.count(Phase::Streaming, &no)), (1, 0));
+        let forbidden = Fault { code: 403, ..Fault::new("Forbidden", "no") };
+        let timeout = Fault::timeout("it");
+        assert_eq!([&forbidden, &forbidden, &forbidden].map(|fault| repeats.count(Phase::Listing, fault)), [0, 1, 2]);
+        assert_eq!([&forbidden, &timeout, &forbidden].map(|fault| repeats.count(Phase::Opening, fault)), [0, 0, 0]);
+        assert_eq!((repeats.count(Phase::Watching, &forbidden), repeats.count(Phase::Streaming, &forbidden)), (1, 0));
         repeats.forget(Phase::Watching);
-        assert_eq!((repeats.count(Phase::Watching, &no), repeats.count(Phase::Listing, &no)), (0, 3));
+        assert_eq!((repeats.count(Phase::Watching, &forbidden), repeats.count(Phase::Listing, &forbidden)), (0, 3));
     }
 
     #[test]
-    fn a_resource_that_is_not_found_is_told_with_the_plural_that_was_asked_for() {
+    fn not_found_advice_names_the_requested_plural() {
         for (resource, namespace) in [
             (Resource::namespaced("example.com", "v1", "widget", "Widget"), Some("web")),
             (Resource::namespaced("", "v1", "widget", "Widget"), Some("web")),
@@ -303,27 +317,27 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_reads_as_a_sentence_whatever_it_lacks() {
-        let wait = Some(Duration::from_millis(3_140));
+    fn failure_display_omits_missing_fields() {
+        let delay = Some(Duration::from_millis(3_140));
         assert_eq!(
-            sentence(Phase::Watching, 403, "Forbidden", "no", wait),
+            display(Phase::Watching, 403, "Forbidden", "no", delay),
             "pods: the watch failed (403 Forbidden: no); retrying in 3.2 s; grant the verb \"watch\" on this resource, or \
              narrow the namespace"
         );
         assert_eq!(
-            sentence(Phase::Listing, 502, "", "<html>", wait),
+            display(Phase::Listing, 502, "", "<html>", delay),
             "pods: the list failed (502: <html>); retrying in 3.2 s"
         );
-        assert_eq!(sentence(Phase::Opening, 0, reason::SHORT_WATCH, "", None), "pods: the watch failed (ShortWatch)");
+        assert_eq!(display(Phase::Opening, 0, reason::SHORT_WATCH, "", None), "pods: the watch failed (ShortWatch)");
         assert_eq!(
-            sentence(Phase::Listing, 302, "", "", None),
+            display(Phase::Listing, 302, "", "", None),
             "pods: the list failed (302); redirects are not followed; check that the server's address is that of an API \
              server"
         );
     }
 
     #[test]
-    fn an_object_that_is_left_out_is_not_told_as_a_request_that_failed() {
+    fn quarantined_object_is_not_displayed_as_a_failed_request() {
         let failure = Failure {
             subject: "pods".into(),
             phase: Phase::Streaming,
@@ -342,10 +356,10 @@ mod tests {
     }
 
     #[test]
-    fn a_streaming_list_that_gives_way_to_pages_does_not_speak_of_a_wait() {
+    fn immediate_retry_displays_no_delay() {
         assert_eq!(
-            sentence(Phase::Streaming, 500, "InternalError", "", Some(Duration::ZERO)),
-            "pods: the streaming list failed (500 InternalError); asking in another way at once"
+            display(Phase::Streaming, 500, "InternalError", "", Some(Duration::ZERO)),
+            "pods: the streaming list failed (500 InternalError); retrying immediately"
         );
     }
 }

@@ -1,13 +1,13 @@
-//! [`Health`]: how an informer stands with its server.
+//! [`Health`]: the state of an informer's connection to the server.
 //!
 //! ```text
-//! good ──failure──► degraded ──a watch is answered──► on trial ──news, or open for a second──► good
-//!                      ▲                                  │ ended sooner: degraded since before
-//!                      └──────────────────────────────────┘
+//! healthy ──failure──► degraded ──a watch opens──► on probation ──event, bookmark, or open for 1 s──► healthy
+//!                         ▲                             │ failed sooner: keeps the original `degraded_since`
+//!                         └─────────────────────────────┘
 //! ```
 //!
-//! A list that works and a watch that is refused right after it, for ever, is one trouble with one beginning; on trial
-//! counts as good for whoever looks.
+//! Lists that succeed, each followed by a watch that fails, therefore count as one outage with one start time.
+//! Probation is reported as healthy.
 
 use crate::time::Time;
 
@@ -24,13 +24,13 @@ pub struct Health {
     pub degraded_since: Option<Time>,
 }
 
-/// What [`Health`] is told from.
+/// The state from which [`Health`] is computed.
 #[derive(Default)]
 pub(super) struct Record {
     last_contact: Option<Time>,
     last_event: Option<Time>,
-    trouble: Option<Time>,
-    on_trial: bool,
+    first_failure: Option<Time>,
+    on_probation: bool,
 }
 
 impl Record {
@@ -43,25 +43,25 @@ impl Record {
     }
 
     pub(super) fn failed(&mut self, now: Time) {
-        self.trouble.get_or_insert(now);
-        self.on_trial = false;
+        self.first_failure.get_or_insert(now);
+        self.on_probation = false;
     }
 
     /// A watch is open.
     pub(super) fn opened(&mut self) {
-        self.on_trial = true;
+        self.on_probation = true;
     }
 
-    /// It proved to be good.
-    pub(super) fn good(&mut self) {
-        self.trouble = None;
+    /// Ends the outage, if there is one.
+    pub(super) fn mark_healthy(&mut self) {
+        self.first_failure = None;
     }
 
     pub(super) fn health(&self) -> Health {
         Health {
             last_contact: self.last_contact,
             last_event: self.last_event,
-            degraded_since: self.trouble.filter(|_| !self.on_trial),
+            degraded_since: self.first_failure.filter(|_| !self.on_probation),
         }
     }
 }

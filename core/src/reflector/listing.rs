@@ -1,19 +1,20 @@
-//! The state `Listing`: pages of one list, which shows only when it is whole.
+//! The state `Listing`: reads the pages of one list, which becomes visible only when it is complete.
 //!
 //! ```text
 //! first page ──token──► next page … ──last page──► finished ──committed──► Opening
-//!     │ 410 or too large: at once once more, for the newest state
-//!     │ 410 on a later page: at once once more, without pages
+//!     │ 410 or version too large: retry immediately, once, for the newest state
+//!     │ 410 on a later page: retry immediately, once, without paging
 //!     └ anything else: Backoff, then list again
 //! ```
 
-use super::backoff::{Next, Wait};
+use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::memory::Freshness;
 use super::progress::Meter;
-use super::stream::AT_A_TIME;
+use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
-use super::{Ask, Effect, End, Phase, Reflector, State};
+use super::{Effect, End, ItemSource, Phase, Reflector, State};
 use crate::object::{Resource, Version};
 use crate::time::{Deadline, Time};
 use crate::wire::{Body, Head, ListEnd, ListParser, RawBatch, Status, Verb, WireError, excerpt};
@@ -28,14 +29,14 @@ pub(super) struct Listing {
     /// The page in flight; `None` when the list is finished and waits for its commit.
     pub(super) exchange: Option<Exchange>,
     attempt: u64,
-    ask: Ask,
-    /// Objects per page; 0 is all.
+    freshness: Freshness,
+    /// Objects per page; 0 disables paging.
     limit: u32,
     reader: Option<PageReader>,
     pages: u32,
-    /// Hashes of the tokens that were followed.
+    /// Hashes of the continue tokens followed so far, to detect a loop.
     tokens: BTreeSet<u64>,
-    /// That of the first page (C5).
+    /// The first page's resource version, which is that of the whole list.
     version: Option<Version>,
     /// Whether any item so far had a resource version; `None` before the first item.
     item_has_version: Option<bool>,
@@ -53,13 +54,13 @@ impl PageReader {
         PageReader { body, list }
     }
 
-    /// Reads from the front of `bytes` what makes [`AT_A_TIME`], and appends the items that are complete. False if that
-    /// was all that can be made of them.
+    /// Consumes a prefix of `bytes`, up to about [`MAX_BYTES_PER_FEED`] after decompression, and appends the complete
+    /// items. Returns true if more may be decoded without new input.
     pub(super) fn feed(&mut self, bytes: &mut &[u8], items: &mut RawBatch) -> Result<bool, WireError> {
-        let mut made = 0;
-        while made < AT_A_TIME {
+        let mut produced = 0;
+        while produced < MAX_BYTES_PER_FEED {
             let Some(plain) = self.body.pull(bytes)? else { return Ok(false) };
-            made += plain.len();
+            produced += plain.len();
             items.reserve(plain.len());
             self.list.feed(plain, items)?;
         }
@@ -84,7 +85,7 @@ impl Listing {
 }
 
 impl Reflector {
-    /// Begins a list by the strategy in force.
+    /// Starts a streaming or paged list, as the strategy and earlier failures dictate.
     pub(super) fn begin_list(&mut self, now: Time) {
         if self.streams() {
             self.begin_stream(now);
@@ -94,36 +95,39 @@ impl Reflector {
     }
 
     pub(super) fn begin_pages(&mut self, now: Time) {
-        let ask = self.memory.ask();
-        // At our own version a cache can answer, whole and without a limit; pages would go to its disk.
-        let limit = if matches!(ask, Ask::NotOlder(_)) && !self.memory.uncached { 0 } else { self.config.page_size };
-        self.begin_pages_at(now, ask, limit);
+        let freshness = self.memory.freshness();
+        // The watch cache can serve an unpaged list at our version, whereas pages would be read from etcd.
+        let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.memory.uncached {
+            0
+        } else {
+            self.config.page_size
+        };
+        self.begin_pages_at(now, freshness, limit);
     }
 
-    fn begin_pages_at(&mut self, now: Time, ask: Ask, limit: u32) {
+    fn begin_pages_at(&mut self, now: Time, freshness: Freshness, limit: u32) {
         let attempt = self.next_attempt();
-        self.memory.catch_up.list_sent(attempt, &ask);
+        self.memory.catch_up.list_sent(attempt, &freshness);
         let mut query = Vec::new();
         if limit > 0 {
             query.push(("limit", limit.to_string()));
         }
-        query.extend(ask.query());
-        if limit > 0 && matches!(ask, Ask::NotOlder(_)) {
+        query.extend(freshness.query());
+        if limit > 0 && matches!(freshness, Freshness::NotOlder(_)) {
             // Without this, a version together with a limit means exactly that version.
             query.push(("resourceVersionMatch", "NotOlderThan".into()));
         }
         let id = self.send(now, Verb::List, query);
         let exchange = Some(Exchange::new(id, now, self.config.tuning.list_head));
-        let (reader, pages, tokens, version) = (None, 1, BTreeSet::new(), None);
         let listing = Listing {
             exchange,
             attempt,
-            ask,
+            freshness,
             limit,
-            reader,
-            pages,
-            tokens,
-            version,
+            reader: None,
+            pages: 1,
+            tokens: BTreeSet::new(),
+            version: None,
             item_has_version: None,
             meter: Meter::new(now),
         };
@@ -132,12 +136,12 @@ impl Reflector {
 
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
-        self.memory.uncached |= listing.ask == Ask::Any;
+        self.memory.uncached |= listing.freshness == Freshness::Any;
         let mut query = Vec::new();
         if listing.limit > 0 {
             query.push(("limit", listing.limit.to_string()));
         }
-        // The token holds the version; to give both is an error (W8).
+        // The token contains the resource version, and the server rejects a request that has both.
         query.push(("continue", token));
         let id = self.send(now, Verb::List, query);
         listing.exchange = Some(Exchange::new(id, now, self.config.tuning.list_head));
@@ -166,7 +170,7 @@ impl Reflector {
                     listing.item_has_version = Some(batch.iter().any(|item| !item.version.is_empty()));
                 }
                 self.effects.extend(listing.meter.count(now, &batch).map(Effect::Progress));
-                self.emit_items(listing.attempt, true, batch);
+                self.emit_items(listing.attempt, ItemSource::List, batch);
                 self.state = State::Listing(listing);
                 more
             }
@@ -179,109 +183,112 @@ impl Reflector {
 
     pub(super) fn listing_end(&mut self, now: Time, mut listing: Listing, end: &End) {
         let failure = listing.exchange.as_ref().and_then(Exchange::failure);
-        if let Some((status, asked)) = failure {
+        if let Some((status, retry_after)) = failure {
             listing.exchange = None;
-            let wait = asked.map_or(Wait::Step, Wait::Asked);
-            self.listing_refused(now, &listing, &status, wait);
+            let delay = retry_after.map_or(Delay::Step, Delay::RetryAfter);
+            self.listing_rejected(now, &listing, &status, delay);
             return;
         }
         let tuning = &self.config.tuning;
-        let wait = listing.exchange.as_ref().map_or(Wait::Step, |exchange| exchange.wait_after_loss(now, tuning));
+        let delay = listing.exchange.as_ref().map_or(Delay::Step, |exchange| exchange.delay_after_loss(now, tuning));
         match end {
-            End::Unsent { reason, message } => self.listing_failed(now, Fault::new(reason, message), Wait::Step),
+            End::Unsent { reason, message } => self.listing_failed(now, Fault::new(reason, message), Delay::Step),
             End::Refused(text) => {
-                self.listing_failed(now, Fault::new(reason::REFUSED, text), Wait::Refused);
+                self.listing_failed(now, Fault::new(reason::REFUSED, text), Delay::Refused);
             }
-            End::Broken(text) => self.listing_failed(now, Fault::new(reason::RESET, text), wait),
+            End::Broken(text) => self.listing_failed(now, Fault::new(reason::RESET, text), delay),
             End::Closed => {
                 listing.exchange = None;
                 let Some(reader) = listing.reader.take() else {
                     let fault = Fault::new(reason::RESET, "the connection ended before the response headers");
-                    self.listing_failed(now, fault, wait);
+                    self.listing_failed(now, fault, delay);
                     return;
                 };
                 match reader.finish() {
-                    Ok(end) => self.page(now, listing, end),
+                    Ok(end) => self.page_complete(now, listing, end),
                     Err(error) => self.listing_broken(now, listing, &error),
                 }
             }
         }
     }
 
-    /// A page is complete.
-    fn page(&mut self, now: Time, mut listing: Listing, end: ListEnd) {
-        if let Some(text) = other_list(&self.config.resource, &end) {
-            self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Wait::Step);
+    /// Validates a page, and then requests the next one or finishes the list.
+    fn page_complete(&mut self, now: Time, mut listing: Listing, end: ListEnd) {
+        if let Some(text) = foreign_list(&self.config.resource, &end) {
+            self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
             return;
         }
         if end.version.is_unset() && !self.is_unversioned(&end, listing.item_has_version) {
-            let text = format!("the list has no metadata.resourceVersion to watch from (it says {:?})", end.version);
-            self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Wait::Step);
+            let text = format!("the list has no metadata.resourceVersion to watch from (found {:?})", end.version);
+            self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
             return;
         }
         let version = listing.version.get_or_insert(end.version).clone();
         if !end.continue_token.is_empty() {
-            let fresh = listing.tokens.insert(FixedState::default().hash_one(&end.continue_token));
-            if !fresh || listing.pages >= self.config.tuning.pages {
-                let text = if fresh { "it has too many pages" } else { "a continue token came twice" };
-                let text = format!("the list does not end: {text} ({} pages read)", listing.pages);
-                self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Wait::Step);
+            let is_new_token = listing.tokens.insert(FixedState::default().hash_one(&end.continue_token));
+            if !is_new_token || listing.pages >= self.config.tuning.pages {
+                let cause = if is_new_token { "it has too many pages" } else { "the server repeated a continue token" };
+                let text = format!("the list does not end: {cause} ({} pages read)", listing.pages);
+                self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
                 return;
             }
             listing.meter.expect(end.remaining);
             self.next_page(now, listing, end.continue_token);
             return;
         }
-        let set_back = self.memory.is_older(&version);
-        if set_back && !self.accept_older(now, &version, &listing.ask, Phase::Listing) {
-            // Refused once: what the newest state says is then the truth.
+        let rolled_back = self.memory.is_older(&version);
+        if rolled_back && !self.accept_older(now, &version, &listing.freshness, Phase::Listing) {
+            // This happens at most once, because a list of the newest state is always accepted.
             self.discard();
-            self.begin_pages_at(now, Ask::Latest, self.config.page_size);
+            self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
             return;
         }
         self.memory.catch_up.bytes = listing.meter.bytes();
         self.memory.presence.listed(listing.meter.objects());
-        self.memory.echoed = matches!(&listing.ask, Ask::NotOlder(asked) if *asked == version);
-        if set_back {
-            self.memory.set_back = Some(listing.attempt);
+        self.memory.echoed = matches!(&listing.freshness, Freshness::NotOlder(requested) if *requested == version);
+        if rolled_back {
+            self.memory.rolled_back = Some(listing.attempt);
         }
-        let set_back = self.memory.set_back.is_some();
+        let rolled_back = self.memory.rolled_back.is_some();
         self.effects.push_back(Effect::Finish {
             attempt: listing.attempt,
             phase: Phase::Listing,
             version: version.clone(),
-            set_back,
+            rolled_back,
         });
         listing.version = Some(version);
         self.state = State::Listing(listing);
     }
 
-    /// Judges a list that is older than the cache: a cache that lags is refused, the newest state is believed.
-    pub(super) fn accept_older(&mut self, now: Time, version: &Version, ask: &Ask, phase: Phase) -> bool {
+    /// Reports a list that is older than the cache, and returns whether to accept it. A consistent read is accepted,
+    /// because the server was rolled back. Any other came from a stale watch cache.
+    pub(super) fn accept_older(&mut self, now: Time, version: &Version, freshness: &Freshness, phase: Phase) -> bool {
         let known = &self.memory.version;
-        if *ask == Ask::Latest {
-            let text =
-                format!("the server is at version {version} and was at {known}: it was set back to an older state");
+        if *freshness == Freshness::Latest {
+            let text = format!(
+                "the server is at version {version} but was at {known}: it may have been restored from a backup"
+            );
             self.report(now, phase, Fault::new(reason::WENT_BACKWARDS, text), None);
-            // It is announced: what is listed next is measured against this.
+            // Compare later lists with this version, so that the rollback is reported once.
             self.memory.version = version.clone();
             return true;
         }
-        let text = format!("a cache answered with version {version}, older than {known}; asking for the newest state");
+        let text =
+            format!("the server's cache returned version {version}, older than {known}; requesting the newest state");
         self.report(now, phase, Fault::new(reason::STALE_LIST, text), Some(crate::time::Duration::ZERO));
-        self.memory.latest = true;
+        self.memory.needs_latest = true;
         false
     }
 
-    /// The list is in the cache.
+    /// Records that the list of `attempt` was committed to the store, and starts the watch if it was waiting for that.
     pub(crate) fn applied(&mut self, now: Time, attempt: u64) {
-        self.memory.set_back = self.memory.set_back.filter(|from| attempt < *from);
+        self.memory.rolled_back = self.memory.rolled_back.filter(|from| attempt < *from);
         self.memory.catch_up.list_committed(attempt);
         if let State::Listing(Listing { exchange: None, attempt: mine, version: Some(version), .. }) = &self.state {
             if *mine == attempt {
                 self.memory.version = version.clone();
-                self.memory.latest = false;
-                self.memory.heard(now);
+                self.memory.needs_latest = false;
+                self.memory.restart_quiet_period(now);
                 self.memory.repeats.forget(Phase::Listing);
                 self.memory.unversioned = self.memory.version.is_empty();
                 if self.memory.unversioned {
@@ -294,8 +301,8 @@ impl Reflector {
         self.check(now);
     }
 
-    /// The finished list of `attempt` holds something that a strict informer does not accept: it never comes into the
-    /// store, so nothing may go on from it.
+    /// Records that strict decoding rejected the complete list of `attempt`. It is never committed, so no watch may
+    /// continue from its version.
     pub(crate) fn rejected(&mut self, now: Time, attempt: u64, text: &str) {
         let fault = Fault::new(reason::UNDECODABLE, text);
         let (phase, is_replaced) = match &self.state {
@@ -303,7 +310,7 @@ impl Reflector {
             State::Listing(listing) => (Phase::Listing, listing.attempt != attempt),
             State::Streaming(_) | State::Checking(_) => (Phase::Streaming, true),
             State::Backoff(state) => (Phase::Streaming, state.next == Next::List),
-            // Its stream went on, or was opened again from its version.
+            // The streaming list has continued as a watch, possibly reopened from its version.
             State::Opening(_) | State::Watching(_) | State::Probing(_) => (Phase::Streaming, false),
         };
         if is_replaced {
@@ -311,22 +318,22 @@ impl Reflector {
             return;
         }
         self.abandon();
-        self.fail(now, phase, fault, Wait::Step, Next::List);
+        self.fail(now, phase, fault, Delay::Step, Next::List);
         self.check(now);
     }
 
-    pub(super) fn listing_late(&mut self, now: Time, mut listing: Listing) {
+    pub(super) fn listing_timed_out(&mut self, now: Time, mut listing: Listing) {
         let Some(exchange) = listing.exchange.take() else {
             self.state = State::Listing(listing);
             return;
         };
         self.effects.push_back(Effect::Cancel(exchange.id));
-        if let Some((status, asked)) = exchange.failure() {
-            self.listing_refused(now, &listing, &status, asked.map_or(Wait::Step, Wait::Asked));
+        if let Some((status, retry_after)) = exchange.failure() {
+            self.listing_rejected(now, &listing, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
             return;
         }
         let what = if exchange.is_open() { "the rest of a list" } else { "the response to a list" };
-        self.listing_failed(now, Fault::late(what), exchange.wait_after_loss(now, &self.config.tuning));
+        self.listing_failed(now, Fault::timeout(what), exchange.delay_after_loss(now, &self.config.tuning));
     }
 
     fn listing_broken(&mut self, now: Time, listing: Listing, error: &WireError) {
@@ -334,15 +341,15 @@ impl Reflector {
             self.effects.push_back(Effect::Cancel(exchange.id));
         }
         if let WireError::Status(status) = error {
-            let asked = status.retry_after;
-            self.listing_refused(now, &listing, status, asked.map_or(Wait::Step, Wait::Asked));
+            let retry_after = status.retry_after;
+            self.listing_rejected(now, &listing, status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
             return;
         }
-        self.listing_failed(now, Fault::wire(error), Wait::Step);
+        self.listing_failed(now, Fault::wire(error), Delay::Step);
     }
 
-    /// The server said no.
-    fn listing_refused(&mut self, now: Time, listing: &Listing, status: &Status, wait: Wait) {
+    /// Handles an error `Status` in response to a list.
+    fn listing_rejected(&mut self, now: Time, listing: &Listing, status: &Status, delay: Delay) {
         if self.may_be_absent(status) {
             self.discard();
             self.begin_check(now);
@@ -350,48 +357,54 @@ impl Reflector {
         }
         let fault = Fault::status(status);
         if !status.is_expired() && !status.is_too_large_version() {
-            self.listing_failed(now, fault, wait);
+            self.listing_failed(now, fault, delay);
             return;
         }
         self.discard();
         if listing.pages > 1 && listing.limit > 0 {
-            // The token aged out: pages of this size take too long, so all at once (client-go does the same). A server
-            // that makes pages all the same gets no third try for free.
+            // The continue token expired because paging takes too long, so list without a limit, as client-go does. If
+            // the server pages anyway and that token expires too, this shortcut is not taken again.
             self.report(now, Phase::Listing, fault, Some(crate::time::Duration::ZERO));
-            self.begin_pages_at(now, listing.ask.clone(), 0);
+            self.begin_pages_at(now, listing.freshness.clone(), 0);
             return;
         }
-        let tried_latest = listing.ask == Ask::Latest;
-        self.memory.latest = true;
-        let wait = if tried_latest { wait } else { Wait::None };
-        let wait = self.wait(wait);
-        self.report(now, Phase::Listing, fault, Some(wait));
+        let tried_latest = listing.freshness == Freshness::Latest;
+        self.memory.needs_latest = true;
+        let delay = if tried_latest { delay } else { Delay::None };
+        let delay = self.next_delay(delay);
+        self.report(now, Phase::Listing, fault, Some(delay));
         if tried_latest {
-            self.go_on(now, now + wait, Next::List);
+            self.continue_at(now, now + delay, Next::List);
         } else {
             self.begin_pages(now);
         }
     }
 
-    fn listing_failed(&mut self, now: Time, fault: Fault, wait: Wait) {
+    fn listing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {
         self.discard();
-        self.fail(now, Phase::Listing, fault, wait, Next::List);
+        self.fail(now, Phase::Listing, fault, delay, Next::List);
     }
 }
 
-/// Why a list is not one of `resource`, if that can be told. An answer that went astray must not delete what is cached: it
-/// need not have items that would show it. A custom resource names the kind of its list as it likes (`spec.names.listKind`);
-/// its group always has a dot, and groups without one are Kubernetes' own.
-fn other_list(resource: &Resource, end: &ListEnd) -> Option<String> {
+/// Returns an error message if the list is recognisably not one of `resource`.
+///
+/// A misrouted response must not empty the cache, and it may have no items that would reveal the mistake. Groups with a
+/// dot are not checked, because a custom resource can choose any `spec.names.listKind`. Groups without one are built
+/// in.
+fn foreign_list(resource: &Resource, end: &ListEnd) -> Option<String> {
     if resource.group.contains('.') || end.kind == "List" {
         return None;
     }
-    let of = end.kind.strip_suffix("List").unwrap_or_default();
-    let wrong_kind = !of.is_empty() && !resource.kind.is_empty() && of != resource.kind;
+    let item_kind = end.kind.strip_suffix("List").unwrap_or_default();
+    let wrong_kind = !item_kind.is_empty() && !resource.kind.is_empty() && item_kind != resource.kind;
     let wrong_version = !end.api_version.is_empty() && !resource.is_api_version(&end.api_version);
     (wrong_kind || wrong_version).then(|| {
         let [kind, version] = [&end.kind, &end.api_version].map(|text| excerpt(text.as_bytes()));
-        let (expected, of) = (&resource.kind, resource.api_version());
-        format!("the body is a {kind} of {version}, not a {expected}List of {of}: something on the way answers for another path")
+        let expected_kind = &resource.kind;
+        let expected_version = resource.api_version();
+        format!(
+            "the body is a {kind} of {version}, not a {expected_kind}List of {expected_version}: a proxy may have \
+             misrouted the request"
+        )
     })
 }

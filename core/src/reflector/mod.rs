@@ -18,7 +18,7 @@
 //!   └───┬──────────────────┬───┘  └─┬──────┬──┘
 //!       │ clean end        │        │      └──► Streaming or Listing
 //!       └──► Opening       │        └─────────► Opening
-//!                          │ no news for 10 min
+//!                          │ no event or bookmark for 10 min
 //!   ┌──────────────────────▼───┐ not older ──► Opening, at the same version
 //!   │ Probing                  │ older ──────► Streaming or Listing, for the newest state
 //!   │ (list of one object)     │ failure ────► Backoff, then Opening
@@ -29,8 +29,8 @@
 //!   any state ── stop ──► Stopped
 //! ```
 //!
-//! Each state has its own file. `exchange` tracks the request in flight, and `failure` describes errors. All timers come
-//! from `Reflector::deadline`.
+//! Each state has its own file. `exchange` tracks the request in flight, `memory` holds what outlives a state, and
+//! `failure` describes errors. All timers come from `Reflector::deadline`.
 //!
 //! Invariants:
 //!
@@ -44,11 +44,14 @@ pub(crate) mod awaiting_install;
 mod backoff;
 mod catch_up;
 mod checking;
+mod config;
 mod exchange;
 pub(crate) mod failure;
 mod health;
 mod listing;
+mod memory;
 mod opening;
+mod phase;
 mod polling;
 mod probing;
 mod progress;
@@ -59,8 +62,10 @@ mod tests;
 mod tuning;
 mod watching;
 
+pub use config::{ListStrategy, ReflectorConfig};
 pub use failure::{Failure, check_installed, reason};
 pub use health::Health;
+pub use phase::Phase;
 pub use progress::ListProgress;
 pub use tuning::{Tuning, why};
 
@@ -69,126 +74,23 @@ use crate::rng::Rng;
 use crate::selector::Shard;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::foreign;
-use crate::wire::{Accept, Head, Limits, RawBatch, RawItem, Request, RequestId, Verb};
+use crate::wire::{Accept, Head, RawBatch, RawItem, Request, RequestId, Verb};
 use alloc::collections::VecDeque;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
-use backoff::{BackingOff, Backoff, Next, Wait};
-use catch_up::CatchUp;
-use checking::{Checking, Presence};
-use core::fmt;
+use backoff::{BackingOff, Backoff, Delay, Next};
+use checking::Checking;
 use exchange::Exchange;
-use failure::{Fault, Repeats};
-use health::Record;
+use failure::Fault;
 use listing::Listing;
+use memory::{Memory, WallClock};
 use opening::Opening;
 use probing::Probing;
 use streaming::Streaming;
 use watching::Watching;
 
-/// The most that `min_watch_timeout` is taken for: a day, far over any server's own limit.
+/// The upper limit for `min_watch_timeout`, far above any server's own limit.
 const MAX_WATCH_TIMEOUT: Duration = Duration::from_secs(86_400);
-
-/// How an informer reads the current state before it watches.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
-pub enum ListStrategy {
-    /// Tries a streaming list, and falls back to a paged list if the server rejects it or never completes it.
-    #[default]
-    Auto,
-    /// Uses only streaming lists (client-go's `WatchList`).
-    Streaming,
-    /// Uses only paged lists.
-    Paged,
-}
-
-/// What a reflector reads and how.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ReflectorConfig {
-    /// The collection.
-    pub resource: Resource,
-    /// One namespace, or all.
-    pub namespace: Option<String>,
-    /// Label selector as the server understands it.
-    pub label_selector: Option<String>,
-    /// Field selector as the server understands it.
-    pub field_selector: Option<String>,
-    /// Reads only the objects of this shard. Set by the manager.
-    #[doc(hidden)]
-    pub shard: Option<Shard>,
-    /// How the state is read.
-    pub strategy: ListStrategy,
-    /// Objects per page of a list; 0 disables paging.
-    pub page_size: u32,
-    /// The `timeoutSeconds` of each watch is random, between this and twice this. Clamped to between a second and a
-    /// day.
-    pub min_watch_timeout: Duration,
-    /// Size and depth limits for watch frames and list items.
-    pub limits: Limits,
-    /// Timeouts, delays and retry counts.
-    pub tuning: Tuning,
-    /// The resource may not be installed. While discovery confirms that, the informer is synced and healthy.
-    pub optional: bool,
-}
-
-impl ReflectorConfig {
-    /// The defaults, for `resource` in all namespaces.
-    pub fn new(resource: Resource) -> Self {
-        ReflectorConfig {
-            resource,
-            namespace: None,
-            label_selector: None,
-            field_selector: None,
-            shard: None,
-            strategy: ListStrategy::Auto,
-            page_size: 500,
-            min_watch_timeout: Duration::from_secs(300),
-            limits: Limits::default(),
-            tuning: Tuning::default(),
-            optional: false,
-        }
-    }
-}
-
-/// What a reflector is doing.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Hash)]
-#[non_exhaustive]
-pub enum Phase {
-    /// Not started.
-    Idle,
-    /// Reading a paged list or committing it to the cache. Also covers the one-object list that checks the server's
-    /// version after a long silence.
-    Listing,
-    /// Reading a streaming list up to its end marker.
-    Streaming,
-    /// A watch request was sent and has no response yet.
-    Opening,
-    /// A watch is open.
-    Watching,
-    /// Waiting before the next request.
-    Backoff,
-    /// Stopped permanently.
-    Stopped,
-    /// The resource cannot be watched. The cache is synced, and the next list follows after [`Tuning::poll_interval`].
-    /// Also the phase between two lists of an optional resource that is not installed.
-    Polling,
-}
-
-impl fmt::Display for Phase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Phase::Idle => "idle",
-            Phase::Listing => "listing",
-            Phase::Streaming => "streaming",
-            Phase::Opening => "opening",
-            Phase::Watching => "watching",
-            Phase::Backoff => "backoff",
-            Phase::Stopped => "stopped",
-            Phase::Polling => "polling",
-        })
-    }
-}
 
 /// How a response ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -213,40 +115,40 @@ pub enum End {
 pub(crate) enum Effect {
     Send(Request),
     Cancel(RequestId),
-    /// Items to decode. `staged`: part of a list that shows only when it is finished.
+    /// Items to decode. If `staged`, they belong to a list and become visible only when it is complete.
     Items {
         attempt: u64,
         staged: bool,
         batch: RawBatch,
     },
-    /// The staged list is complete and stands for `version`; `phase` says how it was asked for. `set_back`: the server
-    /// was set back to it, so versions that the store knows may stand for other contents now.
+    /// The staged list is complete at `version`; `phase` tells a paged list from a streaming one. If `rolled_back`, the
+    /// server was restored to an older state, so a cached version may now have different content.
     Finish {
         attempt: u64,
         phase: Phase,
         version: Version,
-        set_back: bool,
+        rolled_back: bool,
     },
-    /// The staged list of this attempt will never be complete.
+    /// The staged list of this attempt was aborted.
     Discard {
         attempt: u64,
     },
-    /// The resource is not installed, which stands in for the list of `attempt`. `clear`: its objects were deleted.
+    /// The resource is not installed; this replaces the list of `attempt`. If `clear`, its objects were deleted.
     NotInstalled {
         attempt: u64,
         version: Version,
         clear: bool,
     },
-    /// Everything up to this version was sent.
+    /// All events up to this version have been emitted.
     Bookmark(Version),
-    /// Everything that this round of catching up needs was sent.
+    /// All events that this catch-up round needs have been emitted.
     CaughtUp(u64),
     Failure(Failure),
     Phase(Phase),
     Progress(ListProgress),
 }
 
-// One per informer, moved on every transition: a box would cost an allocation each time and save a kilobyte in all.
+// There is one per informer. A box would save a kilobyte, but cost an allocation on every transition.
 #[allow(clippy::large_enum_variant)]
 enum State {
     Idle,
@@ -260,51 +162,14 @@ enum State {
     Stopped,
 }
 
-/// What outlives a state.
-struct Memory {
-    /// From here the next watch starts; empty before the first list.
-    version: Version,
-    /// The next list must ask for the newest state: our version is of no use to the server.
-    latest: bool,
-    /// The server was set back to an older state: until a list of this attempt or a later one is in the store, a version
-    /// that we know may stand for another content.
-    set_back: Option<u64>,
-    /// The list that echoed our own version; if its watch is expired as well, that cache is of no use.
-    echoed: bool,
-    /// Streaming lists are given up for the life of this machine.
-    streaming_refused: bool,
-    /// The server paged a list that a watch cache would have sent whole, so it reads this resource from storage.
-    uncached: bool,
-    /// The last list had no resource version.
-    unversioned: bool,
-    /// Watches and streaming lists rejected with 405 since a watch last opened.
-    rejected_watches: u32,
-    /// Version probes carry the selectors, because one without them was forbidden.
-    probe_with_selectors: bool,
-    streaming_tries: u32,
-    short_watches: u32,
-    internal_errors: u32,
-    /// Streams in a row that fell silent without a bookmark.
-    unbookmarked: u32,
-    /// The last stream fell silent, too.
-    was_silent: bool,
-    fresh_connection: bool,
-    refresh_credentials: bool,
-    last_sent: Time,
-    /// The last news of a watch (an event or a bookmark), finished list or probe. Time in which we did not run, did not
-    /// read or were not answered is added to it: it is not the server's silence.
-    quiet_since: Time,
-    /// When the first watch was sent of those in a row that were not answered with 200.
-    unanswered_since: Option<Time>,
-    /// What the wall clock said last, since 1970, and when.
-    wall: Option<(Duration, Time)>,
-    repeats: Repeats,
-    record: Record,
-    catch_up: CatchUp,
-    presence: Presence,
+/// Where a batch of items came from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ItemSource {
+    List,
+    Watch,
 }
 
-/// The machine.
+/// The list-and-watch state machine. Its caller drains the effects with [`poll`](Self::poll) after each input.
 pub(crate) struct Reflector {
     config: ReflectorConfig,
     accept: Accept,
@@ -321,33 +186,7 @@ pub(crate) struct Reflector {
 impl Reflector {
     pub(crate) fn new(config: ReflectorConfig, accept: Accept, rng: Rng) -> Self {
         Reflector {
-            memory: Memory {
-                version: Version::default(),
-                // A shard's first list must contain the writes of its previous holder.
-                latest: config.shard.is_some(),
-                set_back: None,
-                echoed: false,
-                streaming_refused: false,
-                uncached: false,
-                unversioned: false,
-                rejected_watches: 0,
-                probe_with_selectors: false,
-                streaming_tries: 0,
-                short_watches: 0,
-                internal_errors: 0,
-                unbookmarked: 0,
-                was_silent: false,
-                fresh_connection: false,
-                refresh_credentials: false,
-                last_sent: Time::ZERO,
-                quiet_since: Time::ZERO,
-                unanswered_since: None,
-                wall: None,
-                repeats: Repeats::default(),
-                record: Record::default(),
-                catch_up: CatchUp::default(),
-                presence: Presence::default(),
-            },
+            memory: Memory::new(&config),
             accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
             config,
@@ -360,15 +199,16 @@ impl Reflector {
         }
     }
 
-    /// The cache has a state of an earlier run: the first list is asked for as a relist is. A version that is no decimal
-    /// number the server might refuse for ever; then the newest state is asked for, for a cache of the server's that is
-    /// older than ours would make deletions up.
+    /// Records that the cache was preloaded at `version`, so the first list is requested like a relist.
+    ///
+    /// The server might reject a non-decimal version forever, so in that case the list requests the newest state. It
+    /// cannot accept just any state: a watch cache that is older than ours would cause false deletions.
     pub(crate) fn preloaded(&mut self, version: Version) {
         self.memory.presence.listed(1);
         if version.is_decimal() {
             self.memory.version = version;
         } else {
-            self.memory.latest = true;
+            self.memory.needs_latest = true;
         }
     }
 
@@ -407,7 +247,8 @@ impl Reflector {
         self.enter(Phase::Stopped, State::Stopped);
     }
 
-    /// Gives up what is going on and lists the newest state. Returns the first attempt of that, if there is one.
+    /// Aborts the current request and lists the newest state. Returns that list's attempt, or `None` if idle or
+    /// stopped.
     pub(crate) fn refresh(&mut self, now: Time) -> Option<u64> {
         match self.state {
             State::Idle | State::Stopped => None,
@@ -419,7 +260,7 @@ impl Reflector {
             | State::Checking(_)
             | State::Backoff(_) => {
                 self.abandon();
-                self.memory.latest = true;
+                self.memory.needs_latest = true;
                 self.begin_list(now);
                 Some(self.attempts)
             }
@@ -433,10 +274,10 @@ impl Reflector {
     }
 
     pub(crate) fn head(&mut self, now: Time, id: RequestId, head: &Head) {
-        // A second head of the same answer is the adapter's mistake; there is none in HTTP.
         let unix = self.memory.unix(now);
+        // HTTP has one head per response, so a second one is a bug in the adapter and is ignored.
         let Some(exchange) = self.exchange_mut(id).filter(|exchange| exchange.awaits_head()) else { return };
-        exchange.at_unix(unix);
+        exchange.set_wall_clock(unix);
         self.memory.record.contact(now);
         match core::mem::replace(&mut self.state, State::Idle) {
             State::Listing(state) => self.listing_head(now, state, head),
@@ -449,8 +290,8 @@ impl Reflector {
         self.check(now);
     }
 
-    /// Reads from the front of `bytes`. True if there is more to come of this body, also if nothing is left there: it is
-    /// to be called again when there is room for that.
+    /// Consumes a prefix of `bytes`. Returns true if the caller must call again once it has room for more items. That
+    /// can be so even if `bytes` is now empty, because the decompressor may hold more output.
     pub(crate) fn body(&mut self, now: Time, id: RequestId, bytes: &mut &[u8]) -> bool {
         let Some(exchange) = self.exchange_mut(id) else { return false };
         let is_read = exchange.body(now, bytes);
@@ -489,27 +330,28 @@ impl Reflector {
         self.check(now);
     }
 
-    /// Fires what is due.
+    /// Handles the current state's deadline, if it has passed.
     pub(crate) fn tick(&mut self, now: Time) {
         let Some(due) = self.state_deadline().filter(|deadline| deadline.at <= now) else { return };
-        // While nobody answers, all of the time counts as such, when the next watch is answered.
-        if self.memory.unanswered_since.is_none() && !matches!(self.state, State::Opening(_)) {
-            self.memory.not_silent(now, due.at);
+        // A late tick is not the server's silence. While watches get no response, the whole period is excluded later,
+        // when one opens.
+        if self.memory.unopened_since.is_none() && !matches!(self.state, State::Opening(_)) {
+            self.memory.exclude_from_quiet_period(now, due.at);
         }
         match core::mem::replace(&mut self.state, State::Idle) {
-            State::Listing(state) => self.listing_late(now, state),
-            State::Streaming(state) => self.streaming_late(now, state),
-            State::Opening(state) => self.opening_late(now, state),
-            State::Watching(state) => self.watching_late(now, state, due.at),
-            State::Probing(state) => self.probing_late(now, state),
-            State::Checking(state) => self.checking_late(now, &state),
-            State::Backoff(state) => self.go_on(now, now, state.next),
+            State::Listing(state) => self.listing_timed_out(now, state),
+            State::Streaming(state) => self.streaming_timed_out(now, state),
+            State::Opening(state) => self.opening_timed_out(now, state),
+            State::Watching(state) => self.watching_timed_out(now, state, due.at),
+            State::Probing(state) => self.probing_timed_out(now, state),
+            State::Checking(state) => self.checking_timed_out(now, &state),
+            State::Backoff(state) => self.continue_at(now, now, state.next),
             state @ (State::Idle | State::Stopped) => self.state = state,
         }
         self.check(now);
     }
 
-    /// The only place where a reflector's timer comes from.
+    /// Returns the next deadline. All of the reflector's timers come from here.
     pub(crate) fn deadline(&self) -> Option<Deadline> {
         Deadline::sooner(self.state_deadline(), self.catch_up_deadline())
     }
@@ -528,15 +370,15 @@ impl Reflector {
         }
     }
 
-    /// The request whose body is being read. Only that can be paused: until the head is there nothing is held back.
+    /// Returns the request whose body can be paused. Before the response headers there is nothing to pause.
     pub(crate) fn reading(&self) -> Option<RequestId> {
-        // Nothing of a probe or check waits to be decoded.
+        // Probes and discovery checks produce nothing to decode, so they are not paused.
         let exchange =
             if matches!(self.state, State::Probing(_) | State::Checking(_)) { None } else { self.exchange() };
         exchange.filter(|exchange| exchange.is_open()).map(|exchange| exchange.id)
     }
 
-    /// The body of `id` is not being read from now on: our own slowness is not the server's silence.
+    /// Records that the body of `id` is paused. Time spent paused does not count as the server's silence.
     pub(crate) fn pause(&mut self, now: Time, id: RequestId) {
         if let Some(exchange) = self.exchange_mut(id) {
             exchange.pause(now);
@@ -546,22 +388,22 @@ impl Reflector {
     /// The body of `id` is being read again.
     pub(crate) fn resume(&mut self, now: Time, id: RequestId) {
         if let Some(since) = self.exchange_mut(id).and_then(|exchange| exchange.resume(now)) {
-            self.memory.not_silent(now, since);
+            self.memory.exclude_from_quiet_period(now, since);
         }
     }
 
-    /// The wall clock says `unix`. If it has run ahead of ours, we were suspended.
+    /// Records the wall clock. If it has jumped ahead of the monotonic clock, the host was suspended.
     pub(crate) fn wall_clock(&mut self, now: Time, unix: Duration) {
         let expected = self.memory.unix(now);
-        self.memory.wall = Some((unix, now));
-        // A jump backward says nothing: no machine sleeps for less than no time.
+        self.memory.wall = Some(WallClock { unix, at: now });
+        // A backward jump cannot be a suspend, and is ignored.
         if expected.is_none_or(|expected| unix.saturating_sub(expected) < self.config.tuning.suspend) {
             return;
         }
         match core::mem::replace(&mut self.state, State::Idle) {
             State::Watching(state) => self.watching_suspended(now, &state),
             State::Idle => {}
-            // What waits for an answer has a deadline that is near.
+            // These states do not wait on an open watch, so their own deadlines are soon enough.
             state @ (State::Listing(_)
             | State::Streaming(_)
             | State::Opening(_)
@@ -609,7 +451,7 @@ impl Reflector {
         }
     }
 
-    /// Ends the request in flight and what was staged from it, if there is any.
+    /// Cancels the request in flight, if any, and discards the list that it was reading.
     fn abandon(&mut self) {
         if let Some(id) = self.in_flight() {
             self.effects.push_back(Effect::Cancel(id));
@@ -619,8 +461,8 @@ impl Reflector {
         }
     }
 
-    /// Gives up the list that is being read: it is always the latest attempt. An earlier one may be finished and still
-    /// on its way into the store.
+    /// Discards the list being read, which is always the latest attempt. An earlier list that is complete but not yet
+    /// committed is unaffected.
     fn discard(&mut self) {
         self.effects.push_back(Effect::Discard { attempt: self.attempts });
     }
@@ -643,7 +485,8 @@ impl Reflector {
     }
 
     /// Passes items on for decoding, except those of other shards: the server may have ignored the shard selector.
-    fn emit_items(&mut self, attempt: u64, staged: bool, mut batch: RawBatch) {
+    fn emit_items(&mut self, attempt: u64, source: ItemSource, mut batch: RawBatch) {
+        let staged = source == ItemSource::List;
         let received = batch.len();
         if let Some(shard) = self.config.shard {
             batch.retain(|item| {
@@ -674,7 +517,7 @@ impl Reflector {
             path,
             query,
             accept: if verb == Verb::Get { "application/json" } else { self.accept.header(verb) },
-            // A gzip layer would hold back a watch's events; on a list it saves most of the bytes.
+            // Compression would delay a watch's events, but saves most of a list's bytes.
             accept_encoding: if verb == Verb::List { "gzip" } else { "identity" },
             fresh_connection: core::mem::take(&mut self.memory.fresh_connection),
             refresh_credentials: core::mem::take(&mut self.memory.refresh_credentials),
@@ -691,9 +534,9 @@ impl Reflector {
         (low + self.rng.below(high - low + 1)).max(1)
     }
 
-    /// The wait that a failure costs.
-    fn wait(&mut self, wait: Wait) -> Duration {
-        self.backoff.next(wait, &self.config.tuning, &mut self.rng)
+    /// Draws the delay before a retry, and advances the backoff.
+    fn next_delay(&mut self, delay: Delay) -> Duration {
+        self.backoff.next(delay, &self.config.tuning, &mut self.rng)
     }
 
     fn report(&mut self, now: Time, phase: Phase, fault: Fault, retry_in: Option<Duration>) {
@@ -701,7 +544,7 @@ impl Reflector {
             self.memory.refresh_credentials = true;
         }
         if fault.reason == reason::DEADLINE {
-            // Whatever fell silent, its connection is not to be trusted.
+            // The connection of a request that timed out may be dead.
             self.memory.fresh_connection = true;
         }
         self.memory.record.failed(now);
@@ -720,15 +563,15 @@ impl Reflector {
         }));
     }
 
-    /// Reports a fault and goes on after the wait that it costs.
-    fn fail(&mut self, now: Time, phase: Phase, fault: Fault, wait: Wait, next: Next) {
-        let wait = self.wait(wait);
+    /// Reports a fault, and continues with `next` after the backoff.
+    fn fail(&mut self, now: Time, phase: Phase, fault: Fault, delay: Delay, next: Next) {
+        let delay = self.next_delay(delay);
         self.backoff.is_resuming = next == Next::Watch;
         if next == Next::Watch {
             self.memory.catch_up.request_failed(&fault);
         }
-        self.report(now, phase, fault, Some(wait));
-        self.go_on(now, now + wait, next);
+        self.report(now, phase, fault, Some(delay));
+        self.continue_at(now, now + delay, next);
     }
 
     /// A watch was accepted, or a streaming list reached its end marker.
@@ -741,19 +584,19 @@ impl Reflector {
 
     /// The server's versions went backwards: the next list reads the newest state and trusts no cached version.
     fn distrust_versions(&mut self) {
-        self.memory.latest = true;
-        self.memory.set_back = Some(self.attempts + 1);
+        self.memory.needs_latest = true;
+        self.memory.rolled_back = Some(self.attempts + 1);
     }
 
-    /// An event or a bookmark came.
-    fn news(&mut self, now: Time) {
-        self.memory.heard(now);
-        self.memory.record.good();
-        self.alive();
+    /// Records that an event or a bookmark arrived.
+    fn event_or_bookmark_received(&mut self, now: Time) {
+        self.memory.restart_quiet_period(now);
+        self.memory.record.mark_healthy();
+        self.reset_failures();
     }
 
-    /// Notes that a watch lives.
-    fn alive(&mut self) {
+    /// Resets the backoff and the counts of consecutive watch failures.
+    fn reset_failures(&mut self) {
         self.backoff.reset(&self.config.tuning);
         self.memory.repeats.forget(Phase::Watching);
         self.memory.short_watches = 0;
@@ -767,16 +610,17 @@ impl Reflector {
     #[cfg(debug_assertions)]
     fn check(&self, _now: Time) {
         assert!(
-            self.rests() || self.deadline().is_some_and(|deadline| why::ALL.contains(&deadline.why)),
-            "a reflector that is {} has neither a timer that is known nor rest (B009)",
+            self.needs_no_deadline() || self.deadline().is_some_and(|deadline| why::ALL.contains(&deadline.why)),
+            "a reflector that is {} has no known deadline, so it could hang",
             self.phase
         );
     }
 
-    /// True where no timer runs: nothing was asked for, a list is on its way into the store, or we do not read.
+    /// Returns true if no timer has to run: the reflector is idle or stopped, a list awaits its commit, or the body is
+    /// paused.
     #[cfg(any(test, debug_assertions))]
-    pub(crate) fn rests(&self) -> bool {
-        let resting = match &self.state {
+    pub(crate) fn needs_no_deadline(&self) -> bool {
+        let is_exempt = match &self.state {
             State::Idle | State::Stopped => true,
             State::Listing(state) => state.is_finished(),
             State::Streaming(_)
@@ -786,16 +630,16 @@ impl Reflector {
             | State::Checking(_)
             | State::Backoff(_) => false,
         };
-        resting || self.exchange().is_some_and(Exchange::is_paused)
+        is_exempt || self.exchange().is_some_and(Exchange::is_paused)
     }
 
-    /// True if a request is in flight whose head has not come.
+    /// Returns true if the request in flight has no response headers yet.
     #[cfg(test)]
     pub(crate) fn awaits_head(&self) -> bool {
         self.exchange().is_some_and(Exchange::awaits_head)
     }
 
-    /// The state by name, with what sets its timer.
+    /// Names the state, and tells a list in flight from one that awaits its commit.
     #[cfg(test)]
     pub(crate) fn state_name(&self) -> &'static str {
         match &self.state {
@@ -813,67 +657,12 @@ impl Reflector {
     }
 }
 
-/// Which state a list asks for.
-#[derive(Clone, PartialEq, Eq, Debug)]
-enum Ask {
-    /// Any that the server has at hand: the first list.
-    Any,
-    /// At least as new as what we have.
-    NotOlder(Version),
-    /// The newest.
-    Latest,
-}
-
-impl Ask {
-    /// The query of a paged list.
-    fn query(&self) -> Option<(&'static str, String)> {
-        match self {
-            Ask::Any => Some(("resourceVersion", "0".into())),
-            Ask::NotOlder(version) => Some(("resourceVersion", version.to_string())),
-            Ask::Latest => None,
-        }
-    }
-}
-
-impl Memory {
-    fn ask(&self) -> Ask {
-        if self.latest || self.catch_up.is_pending() {
-            Ask::Latest
-        } else if self.version.is_unset() {
-            Ask::Any
-        } else {
-            Ask::NotOlder(self.version.clone())
-        }
-    }
-
-    /// The wall clock at `now`, if it is known.
-    fn unix(&self, now: Time) -> Option<Duration> {
-        self.wall.map(|(unix, at)| unix.saturating_add(now.since(at)))
-    }
-
-    /// The server told where it is: the silence of a watch counts from here.
-    fn heard(&mut self, now: Time) {
-        self.quiet_since = now;
-        self.unanswered_since = None;
-    }
-
-    /// The time since `from` says nothing about the server: the driver slept, or did not read, or nobody answered.
-    fn not_silent(&mut self, now: Time, from: Time) {
-        self.quiet_since = self.quiet_since + now.since(self.quiet_since.max(from));
-    }
-
-    /// The answer to a list is older than what we have seen.
-    fn is_older(&self, version: &Version) -> bool {
-        version.is_before(&self.version)
-    }
-}
-
-/// Why an event of a watch cannot be attributed to an object of this collection, if it cannot. Its stream is given up:
-/// going on would move the cursor past a change that nobody saw (I32).
+/// Returns a fault if a watch event cannot be attributed to an object of this collection. The caller must abort the
+/// stream: continuing would advance the resource version past a change that was never applied.
 fn unreadable(item: &RawItem<'_>, resource: &Resource) -> Option<Fault> {
     if let Some(reason) = foreign(item, resource) {
-        return Some(Fault::new(reason::UNDECODABLE, format_args!("an event holds a foreign object: {reason}")));
+        return Some(Fault::new(reason::UNDECODABLE, format_args!("watch event contains a foreign object: {reason}")));
     }
     (!item.has_key())
-        .then(|| Fault::new(reason::UNDECODABLE, "an event holds an object without a readable metadata.name"))
+        .then(|| Fault::new(reason::UNDECODABLE, "watch event contains an object without a readable metadata.name"))
 }

@@ -1,13 +1,13 @@
-//! The state `Opening`: a watch was sent and has no head yet.
+//! The state `Opening`: a watch request is waiting for its response headers.
 //!
 //! ```text
 //! sent ──200──► Watching
-//!   │ refused, broken, late, 401, 429: Backoff, then the same watch again
-//!   │ 5xx: the same, and after five in a row a list (of an object that the storage cannot read, at the first)
-//!   └ 410, too large, anything else: Backoff, then a list
+//!   │ connection refused or broken, timeout, 401, 429: Backoff, then the same watch again
+//!   │ 5xx: the same, but a list after five in a row, or after the first `StorageReadError`
+//!   └ 410, version too large, anything else: Backoff, then a list
 //! ```
 
-use super::backoff::{Next, Wait};
+use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::polling::REPORTED_REJECTIONS;
@@ -54,8 +54,8 @@ impl Reflector {
     pub(super) fn opening_head(&mut self, now: Time, mut opening: Opening, head: &Head) {
         match opening.exchange.head(now, head) {
             Some(Ok(body)) => {
-                if let Some(since) = self.memory.unanswered_since.take() {
-                    self.memory.not_silent(now, since);
+                if let Some(since) = self.memory.unopened_since.take() {
+                    self.memory.exclude_from_quiet_period(now, since);
                 }
                 let reader = StreamReader::new(body, self.accept.watch_parser(head, self.config.limits));
                 self.watch_opened();
@@ -65,50 +65,51 @@ impl Reflector {
             }
             Some(Err(error)) => {
                 self.effects.push_back(Effect::Cancel(opening.exchange.id));
-                self.fail(now, Phase::Watching, Fault::wire(&error), Wait::Step, Next::List);
+                self.fail(now, Phase::Watching, Fault::wire(&error), Delay::Step, Next::List);
             }
             None => self.state = State::Opening(opening),
         }
     }
 
     pub(super) fn opening_end(&mut self, now: Time, opening: Opening, end: &End) {
-        self.memory.unanswered_since.get_or_insert(opening.exchange.sent_at);
-        if let Some((status, asked)) = opening.exchange.failure() {
-            self.watch_refused(now, &status, asked);
+        self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
+        if let Some((status, retry_after)) = opening.exchange.failure() {
+            self.watch_rejected(now, &status, retry_after);
             return;
         }
-        let wait = opening.exchange.wait_after_loss(now, &self.config.tuning);
+        let delay = opening.exchange.delay_after_loss(now, &self.config.tuning);
         match end {
             End::Unsent { reason, message } => {
-                self.fail(now, Phase::Watching, Fault::new(reason, message), Wait::Step, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason, message), Delay::Step, Next::Watch);
             }
             End::Refused(text) => {
-                self.fail(now, Phase::Watching, Fault::new(reason::REFUSED, text), Wait::Refused, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::REFUSED, text), Delay::Refused, Next::Watch);
             }
             End::Broken(text) => {
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), delay, Next::Watch);
             }
             End::Closed => {
                 let text = "the connection ended before the response headers";
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), delay, Next::Watch);
             }
         }
     }
 
-    pub(super) fn opening_late(&mut self, now: Time, opening: Opening) {
+    pub(super) fn opening_timed_out(&mut self, now: Time, opening: Opening) {
         self.effects.push_back(Effect::Cancel(opening.exchange.id));
-        self.memory.unanswered_since.get_or_insert(opening.exchange.sent_at);
+        self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
         match opening.exchange.failure() {
-            Some((status, asked)) => self.watch_refused(now, &status, asked),
+            Some((status, retry_after)) => self.watch_rejected(now, &status, retry_after),
             None => {
-                let wait = opening.exchange.wait_after_loss(now, &self.config.tuning);
-                self.fail(now, Phase::Watching, Fault::late("the response to a watch"), wait, Next::Watch);
+                let delay = opening.exchange.delay_after_loss(now, &self.config.tuning);
+                self.fail(now, Phase::Watching, Fault::timeout("the response to a watch"), delay, Next::Watch);
             }
         }
     }
 
-    /// The server said no to a watch, with a status code or inside the stream: the decision table of C18.
-    pub(super) fn watch_refused(&mut self, now: Time, status: &Status, asked: Option<Duration>) {
+    /// Decides between watching again and relisting after an error. An HTTP status and an ERROR event with the same
+    /// code are treated alike.
+    pub(super) fn watch_rejected(&mut self, now: Time, status: &Status, retry_after: Option<Duration>) {
         if self.may_be_absent(status) {
             self.begin_check(now);
             return;
@@ -121,13 +122,14 @@ impl Reflector {
             }
             self.memory.rejected_watches += 1;
         }
-        let wait = asked.map_or(if status.is_expired() { Wait::Expired } else { Wait::Step }, Wait::Asked);
+        let delay =
+            retry_after.map_or(if status.is_expired() { Delay::Expired } else { Delay::Step }, Delay::RetryAfter);
         let next = if status.is_expired() {
-            // A list that echoed our version came from a cache which is as far behind as its watch.
-            self.memory.latest |= self.memory.echoed;
+            // The last list returned our own version, so it came from a watch cache that is as stale as this watch.
+            self.memory.needs_latest |= self.memory.echoed;
             Next::List
         } else if status.is_too_large_version() {
-            self.memory.latest = true;
+            self.memory.needs_latest = true;
             Next::List
         } else if is_internal(status) {
             self.memory.internal_errors += 1;
@@ -142,12 +144,12 @@ impl Reflector {
         } else {
             Next::List
         };
-        self.fail(now, Phase::Watching, Fault::status(status), wait, next);
+        self.fail(now, Phase::Watching, Fault::status(status), delay, next);
     }
 }
 
-/// A failure of the server that says nothing about our version. An object that its storage cannot read is not one: its
-/// deletion will never come as an event, only a list tells.
+/// Returns true for a server error after which our resource version is still usable. `StorageReadError` is excluded:
+/// the deletion of a corrupt object never arrives as an event, so only a list reveals it.
 fn is_internal(status: &Status) -> bool {
     status.code >= 500 && status.reason != "StorageReadError"
 }

@@ -1,25 +1,26 @@
-//! The state `Probing`: a watch had no news for long, and the server is asked for its newest version.
+//! The state `Probing`: asks the server for its newest version, after a long-silent watch or to catch up.
 //!
-//! A server that was set back to an older backup accepts a watch from what is now its future, and is silent until it has
-//! got there again, with other changes under the same versions (C25). Nothing in the protocol tells. A list of one object
-//! does: it stands for the newest version.
+//! A server that was restored from a backup accepts a watch from a version that is now in its future. The watch stays
+//! silent until the server reaches that version again, with different changes under the same versions. The watch
+//! protocol does not reveal this, but a consistent list with `limit=1` does, because it carries the newest version.
 //!
 //! ```text
 //! sent ──200──► read to its end, items dropped
-//!   │ older than ours: announced, then the newest state is listed at once
-//!   │ not older, or not comparable: Opening at the same version; the next probe is as far away as this one was
-//!   └ refused, broken, late, unreadable: reported, Backoff, then Opening at the same version
+//!   │ older than ours: reported, then the newest state is listed immediately
+//!   │ not older, or not comparable: Opening at the same version; the next probe follows after the full interval
+//!   └ rejected, broken, timed out, unreadable: reported, Backoff, then Opening at the same version
 //! ```
 //!
-//! Invariants: a probe changes nothing in the cache; a probe that failed leads to a list only while catching up. That the
-//! answer is newer than our version is no news: versions are counted over all objects, and ours may be the only ones at rest.
+//! Invariants: a probe changes nothing in the cache, and a failed probe leads to a list only while catching up. A newer
+//! version does not mean that we missed an event, because writes to other collections advance it too.
 
-use super::backoff::{Next, Wait};
+use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::listing::PageReader;
+use super::memory::{Freshness, Memory};
 use super::tuning::{Tuning, why};
-use super::{Ask, Effect, End, Memory, Phase, Reflector, State};
+use super::{Effect, End, Phase, Reflector, State};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Head, RawBatch, Status, Verb, WireError};
@@ -34,7 +35,7 @@ pub(super) struct Probing {
 
 impl Probing {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Deadline {
-        // A server that ignores the limit may send a long list, but no longer than this: meanwhile nobody watches.
+        // A server that ignores the limit may send a long list. No watch runs meanwhile, so bound the total time.
         let at = self.exchange.sent_at + tuning.list_head.saturating_add(tuning.list_silence);
         let whole = Deadline { at, why: why::END_OF_PROBE };
         match self.exchange.deadline(tuning, Some(tuning.list_silence)) {
@@ -45,8 +46,9 @@ impl Probing {
 }
 
 impl Memory {
-    /// When a stream that was opened at `opened_at`, and watches without news, is given up for a probe. Never if there is
-    /// no version to compare. What waited for the stream comes right behind its head: it has a second for that.
+    /// Returns when to replace a silent watch that opened at `opened_at` with a probe, or `None` if there is no version
+    /// to compare. Pending events directly follow the response headers, so a new watch first gets `short_watch` for
+    /// them.
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Option<Time> {
         let due = (self.quiet_since + tuning.version_probe).max(opened_at + tuning.short_watch);
         (!self.version.is_unset()).then_some(due)
@@ -55,10 +57,10 @@ impl Memory {
 
 impl Reflector {
     pub(super) fn begin_probe(&mut self, now: Time) {
-        // However it ends, the next one is as far away as this one was.
-        self.memory.heard(now);
+        // Whatever the result, the next probe follows after the full interval.
+        self.memory.restart_quiet_period(now);
         let mut query = vec![("limit", "1".to_string())];
-        query.extend(Ask::Latest.query());
+        query.extend(Freshness::Latest.query());
         // With a selector, the server scans until it finds a match, which may be the whole collection.
         let id = if self.memory.probe_with_selectors {
             self.send(now, Verb::List, query)
@@ -96,14 +98,14 @@ impl Reflector {
     }
 
     pub(super) fn probing_end(&mut self, now: Time, probing: Probing, end: &End) {
-        if let Some((status, asked)) = probing.exchange.failure() {
-            self.probing_refused(now, &status, asked);
+        if let Some((status, retry_after)) = probing.exchange.failure() {
+            self.probing_rejected(now, &status, retry_after);
             return;
         }
         let fault = match end {
             End::Unsent { reason, message } => Fault::new(reason, message),
             End::Refused(text) => {
-                self.probing_failed(now, Fault::new(reason::REFUSED, text), Wait::Refused);
+                self.probing_failed(now, Fault::new(reason::REFUSED, text), Delay::Refused);
                 return;
             }
             End::Broken(text) => Fault::new(reason::RESET, text),
@@ -113,26 +115,26 @@ impl Reflector {
                     return;
                 }
                 Some(Err(error)) => {
-                    self.probing_unread(now, &error);
+                    self.probing_unreadable(now, &error);
                     return;
                 }
                 None => Fault::new(reason::RESET, "the connection ended before the response headers"),
             },
         };
-        self.probing_failed(now, fault, Wait::Step);
+        self.probing_failed(now, fault, Delay::Step);
     }
 
-    pub(super) fn probing_late(&mut self, now: Time, probing: Probing) {
+    pub(super) fn probing_timed_out(&mut self, now: Time, probing: Probing) {
         self.effects.push_back(Effect::Cancel(probing.exchange.id));
         match probing.exchange.failure() {
-            Some((status, asked)) => self.probing_refused(now, &status, asked),
-            None => self.probing_failed(now, Fault::late("the response to a version probe"), Wait::Step),
+            Some((status, retry_after)) => self.probing_rejected(now, &status, retry_after),
+            None => self.probing_failed(now, Fault::timeout("the response to a version probe"), Delay::Step),
         }
     }
 
-    /// The newest version of the server is `newest`.
+    /// Compares the server's `newest` version with ours.
     fn probed(&mut self, now: Time, newest: Version) {
-        self.memory.heard(now);
+        self.memory.restart_quiet_period(now);
         if !self.memory.is_older(&newest) {
             self.memory.catch_up.probed(now, &newest);
             self.begin_watch(now);
@@ -140,31 +142,31 @@ impl Reflector {
         }
         let known = &self.memory.version;
         let text = format!(
-            "the server is at version {newest} and was at {known}: it was set back to an older state, and its watch is \
-             silent"
+            "the server is at version {newest} but was at {known}, and its watch is silent: it may have been restored \
+             from a backup"
         );
         self.report(now, Phase::Listing, Fault::new(reason::WENT_BACKWARDS, text), Some(Duration::ZERO));
-        // It is announced: what is listed next is measured against this. No watch starts from here before it is listed.
+        // Compare later lists with this version, so that the rollback is reported once. A list precedes the next watch.
         self.memory.version = newest;
         self.distrust_versions();
         self.begin_list(now);
     }
 
-    /// What comes is no list.
+    /// Cancels a probe whose body is not a valid list.
     fn probing_broken(&mut self, now: Time, probing: &Probing, error: &WireError) {
         self.effects.push_back(Effect::Cancel(probing.exchange.id));
-        self.probing_unread(now, error);
+        self.probing_unreadable(now, error);
     }
 
-    fn probing_unread(&mut self, now: Time, error: &WireError) {
+    fn probing_unreadable(&mut self, now: Time, error: &WireError) {
         if let WireError::Status(status) = error {
-            self.probing_refused(now, status, status.retry_after);
+            self.probing_rejected(now, status, status.retry_after);
             return;
         }
-        self.probing_failed(now, Fault::wire(error), Wait::Step);
+        self.probing_failed(now, Fault::wire(error), Delay::Step);
     }
 
-    fn probing_refused(&mut self, now: Time, status: &Status, asked: Option<Duration>) {
+    fn probing_rejected(&mut self, now: Time, status: &Status, retry_after: Option<Duration>) {
         // Permission can depend on a selector, as with `resourceNames` in a role or a node's access to its own pods.
         let has_selectors = self.config.label_selector.is_some() || self.config.field_selector.is_some();
         if status.code == 403 && has_selectors && !self.memory.probe_with_selectors {
@@ -172,10 +174,10 @@ impl Reflector {
             self.begin_probe(now);
             return;
         }
-        self.probing_failed(now, Fault::status(status), asked.map_or(Wait::Step, Wait::Asked));
+        self.probing_failed(now, Fault::status(status), retry_after.map_or(Delay::Step, Delay::RetryAfter));
     }
 
-    fn probing_failed(&mut self, now: Time, fault: Fault, wait: Wait) {
-        self.fail(now, Phase::Listing, fault, wait, Next::Watch);
+    fn probing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {
+        self.fail(now, Phase::Listing, fault, delay, Next::Watch);
     }
 }

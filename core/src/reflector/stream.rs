@@ -1,11 +1,11 @@
-//! Reading a watch body: bytes to batches of events and single control frames, in order.
+//! Parses a watch body into batches of events and single control frames, in order.
 
 use crate::wire::{Body, Control, Progress, RawBatch, WatchParser, WireError};
 use smallvec::SmallVec;
 
-/// How much content is made of a body at a time; the rest of the input is read when there is room. gzip makes a thousand
-/// bytes of one, so one read of 64 KiB may stand for 64 MiB.
-pub(super) const AT_A_TIME: usize = 256 * 1024;
+/// How many decompressed bytes one `feed` produces before it returns, so that backpressure can apply. gzip can expand a
+/// thousandfold, so one read of 64 KiB may hold 64 MiB.
+pub(super) const MAX_BYTES_PER_FEED: usize = 256 * 1024;
 
 pub(super) struct StreamReader {
     body: Body,
@@ -23,8 +23,8 @@ impl StreamReader {
         StreamReader { body, frames }
     }
 
-    /// Reads from the front of `bytes` what makes [`AT_A_TIME`], and gives what is complete: nothing follows a broken
-    /// piece. False if that was all that can be made of them.
+    /// Consumes a prefix of `bytes`, up to about [`MAX_BYTES_PER_FEED`] after decompression. Returns the complete
+    /// pieces, and whether more may be decoded without new input. A [`Piece::Broken`] is always last.
     pub(super) fn feed(&mut self, bytes: &mut &[u8]) -> (SmallVec<[Piece; 2]>, bool) {
         let mut pieces = SmallVec::new();
         let mut batch = RawBatch::new();
@@ -33,8 +33,8 @@ impl StreamReader {
                 pieces.push(Piece::Events(core::mem::take(batch)));
             }
         };
-        let mut made = 0;
-        while made < AT_A_TIME {
+        let mut produced = 0;
+        while produced < MAX_BYTES_PER_FEED {
             let mut plain = match self.body.pull(bytes) {
                 Ok(Some(plain)) => plain,
                 Ok(None) => {
@@ -47,7 +47,7 @@ impl StreamReader {
                     return (pieces, false);
                 }
             };
-            made += plain.len();
+            produced += plain.len();
             batch.reserve(plain.len());
             while !plain.is_empty() {
                 match self.frames.feed(plain, &mut batch) {

@@ -1,23 +1,25 @@
-//! The state `Streaming`: a watch that begins with the whole state, up to the marker that ends it.
+//! The state `Streaming`: a watch that first sends the whole state, followed by a bookmark as its end marker.
 //!
 //! ```text
-//! sent ──200──► initial events ──end marker──► Watching (the same stream goes on)
-//!   │ refused, 429, Retry-After: Backoff, again   │ no new object for 15 s: pages, at once and for good
-//!   │ 410, too large: at once for the newest      │ ended early: Backoff, again; after three tries pages for good
-//!   │ 400, 405, 406, 415, 422: pages, at once and for good
-//!   └ anything else: pages, at once; the next list streams again
+//! sent ──200──► initial events ──end marker──► Watching (on the same stream)
+//!   │ connection refused, 429, Retry-After: Backoff, then retry
+//!   │ 410 or version too large: retry immediately, once, for the newest state
+//!   │ ended before the marker: Backoff, then retry; after three tries, paged lists permanently
+//!   │ no new object for 15 s, or 400, 405, 406, 415, 422: paged lists, immediately and permanently
+//!   └ anything else: a paged list immediately; the next list streams again
 //! ```
 //!
-//! Who asks for [`ListStrategy::Streaming`] gets no pages: what leads to them here is Backoff, then again.
+//! [`ListStrategy::Streaming`] never falls back to a paged list. It backs off and retries instead.
 
-use super::backoff::{Next, Wait};
+use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::memory::Freshness;
 use super::progress::Meter;
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
 use super::watching::Watching;
-use super::{Ask, Effect, End, ListStrategy, Phase, Reflector, State, unreadable};
+use super::{Effect, End, ItemSource, ListStrategy, Phase, Reflector, State, unreadable};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Control, Head, ItemKind, RawBatch, Status, Verb};
@@ -28,7 +30,7 @@ use alloc::vec;
 pub(super) struct Streaming {
     pub(super) exchange: Exchange,
     attempt: u64,
-    ask: Ask,
+    freshness: Freshness,
     reader: Option<StreamReader>,
     /// A paged list may take over.
     may_fall_back: bool,
@@ -69,7 +71,7 @@ impl Reflector {
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
             ListStrategy::Auto => {
-                !self.memory.streaming_refused && !self.memory.unversioned && !self.memory.presence.is_absent()
+                !self.memory.streaming_disabled && !self.memory.unversioned && !self.memory.presence.is_absent()
             }
             ListStrategy::Streaming => true,
             ListStrategy::Paged => false,
@@ -77,14 +79,14 @@ impl Reflector {
     }
 
     pub(super) fn begin_stream(&mut self, now: Time) {
-        let ask = self.memory.ask();
-        let version = match &ask {
-            // The first streaming list is a consistent read: unlike pages it costs the server no more (trap 16).
-            Ask::Any | Ask::Latest => "".into(),
-            Ask::NotOlder(version) => version.to_string(),
+        let freshness = self.memory.freshness();
+        let version = match &freshness {
+            // The first streaming list is a consistent read. Unlike a paged one, that costs the server nothing extra.
+            Freshness::Any | Freshness::Latest => "".into(),
+            Freshness::NotOlder(version) => version.to_string(),
         };
         let attempt = self.next_attempt();
-        self.memory.catch_up.list_sent(attempt, &ask);
+        self.memory.catch_up.list_sent(attempt, &freshness);
         let timeout = self.watch_timeout();
         let query = vec![
             ("watch", "true".into()),
@@ -95,12 +97,19 @@ impl Reflector {
             ("timeoutSeconds", timeout.to_string()),
         ];
         let id = self.send(now, Verb::Watch, query);
-        // The head may take as long as that of a list: the server waits until its cache is new enough.
+        // Use the header timeout of a list, because the server waits until its watch cache is fresh enough.
         let ends_at = now + Duration::from_secs(timeout);
         let exchange = Exchange::new(id, now, self.config.tuning.list_head).ending(ends_at);
         let may_fall_back = self.config.strategy == ListStrategy::Auto;
-        let streaming =
-            Streaming { exchange, attempt, ask, reader: None, may_fall_back, is_live: false, meter: Meter::new(now) };
+        let streaming = Streaming {
+            exchange,
+            attempt,
+            freshness,
+            reader: None,
+            may_fall_back,
+            is_live: false,
+            meter: Meter::new(now),
+        };
         self.enter(Phase::Streaming, State::Streaming(streaming));
     }
 
@@ -112,7 +121,7 @@ impl Reflector {
             }
             Some(Err(error)) => {
                 self.effects.push_back(Effect::Cancel(streaming.exchange.id));
-                self.fall_back(now, Fault::wire(&error), Wait::Step);
+                self.fall_back(now, Fault::wire(&error), Delay::Step);
             }
             None => self.state = State::Streaming(streaming),
         }
@@ -133,33 +142,38 @@ impl Reflector {
             match piece {
                 Piece::Events(batch) => {
                     if let Some(fault) = batch.iter().find_map(|item| unreadable(&item, &self.config.resource)) {
-                        self.streaming_cut(now, &streaming, fault);
+                        self.abort_streaming(now, &streaming, fault);
                         return;
                     }
                     streaming.note_objects(now, &batch);
                     self.effects.extend(streaming.meter.count(now, &batch).map(Effect::Progress));
-                    self.emit_items(streaming.attempt, true, batch);
+                    self.emit_items(streaming.attempt, ItemSource::List, batch);
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
-                    let Some(watching) = self.streamed(now, streaming, version) else { return };
+                    let Some(watching) = self.end_marker_received(now, streaming, version) else { return };
                     self.watching_pieces(now, watching, pieces);
                     return;
                 }
-                // An ordinary bookmark says nothing before the end marker (B039).
+                // An ordinary bookmark does not mean that the list is complete.
                 Piece::Control(Control::Bookmark { .. }) => {}
                 Piece::Control(Control::Error(status)) => {
                     self.effects.push_back(Effect::Cancel(streaming.exchange.id));
-                    let asked = status.retry_after;
-                    self.streaming_refused(now, &streaming, &status, asked.map_or(Wait::Step, Wait::Asked));
+                    let retry_after = status.retry_after;
+                    self.streaming_rejected(
+                        now,
+                        &streaming,
+                        &status,
+                        retry_after.map_or(Delay::Step, Delay::RetryAfter),
+                    );
                     return;
                 }
                 Piece::Control(Control::Unknown { event_type }) => {
-                    let text = format!("an event of the unknown type {event_type:?}");
-                    self.streaming_cut(now, &streaming, Fault::new(reason::UNDECODABLE, text));
+                    let text = format!("unknown watch event type {event_type:?}");
+                    self.abort_streaming(now, &streaming, Fault::new(reason::UNDECODABLE, text));
                     return;
                 }
                 Piece::Broken(error) => {
-                    self.streaming_cut(now, &streaming, Fault::wire(&error));
+                    self.abort_streaming(now, &streaming, Fault::wire(&error));
                     return;
                 }
             }
@@ -167,15 +181,16 @@ impl Reflector {
         self.state = State::Streaming(streaming);
     }
 
-    /// The end marker came: the list is whole and stands for `version`. `None` if it was not accepted.
-    fn streamed(&mut self, now: Time, streaming: Streaming, version: Version) -> Option<Watching> {
+    /// Finishes the list at `version`, that of its end marker. Returns the watch that continues, or `None` if the list
+    /// was not accepted.
+    fn end_marker_received(&mut self, now: Time, streaming: Streaming, version: Version) -> Option<Watching> {
         if version.is_unset() {
-            let text = "the end marker of the streaming list has no metadata.resourceVersion to go on from";
-            self.streaming_cut(now, &streaming, Fault::new(reason::UNDECODABLE, text));
+            let text = "the end marker of the streaming list has no metadata.resourceVersion to watch from";
+            self.abort_streaming(now, &streaming, Fault::new(reason::UNDECODABLE, text));
             return None;
         }
-        let set_back = self.memory.is_older(&version);
-        if set_back && !self.accept_older(now, &version, &streaming.ask, Phase::Streaming) {
+        let rolled_back = self.memory.is_older(&version);
+        if rolled_back && !self.accept_older(now, &version, &streaming.freshness, Phase::Streaming) {
             self.effects.push_back(Effect::Cancel(streaming.exchange.id));
             self.discard();
             self.begin_stream(now);
@@ -183,67 +198,67 @@ impl Reflector {
         }
         self.memory.catch_up.bytes = streaming.meter.bytes();
         self.memory.presence.listed(streaming.meter.objects());
-        self.memory.echoed = matches!(&streaming.ask, Ask::NotOlder(asked) if *asked == version);
-        self.memory.heard(now);
+        self.memory.echoed = matches!(&streaming.freshness, Freshness::NotOlder(requested) if *requested == version);
+        self.memory.restart_quiet_period(now);
         self.memory.repeats.forget(Phase::Streaming);
         self.watch_opened();
         self.memory.streaming_tries = 0;
-        self.memory.latest = false;
+        self.memory.needs_latest = false;
         self.memory.version = version.clone();
-        if set_back {
-            self.memory.set_back = Some(streaming.attempt);
+        if rolled_back {
+            self.memory.rolled_back = Some(streaming.attempt);
         }
-        let set_back = self.memory.set_back.is_some();
+        let rolled_back = self.memory.rolled_back.is_some();
         self.effects.push_back(Effect::Finish {
             attempt: streaming.attempt,
             phase: Phase::Streaming,
             version,
-            set_back,
+            rolled_back,
         });
         let Streaming { exchange, attempt, reader, .. } = streaming;
         let listed_for = now.since(exchange.opened_at);
-        let reader = reader.expect("an end marker came out of it");
+        let reader = reader.expect("the reader produced the end marker");
         Some(Watching::new(exchange, attempt, reader).after_list(listed_for))
     }
 
     pub(super) fn streaming_end(&mut self, now: Time, streaming: Streaming, end: &End) {
-        if let Some((status, asked)) = streaming.exchange.failure() {
-            self.streaming_refused(now, &streaming, &status, asked.map_or(Wait::Step, Wait::Asked));
+        if let Some((status, retry_after)) = streaming.exchange.failure() {
+            self.streaming_rejected(now, &streaming, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
             return;
         }
         let open = streaming.exchange.is_open();
-        let wait = streaming.exchange.wait_after_loss(now, &self.config.tuning);
+        let delay = streaming.exchange.delay_after_loss(now, &self.config.tuning);
         match end {
             End::Closed if streaming.ended_idle(now, &self.config.tuning) => self.stalled(now),
             End::Unsent { reason, message } => {
                 self.discard();
-                self.fail(now, Phase::Streaming, Fault::new(reason, message), Wait::Step, Next::List);
+                self.fail(now, Phase::Streaming, Fault::new(reason, message), Delay::Step, Next::List);
             }
             End::Refused(text) => {
                 self.discard();
-                self.fail(now, Phase::Streaming, Fault::new(reason::REFUSED, text), Wait::Refused, Next::List);
+                self.fail(now, Phase::Streaming, Fault::new(reason::REFUSED, text), Delay::Refused, Next::List);
             }
-            End::Broken(text) if open => self.unmarked(now, Fault::new(reason::RESET, text), wait),
-            End::Broken(text) => self.fall_back(now, Fault::new(reason::RESET, text), wait),
+            End::Broken(text) if open => self.end_marker_missing(now, Fault::new(reason::RESET, text), delay),
+            End::Broken(text) => self.fall_back(now, Fault::new(reason::RESET, text), delay),
             End::Closed if open => {
                 let text = format!(
                     "the streaming list ended without its end marker (try {} of {})",
                     self.memory.streaming_tries + 1,
                     self.config.tuning.streaming_tries
                 );
-                self.unmarked(now, Fault::new(reason::NO_END_MARKER, text), wait);
+                self.end_marker_missing(now, Fault::new(reason::NO_END_MARKER, text), delay);
             }
             End::Closed => {
                 let text = "the connection ended before the response headers";
-                self.fall_back(now, Fault::new(reason::RESET, text), wait);
+                self.fall_back(now, Fault::new(reason::RESET, text), delay);
             }
         }
     }
 
-    pub(super) fn streaming_late(&mut self, now: Time, streaming: Streaming) {
+    pub(super) fn streaming_timed_out(&mut self, now: Time, streaming: Streaming) {
         self.effects.push_back(Effect::Cancel(streaming.exchange.id));
-        if let Some((status, asked)) = streaming.exchange.failure() {
-            self.streaming_refused(now, &streaming, &status, asked.map_or(Wait::Step, Wait::Asked));
+        if let Some((status, retry_after)) = streaming.exchange.failure() {
+            self.streaming_rejected(now, &streaming, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
         } else if streaming.can_stall() {
             // The cause may also be a dead connection.
             self.memory.fresh_connection = true;
@@ -251,11 +266,15 @@ impl Reflector {
         } else {
             let open = streaming.exchange.is_open();
             let what = if open { "the end marker of a streaming list" } else { "the response to a streaming list" };
-            self.unmarked(now, Fault::late(what), streaming.exchange.wait_after_loss(now, &self.config.tuning));
+            self.end_marker_missing(
+                now,
+                Fault::timeout(what),
+                streaming.exchange.delay_after_loss(now, &self.config.tuning),
+            );
         }
     }
 
-    fn streaming_refused(&mut self, now: Time, streaming: &Streaming, status: &Status, wait: Wait) {
+    fn streaming_rejected(&mut self, now: Time, streaming: &Streaming, status: &Status, delay: Delay) {
         if self.may_be_absent(status) {
             self.discard();
             if streaming.may_fall_back {
@@ -267,40 +286,41 @@ impl Reflector {
         }
         let fault = Fault::status(status);
         if status.is_expired() || status.is_too_large_version() {
-            let tried_latest = streaming.ask == Ask::Latest || self.memory.version.is_unset();
-            self.memory.latest = true;
+            let tried_latest = streaming.freshness == Freshness::Latest || self.memory.version.is_unset();
+            self.memory.needs_latest = true;
             self.discard();
-            let wait = if tried_latest { wait } else { Wait::None };
-            self.fail(now, Phase::Streaming, fault, wait, Next::List);
+            let delay = if tried_latest { delay } else { Delay::None };
+            self.fail(now, Phase::Streaming, fault, delay, Next::List);
             return;
         }
-        // What no retry will change: this server does not know the request (B041).
+        // These codes mean that the server does not support streaming lists, so a retry would not help.
         if matches!(status.code, 400 | 405 | 406 | 415 | 422) {
-            self.memory.streaming_refused = true;
+            self.memory.streaming_disabled = true;
         }
         if status.code == 405 {
             self.memory.rejected_watches = self.memory.rejected_watches.saturating_add(1);
         }
-        // A server that is busy, or names a wait, is not asked for pages at once.
-        if status.code == 429 || matches!(wait, Wait::Asked(_)) {
+        // Do not send an immediate paged list to a server that is overloaded or sent `Retry-After`.
+        if status.code == 429 || matches!(delay, Delay::RetryAfter(_)) {
             self.discard();
-            self.fail(now, Phase::Streaming, fault, wait, Next::List);
+            self.fail(now, Phase::Streaming, fault, delay, Next::List);
             return;
         }
-        self.fall_back(now, fault, wait);
+        self.fall_back(now, fault, delay);
     }
 
-    /// The stream can be used no further.
-    fn streaming_cut(&mut self, now: Time, streaming: &Streaming, fault: Fault) {
+    /// Cancels a stream that cannot be read any further, and falls back.
+    fn abort_streaming(&mut self, now: Time, streaming: &Streaming, fault: Fault) {
         self.effects.push_back(Effect::Cancel(streaming.exchange.id));
-        self.fall_back(now, fault, Wait::Step);
+        self.fall_back(now, fault, Delay::Step);
     }
 
-    /// Pages, at once, in place of the streaming list; the cycle after this one may stream again.
-    fn fall_back(&mut self, now: Time, fault: Fault, wait: Wait) {
+    /// Replaces this streaming list with an immediate paged one, if the strategy allows. The next list may stream
+    /// again.
+    fn fall_back(&mut self, now: Time, fault: Fault, delay: Delay) {
         self.discard();
         if self.config.strategy == ListStrategy::Streaming {
-            self.fail(now, Phase::Streaming, fault, wait, Next::List);
+            self.fail(now, Phase::Streaming, fault, delay, Next::List);
             return;
         }
         self.report(now, Phase::Streaming, fault, Some(Duration::ZERO));
@@ -309,18 +329,18 @@ impl Reflector {
 
     /// The server treats the request as an ordinary watch, as some aggregated API servers do.
     fn stalled(&mut self, now: Time) {
-        self.memory.streaming_refused = true;
+        self.memory.streaming_disabled = true;
         let text = "the server sent no end marker after the initial objects";
-        self.fall_back(now, Fault::new(reason::NO_END_MARKER, text), Wait::Step);
+        self.fall_back(now, Fault::new(reason::NO_END_MARKER, text), Delay::Step);
     }
 
-    /// The stream ended or fell silent before its marker.
-    fn unmarked(&mut self, now: Time, fault: Fault, wait: Wait) {
+    /// Handles a stream that ended or timed out before its end marker.
+    fn end_marker_missing(&mut self, now: Time, fault: Fault, delay: Delay) {
         self.discard();
         self.memory.streaming_tries += 1;
         if self.memory.streaming_tries >= self.config.tuning.streaming_tries {
-            self.memory.streaming_refused = true;
+            self.memory.streaming_disabled = true;
         }
-        self.fail(now, Phase::Streaming, fault, wait, Next::List);
+        self.fail(now, Phase::Streaming, fault, delay, Next::List);
     }
 }

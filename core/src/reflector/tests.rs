@@ -1,6 +1,6 @@
-//! Jumps to each state of the graph in the module header and lets each fault happen there, with exact deadlines.
+//! Injects each fault into each state of the reflector's graph, and checks the exact deadlines.
 //!
-//! All of it goes through [`Informer`](crate::informer::Informer): what counts is what a driver sees.
+//! The tests drive an [`Informer`](crate::informer::Informer), so they assert what a driver sees.
 
 mod catch_up;
 mod clock;

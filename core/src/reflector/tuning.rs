@@ -102,7 +102,8 @@ pub struct Tuning {
 
 impl Default for Tuning {
     fn default() -> Self {
-        let (ms, s) = (Duration::from_millis, Duration::from_secs);
+        let ms = Duration::from_millis;
+        let s = Duration::from_secs;
         Tuning {
             backoff: ms(800),
             backoff_cap: s(30),

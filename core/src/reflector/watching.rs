@@ -1,23 +1,24 @@
-//! The state `Watching`: a watch was answered and is open.
+//! The state `Watching`: a watch is open. The cursor is the resource version from which the next watch resumes.
 //!
 //! ```text
 //! events, bookmarks ──► the cursor moves
-//!   │ clean end: Opening at once, or 800 ms after the last request
-//!   │ clean end within a second, nothing seen: Backoff, then Opening; after three in a row a list
+//!   │ clean end: Opening, no sooner than 800 ms after the last request
+//!   │ clean end within a second, nothing received: Backoff, then Opening; a list after three in a row
 //!   │ broken: Backoff, then Opening
 //!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
-//!   │ suspended: Opening on a fresh connection, at once or 800 ms after the last request
-//!   │ no event or bookmark for 10 min, over however many streams: Probing
+//!   │ suspended: Opening on a fresh connection, no sooner than 800 ms after the last request
+//!   │ no event or bookmark for 10 min, across reconnects: Probing
 //!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
 //!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)
 //! ```
 
-use super::backoff::{Next, Wait};
+use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::memory::Memory;
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
-use super::{Effect, End, Memory, Phase, Reflector, State, unreadable};
+use super::{Effect, End, ItemSource, Phase, Reflector, State, unreadable};
 use crate::object::VersionRef;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Control, RawBatch};
@@ -27,7 +28,7 @@ pub(super) struct Watching {
     pub(super) exchange: Exchange,
     pub(super) attempt: u64,
     reader: StreamReader,
-    /// Events and bookmarks that came.
+    /// The number of events and bookmarks received.
     seen: u64,
     bookmarked: bool,
     /// How long the stream was a streaming list. A slow list does not make the watch after it a healthy one.
@@ -44,7 +45,7 @@ impl Watching {
     }
 
     pub(super) fn deadline(&self, tuning: &Tuning, memory: &Memory) -> Option<Deadline> {
-        // A server that sends no bookmarks is quiet by nature.
+        // If the server sends no bookmarks, silence is normal.
         let silence = (memory.unbookmarked < tuning.unbookmarked_streams).then_some(tuning.watch_silence);
         let stream = self.exchange.deadline(tuning, silence)?;
         let probe = memory.probe_at(tuning, self.exchange.opened_at).map(|at| Deadline { at, why: why::PROBE });
@@ -64,7 +65,7 @@ impl Reflector {
             match piece {
                 Piece::Events(batch) => {
                     if let Some(fault) = self.events(now, &mut watching, batch) {
-                        self.watching_cut(now, &watching, fault);
+                        self.abort_watching(now, &watching, fault);
                         return;
                     }
                 }
@@ -72,14 +73,14 @@ impl Reflector {
                     let fault = went_backwards(version.borrowed(), self.memory.version.borrowed());
                     self.memory.version = version.clone();
                     self.effects.push_back(Effect::Bookmark(version));
-                    self.watching_cut(now, &watching, fault);
+                    self.abort_watching(now, &watching, fault);
                     return;
                 }
                 Piece::Control(Control::Bookmark { version, .. }) => {
                     watching.seen += 1;
                     watching.bookmarked = true;
                     self.memory.unbookmarked = 0;
-                    self.news(now);
+                    self.event_or_bookmark_received(now);
                     if !version.is_unset() {
                         self.memory.version = version.clone();
                         self.memory.echoed = false;
@@ -89,16 +90,16 @@ impl Reflector {
                 Piece::Control(Control::Error(status)) => {
                     self.effects.push_back(Effect::Cancel(watching.exchange.id));
                     self.note_health(now, &watching);
-                    self.watch_refused(now, &status, status.retry_after);
+                    self.watch_rejected(now, &status, status.retry_after);
                     return;
                 }
                 Piece::Control(Control::Unknown { event_type }) => {
-                    let text = format!("an event of the unknown type {event_type:?}");
-                    self.watching_cut(now, &watching, Fault::new(reason::UNDECODABLE, text));
+                    let text = format!("unknown watch event type {event_type:?}");
+                    self.abort_watching(now, &watching, Fault::new(reason::UNDECODABLE, text));
                     return;
                 }
                 Piece::Broken(error) => {
-                    self.watching_cut(now, &watching, Fault::wire(&error));
+                    self.abort_watching(now, &watching, Fault::wire(&error));
                     return;
                 }
             }
@@ -109,7 +110,10 @@ impl Reflector {
     /// Takes events until one ends the stream, and returns that one's fault. An unreadable event is dropped; one whose
     /// version is below the cursor is still applied.
     fn events(&mut self, now: Time, watching: &mut Watching, mut batch: RawBatch) -> Option<Fault> {
-        let (mut taken, mut in_order, mut cursor, mut fault) = (0, 0, None, None);
+        let mut taken = 0;
+        let mut in_order = 0;
+        let mut cursor = None;
+        let mut fault = None;
         for item in batch.iter() {
             fault = unreadable(&item, &self.config.resource);
             if fault.is_some() {
@@ -134,30 +138,30 @@ impl Reflector {
             self.memory.echoed = false;
         }
         if in_order > 0 {
-            self.news(now);
+            self.event_or_bookmark_received(now);
         }
         if taken > 0 {
             batch.truncate(taken);
             watching.seen += taken as u64;
             self.memory.record.event(now);
-            self.emit_items(watching.attempt, false, batch);
+            self.emit_items(watching.attempt, ItemSource::Watch, batch);
         }
         fault
     }
 
     pub(super) fn watching_end(&mut self, now: Time, watching: Watching, end: &End) {
         self.note_health(now, &watching);
-        let wait = self.backoff.watch_lost(&self.config.tuning);
+        let delay = self.backoff.watch_lost(&self.config.tuning);
         match end {
-            End::Closed => self.watching_closed(now, &watching, wait),
+            End::Closed => self.watching_closed(now, &watching, delay),
             End::Broken(text) | End::Refused(text) | End::Unsent { message: text, .. } => {
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), wait, Next::Watch);
+                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), delay, Next::Watch);
             }
         }
     }
 
-    /// A clean end is normal (C16); a cut last frame is read again by the next watch.
-    fn watching_closed(&mut self, now: Time, watching: &Watching, wait: Wait) {
+    /// Handles a clean end, which is normal. If the last frame was truncated, the next watch receives it again.
+    fn watching_closed(&mut self, now: Time, watching: &Watching, delay: Delay) {
         let open_for = now.since(watching.exchange.opened_at);
         if watching.seen == 0 && open_for < self.config.tuning.short_watch {
             self.memory.short_watches += 1;
@@ -168,19 +172,20 @@ impl Reflector {
                 Next::Watch
             };
             let text = format!("the watch ended after {} ms without an event", open_for.as_millis());
-            self.fail(now, Phase::Watching, Fault::new(reason::SHORT_WATCH, text), wait, next);
+            self.fail(now, Phase::Watching, Fault::new(reason::SHORT_WATCH, text), delay, next);
             return;
         }
-        (self.memory.short_watches, self.memory.internal_errors) = (0, 0);
+        self.memory.short_watches = 0;
+        self.memory.internal_errors = 0;
         let until = self.memory.last_sent + self.config.tuning.pace;
-        self.go_on(now, until, Next::Watch);
+        self.continue_at(now, until, Next::Watch);
     }
 
     /// The deadline `due` has passed.
-    pub(super) fn watching_late(&mut self, now: Time, watching: Watching, due: Time) {
+    pub(super) fn watching_timed_out(&mut self, now: Time, watching: Watching, due: Time) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, &watching);
-        // Whatever kept this stream silent, its connection is not to be trusted.
+        // The connection of a silent stream may be dead.
         self.memory.fresh_connection = true;
         if self.memory.probe_at(&self.config.tuning, watching.exchange.opened_at).is_some_and(|at| at <= due) {
             self.begin_probe(now);
@@ -188,7 +193,7 @@ impl Reflector {
         }
         let tuning = &self.config.tuning;
         if watching.exchange.is_overdue(due, tuning) {
-            let fault = Fault::late("the end of a watch that the server should have closed");
+            let fault = Fault::timeout("the server to close the watch after its timeoutSeconds");
             self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
             self.begin_watch(now);
             return;
@@ -196,52 +201,54 @@ impl Reflector {
         if !watching.bookmarked {
             self.memory.unbookmarked += 1;
             if self.memory.unbookmarked >= tuning.unbookmarked_streams {
-                // Two silent streams in a row without a bookmark: the server sends none, and this one may live. A
-                // fresh one starts all the same, since this one was cancelled above.
+                // The server seems to send no bookmarks, so this silence is not reported. The watch was cancelled
+                // above, and is still reopened.
                 self.memory.was_silent = false;
             }
         }
         if core::mem::replace(&mut self.memory.was_silent, true) {
-            let fault = Fault::late("any event or bookmark of a watch, twice in a row");
+            let fault = Fault::timeout("an event or bookmark on two consecutive watches");
             self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
         }
         self.begin_watch(now);
     }
 
-    /// The machine slept, and its clock with it: the other end may have given this stream up long ago, and its reset may
-    /// never come (B020, F49). Events that were sent meanwhile come again.
+    /// Reopens the watch after the host was suspended. The server may have closed the stream long ago, and its reset
+    /// may never arrive. The new watch replays the events that were missed.
     pub(super) fn watching_suspended(&mut self, now: Time, watching: &Watching) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, watching);
         self.memory.fresh_connection = true;
         let until = self.memory.last_sent + self.config.tuning.pace;
-        self.go_on(now, until, Next::Watch);
+        self.continue_at(now, until, Next::Watch);
     }
 
     fn note_health(&mut self, now: Time, watching: &Watching) {
-        let (open_for, tuning) = (now.since(watching.exchange.opened_at), &self.config.tuning);
+        let open_for = now.since(watching.exchange.opened_at);
+        let tuning = &self.config.tuning;
         if open_for >= tuning.short_watch {
-            self.memory.record.good();
+            self.memory.record.mark_healthy();
         }
         if open_for.saturating_sub(watching.listed_for) >= tuning.healthy_watch {
-            self.alive_for_long();
+            self.reset_failures_after_long_watch();
         }
     }
 
-    /// A watch that was open for long was healthy, even if nothing came; whether it was silent is another matter.
-    fn alive_for_long(&mut self) {
+    /// Resets the failure counts after a long-lived watch, even one without events. `was_silent` is kept, so that two
+    /// silent watches in a row are still reported.
+    fn reset_failures_after_long_watch(&mut self) {
         let silent = self.memory.was_silent;
-        self.alive();
+        self.reset_failures();
         self.memory.was_silent = silent;
     }
 
-    fn watching_cut(&mut self, now: Time, watching: &Watching, fault: Fault) {
+    fn abort_watching(&mut self, now: Time, watching: &Watching, fault: Fault) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, watching);
         if fault.reason == reason::WENT_BACKWARDS {
             self.distrust_versions();
         }
-        self.fail(now, Phase::Watching, fault, Wait::Step, Next::List);
+        self.fail(now, Phase::Watching, fault, Delay::Step, Next::List);
     }
 }
 

@@ -9,7 +9,8 @@ pub(super) fn assign<'a>(shards: u16, replicas: &BTreeSet<&'a str>) -> BTreeMap<
     let rank = |shard: u16| replicas.iter().map(move |name| (Rng::derive(shard.into(), name).next(), shard, *name));
     let mut ranked: Vec<_> = (0..shards).flat_map(rank).collect();
     ranked.sort_unstable();
-    let (mut owners, mut loads) = (BTreeMap::new(), BTreeMap::new());
+    let mut owners = BTreeMap::new();
+    let mut loads = BTreeMap::new();
     let share = usize::from(shards) / replicas.len().max(1);
     for limit in [share, share + 1] {
         for &(_, shard, replica) in &ranked {

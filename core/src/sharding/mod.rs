@@ -26,13 +26,20 @@ pub struct Assignment {
     layout: String,
     shards: u16,
     identity: String,
-    /// By name, with the time at which this version was first received.
-    leases: BTreeMap<String, (Record, Time)>,
+    /// The Leases in the last list, by name.
+    leases: BTreeMap<String, SeenLease>,
     /// When the last list was sent.
     listed_at: Time,
-    /// When the first list was sent of those that have failed since.
+    /// When the first of the consecutive failed lists was sent.
     failing_since: Option<Time>,
     assigned: BTreeSet<u16>,
+}
+
+#[derive(Debug)]
+struct SeenLease {
+    record: Record,
+    /// When this version was first received.
+    since: Time,
 }
 
 impl Assignment {
@@ -63,13 +70,13 @@ impl Assignment {
     pub fn listed(&mut self, sent: Time, received: Time, leases: impl IntoIterator<Item = (String, Record)>) {
         let mut known = core::mem::take(&mut self.leases);
         if let Some(outage) = self.failing_since.take().map(|since| received.since(since)) {
-            for (_, (_, since)) in known.iter_mut().filter(|(name, _)| layout_of(name, "member").is_some()) {
-                *since = *since + outage;
+            for (_, lease) in known.iter_mut().filter(|(name, _)| layout_of(name, "member").is_some()) {
+                lease.since = lease.since + outage;
             }
         }
         for (name, record) in leases {
-            let unchanged = known.remove(&name).filter(|(old, _)| *old == record);
-            self.leases.insert(name, unchanged.unwrap_or((record, received)));
+            let unchanged = known.remove(&name).filter(|old| old.record == record);
+            self.leases.insert(name, unchanged.unwrap_or(SeenLease { record, since: received }));
         }
         self.listed_at = sent;
         let mut layouts = BTreeMap::<_, BTreeSet<_>>::new();
@@ -100,19 +107,19 @@ impl Assignment {
 
     /// True if the last list showed this Lease as released.
     pub fn is_released(&self, lease: &str) -> bool {
-        self.leases.get(lease).is_some_and(|(record, _)| record.holder.is_empty())
+        self.leases.get(lease).is_some_and(|lease| lease.record.holder.is_empty())
     }
 
     /// The unexpired holder of a Lease in the last list.
     pub fn holder(&self, lease: &str) -> Option<&str> {
-        let (record, since) = self.leases.get(lease)?;
+        let SeenLease { record, since } = self.leases.get(lease)?;
         (!record.holder.is_empty() && self.listed_at < *since + record.duration).then_some(&record.holder)
     }
 
     /// Creates a candidate for a Lease. The time for which lists have shown it unchanged counts towards its expiry.
     pub fn election(&self, lease: &str, timing: Timing, seed: u64) -> Election {
         let mut election = Election::new(&self.identity, timing, seed);
-        if let Some((record, since)) = self.leases.get(lease) {
+        if let Some(SeenLease { record, since }) = self.leases.get(lease) {
             election.observe(*since, Some(record.clone()));
         }
         election

@@ -30,7 +30,8 @@ fn every_shard_is_assigned_and_loads_differ_by_at_most_one() {
 
 #[test]
 fn most_shards_stay_when_a_replica_joins() {
-    let (before, after) = (assign(60, &["a", "b", "c", "d"].into()), assign(60, &["a", "b", "c", "d", "e"].into()));
+    let before = assign(60, &["a", "b", "c", "d"].into());
+    let after = assign(60, &["a", "b", "c", "d", "e"].into());
     assert!((0..60).filter(|shard| before[shard] != after[shard]).count() <= 24, "12 have to move");
 }
 
@@ -93,7 +94,8 @@ fn only_a_listed_lease_without_a_holder_is_released() {
 
 #[test]
 fn lease_names_are_those_of_the_released_format() {
-    let (view, shard) = (Assignment::new("op", ShardBy::Uid, 12, "a"), Shard::all(ShardBy::Uid, 12).last().unwrap());
+    let view = Assignment::new("op", ShardBy::Uid, 12, "a");
+    let shard = Shard::all(ShardBy::Uid, 12).last().unwrap();
     assert_eq!([view.shard_lease(shard), format!("{shard}")], ["op-uid-12-shard-11", "shard-11"]);
     assert_eq!(view.member_lease(0xab), "op-uid-12-member-00000000000000ab");
 }

@@ -95,7 +95,7 @@ impl<T> Staged<T> {
     }
 
     /// The objects that will not be stored, for the caller to drain and drop.
-    pub(crate) fn passed_over(&mut self) -> &mut Vec<Obj<T>> {
+    pub(crate) fn discarded_mut(&mut self) -> &mut Vec<Obj<T>> {
         &mut self.discarded
     }
 

@@ -511,13 +511,13 @@ fn input_after_stop_changes_nothing() {
 }
 
 #[test]
-#[should_panic(expected = "the first thing that is fed is a list, which may be empty; 1 changes came before it")]
+#[should_panic(expected = "the first Input::Fed must be a list, which may be empty; got 1 changes")]
 fn changes_before_first_list_panic() {
     Driver::new(QueueKind::InOrder).input(changes([Change::Applied(object((1, 1, 1)))]));
 }
 
 #[test]
-#[should_panic(expected = "nothing is fed while a handler is full")]
+#[should_panic(expected = "cannot feed an informer while a handler is full")]
 fn feeding_past_a_full_handler_panics() {
     let mut driver = Driver::new(QueueKind::InOrder);
     driver.add(Overflow::Pause { limit: 1 }, None);
@@ -528,7 +528,7 @@ fn feeding_past_a_full_handler_panics() {
 }
 
 #[test]
-#[should_panic(expected = "Input::Fed is for an informer that was made with InformerConfig::fed")]
+#[should_panic(expected = "Input::Fed requires InformerConfig::fed")]
 fn feeding_a_server_backed_informer_panics() {
     let config = InformerConfig::new(Resource::namespaced("", "v1", "pods", "Pod"));
     Informer::<u32>::new(config, 7).handle(Time::ZERO, list(&[], "1"));

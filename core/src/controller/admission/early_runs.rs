@@ -31,7 +31,9 @@ impl EarlyRuns {
     pub fn run_started(&mut self, key: &Key) {
         for rerun in self.0.values_mut() {
             match rerun {
-                Rerun::Keys(keys) if keys.len() < MAX_KEYS || keys.contains(key) => _ = keys.insert(key.clone()),
+                Rerun::Keys(keys) if keys.len() < MAX_KEYS || keys.contains(key) => {
+                    keys.insert(key.clone());
+                }
                 Rerun::Keys(_) | Rerun::All => *rerun = Rerun::All,
             }
         }
@@ -50,7 +52,8 @@ mod tests {
 
     #[test]
     fn early_runs_are_remembered_per_source_up_to_a_limit() {
-        let (mut runs, key) = (EarlyRuns::default(), |n: usize| Key::new("ns", &n.to_string()));
+        let mut runs = EarlyRuns::default();
+        let key = |n: usize| Key::new("ns", &n.to_string());
         runs.run_started(&key(9));
         runs.source_added(1, [key(0)]);
         runs.source_added(2, []);

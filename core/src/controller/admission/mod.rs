@@ -135,7 +135,7 @@ enum Decision {
 
 /// The held keys of one controller, and the writes that they wait for.
 pub struct Admission<W> {
-    /// With their triggers. A key has one reason at a time.
+    /// The held keys by reason, each with the source that triggered it. A key has one reason at a time.
     held: BTreeMap<HoldReason, BTreeMap<Key, u16>>,
     to_recheck: BTreeSet<HoldReason>,
     writes: OwnWrites<W>,
@@ -236,7 +236,7 @@ impl<W> Admission<W> {
         }
     }
 
-    /// Has [`next`](Self::next) check the keys that are held for `reason` again. Returns false if there are none.
+    /// Makes [`next`](Self::next) check the keys that are held for `reason` again. Returns false if there are none.
     pub fn recheck(&mut self, reason: HoldReason) -> bool {
         let any = self.held(reason).len() > 0;
         if any {

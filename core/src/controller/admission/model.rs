@@ -150,7 +150,8 @@ impl Model {
 fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
     let mut seen = BTreeSet::new();
     for seed in 0..200 {
-        let (mut rng, mut model) = (Rng::new(seed), Model::new(seed));
+        let mut rng = Rng::new(seed);
+        let mut model = Model::new(seed);
         model.conditions.synced = false;
         for step in 0..300 {
             let key = Key::new("ns", ["a", "b", "c", "d", "e"][rng.below(5) as usize]);
@@ -180,7 +181,8 @@ fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
         // The faults end, but a write still arrives only if its cache is asked to catch up.
         (300..600).for_each(|id| model.end_write(id, Evidence::Event));
         let World { missing, asked, .. } = mem::take(&mut model.world);
-        (model.world, model.conditions) = (World { missing, asked, ..World::default() }, OPEN);
+        model.world = World { missing, asked, ..World::default() };
+        model.conditions = OPEN;
         PER_KEY.iter().for_each(|reason| _ = model.admission.recheck(*reason));
         for _ in 0..20 {
             model.now = model.now + Duration::from_secs(30);
@@ -197,7 +199,8 @@ fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
 #[test]
 fn own_write_evidence_sets_when_the_cache_is_asked_to_catch_up() {
     for (evidence, millis) in EVIDENCE.into_iter().zip([5_000, 250, 0, 5_000]) {
-        let (mut model, key) = (Model::new(1), Key::new("ns", "a"));
+        let mut model = Model::new(1);
+        let key = Key::new("ns", "a");
         model.start_write(key.clone());
         model.end_write(1, evidence);
         model.enqueue(key);
@@ -217,7 +220,8 @@ fn own_write_evidence_sets_when_the_cache_is_asked_to_catch_up() {
 
 #[test]
 fn held_key_is_reported_once_for_each_reason() {
-    let (mut model, key) = (Model::new(1), Key::new("ns", "a"));
+    let mut model = Model::new(1);
+    let key = Key::new("ns", "a");
     assert!(!model.admission.recheck(HoldReason::Undecodable));
     model.world.undecodable.insert(key.clone());
     for round in 0..4 {
@@ -231,7 +235,9 @@ fn held_key_is_reported_once_for_each_reason() {
 
 #[test]
 fn keys_of_a_namespace_that_became_ready_run_after_other_released_keys() {
-    let (mut model, backlog, written) = (Model::new(1), Key::new("new", "a"), Key::new("ns", "b"));
+    let mut model = Model::new(1);
+    let backlog = Key::new("new", "a");
+    let written = Key::new("ns", "b");
     model.world.unready.insert(backlog.clone());
     model.start_write(written.clone());
     model.end_write(1, Evidence::Event);
@@ -247,7 +253,9 @@ fn keys_of_a_namespace_that_became_ready_run_after_other_released_keys() {
 
 #[test]
 fn forgotten_writes_hold_no_key_but_those_in_flight_do() {
-    let (mut model, ended, in_flight) = (Model::new(1), Key::new("ns", "a"), Key::new("ns", "b"));
+    let mut model = Model::new(1);
+    let ended = Key::new("ns", "a");
+    let in_flight = Key::new("ns", "b");
     [&in_flight, &ended].into_iter().for_each(|key| model.start_write(key.clone()));
     model.end_write(1, Evidence::Event);
     [&ended, &in_flight].into_iter().for_each(|key| model.enqueue(key.clone()));

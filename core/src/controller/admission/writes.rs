@@ -32,7 +32,7 @@ struct Expected<W> {
     evidence: Evidence,
 }
 
-struct OfKey<W> {
+struct KeyWrites<W> {
     in_flight: usize,
     /// In order. They are removed together, because an object's absence only counts after its creation has arrived.
     expected: Vec<Expected<W>>,
@@ -40,7 +40,7 @@ struct OfKey<W> {
 
 pub(super) struct OwnWrites<W> {
     timeout: Duration,
-    keys: BTreeMap<Key, OfKey<W>>,
+    keys: BTreeMap<Key, KeyWrites<W>>,
     deadline: Option<Time>,
     next_sweep: Time,
 }
@@ -51,7 +51,7 @@ impl<W> OwnWrites<W> {
     }
 
     pub(super) fn started(&mut self, key: &Key) {
-        self.keys.entry(key.clone()).or_insert(OfKey { in_flight: 0, expected: Vec::new() }).in_flight += 1;
+        self.keys.entry(key.clone()).or_insert(KeyWrites { in_flight: 0, expected: Vec::new() }).in_flight += 1;
     }
 
     pub(super) fn ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, Evidence)>) {
@@ -105,7 +105,9 @@ impl<W> OwnWrites<W> {
     }
 
     pub(super) fn forget(&mut self) {
-        self.keys.values_mut().for_each(|writes| writes.expected.clear());
+        for writes in self.keys.values_mut() {
+            writes.expected.clear();
+        }
     }
 
     #[cfg(test)]
@@ -120,7 +122,7 @@ struct Check {
     due: Option<Time>,
 }
 
-impl<W> OfKey<W> {
+impl<W> KeyWrites<W> {
     /// Also asks the caches whose time is up to catch up.
     fn check(&mut self, now: Time, caches: &impl Caches<Write = W>) -> Check {
         let mut check = Check { is_missing: self.in_flight > 0, timed_out: false, due: None };

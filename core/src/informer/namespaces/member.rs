@@ -35,7 +35,10 @@ impl fmt::Display for NamespaceStatus {
             (false, true) => "synced",
             (false, false) => "not synced",
         })?;
-        self.failure.iter().try_for_each(|failure| write!(f, ": {failure}"))
+        match &self.failure {
+            Some(failure) => write!(f, ": {failure}"),
+            None => Ok(()),
+        }
     }
 }
 
@@ -83,7 +86,8 @@ impl<T> Member<T> {
     /// objects are committed.
     pub(super) fn clear_past_failures(&mut self) {
         if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() && !self.is_behind() {
-            (self.failure, self.forbidden) = (None, false);
+            self.failure = None;
+            self.forbidden = false;
         }
     }
 

@@ -27,7 +27,7 @@ use member::Member;
 /// The only handler of each namespace's machine. It is full while any real handler is.
 const BACKPRESSURE: HandlerId = HandlerId(0);
 
-/// Identifies one stay of a namespace, so that a late response never reaches its successor.
+/// Identifies a member. A namespace that is removed and added again gets a new id, so a late response cannot reach it.
 type MemberId = u32;
 
 /// An informer over a changing set of namespaces.
@@ -49,7 +49,7 @@ pub struct MultiNamespace<T> {
     /// The earliest deadline of any member.
     deadline: Option<Deadline>,
     started: bool,
-    wall_clock: Option<(Time, Duration)>,
+    wall_clock: Option<WallClock>,
     phase: Phase,
     /// The highest `Input::CatchUp`, and the highest that is complete.
     requested: u64,
@@ -62,6 +62,13 @@ pub struct MultiNamespace<T> {
     /// `Notice::NotInstalled` was reported, and `Notice::Installed` not since.
     is_absent: bool,
     changes: VecDeque<(Arc<str>, NamespaceStatus)>,
+}
+
+/// The last `Input::WallClock`, kept for namespaces that are added later.
+#[derive(Clone, Copy)]
+struct WallClock {
+    unix: Duration,
+    at: Time,
 }
 
 impl<T> MultiNamespace<T> {
@@ -101,14 +108,17 @@ impl<T> MultiNamespace<T> {
                 self.active.insert(*id);
             }
         }
-        namespaces.into_iter().for_each(|namespace| self.add(now, namespace));
+        for namespace in namespaces {
+            self.add(now, namespace);
+        }
     }
 
     fn add(&mut self, now: Time, namespace: String) {
-        let (name, mut config) = (Arc::from(namespace.as_str()), self.config.clone());
+        let name = Arc::from(namespace.as_str());
+        let mut config = self.config.clone();
         config.reflector.namespace = Some(namespace);
         let mut machine = Informer::new(config, self.seed);
-        if let Some((at, unix)) = self.wall_clock {
+        if let Some(WallClock { unix, at }) = self.wall_clock {
             machine.handle(now, Input::WallClock(unix.saturating_add(now.since(at))));
         }
         machine.handle(now, Input::AddHandler { id: BACKPRESSURE, resync: None });
@@ -149,7 +159,7 @@ impl<T> MultiNamespace<T> {
                 self.broadcast(now, || Input::CatchUp(round));
             }
             Input::WallClock(unix) => {
-                self.wall_clock = Some((now, unix));
+                self.wall_clock = Some(WallClock { unix, at: now });
                 self.broadcast(now, || Input::WallClock(unix));
             }
             Input::Connected { id } => self.respond(now, id, |id| Input::Connected { id }),
@@ -198,7 +208,9 @@ impl<T> MultiNamespace<T> {
     }
 
     fn broadcast<'a>(&mut self, now: Time, input: impl Fn() -> Input<'a, T>) {
-        self.members.values_mut().for_each(|member| member.machine.handle(now, input()));
+        for member in self.members.values_mut() {
+            member.machine.handle(now, input());
+        }
         self.active.extend(self.members.keys());
     }
 
@@ -290,10 +302,11 @@ impl<T> MultiNamespace<T> {
         self.changes.pop_front()
     }
 
-    /// Has one namespace look for a resource that is not installed, and wakes the others when it is found. Returns true if a
-    /// member has outputs.
+    /// Lets one namespace poll for a resource that is not installed, and wakes the others when it is found. Returns
+    /// true if a member has outputs.
     fn share_polling(&mut self, now: Time) -> bool {
-        let (is_found, mut has_poller) = (self.members.values().any(|member| member.is_listed()), false);
+        let is_found = self.members.values().any(|member| member.is_listed());
+        let mut has_poller = false;
         for (id, member) in &mut self.members {
             if member.machine.reflector.set_passive(now, has_poller && !is_found) {
                 member.machine.handle(now, Input::Tick);

@@ -46,8 +46,8 @@ impl<T> MachineExt for MultiNamespace<T> {
 impl<T> NamespaceRounds for MultiNamespace<T> {
     fn catch_up_namespace(&mut self, now: Time, namespace: &str, round: u64) {
         self.latest_round = self.latest_round.max(round);
-        let is_it = |member: &super::Member<T>| &*member.namespace == namespace && !member.removed;
-        if let Some((id, member)) = self.members.iter_mut().find(|(_, member)| is_it(member)) {
+        let is_target = |member: &super::Member<T>| &*member.namespace == namespace && !member.removed;
+        if let Some((id, member)) = self.members.iter_mut().find(|(_, member)| is_target(member)) {
             if !member.machine.is_catching_up() {
                 member.machine.reflector.share_relist_limit(0);
             }

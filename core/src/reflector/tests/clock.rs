@@ -1,6 +1,6 @@
-//! Clocks that stand still, jump, or contradict each other.
+//! Clocks that stop, jump, or disagree.
 
-use super::flow::everywhere;
+use super::flow::worlds_in_every_state;
 use super::harness::{World, bookmark, event, list};
 use crate::informer::{Input, Output};
 use crate::reflector::Phase;
@@ -8,7 +8,7 @@ use crate::time::{Duration, Time};
 use crate::wire::Head;
 use std::string::String;
 
-/// Some moment of 2026.
+/// An arbitrary time in 2026.
 const NOW: Duration = Duration::from_secs(1_790_000_000);
 
 impl World {
@@ -16,14 +16,14 @@ impl World {
         self.input(Input::WallClock(unix));
     }
 
-    /// The outputs since `line` but for the last, which says what is waited for.
+    /// The outputs since `line`, without the final `Wait`.
     fn since(&self, line: usize) -> &[String] {
         &self.log[line..self.log.len() - 1]
     }
 }
 
 #[test]
-fn a_clock_that_stands_still_or_runs_backward_is_taken_for_the_last_time() {
+fn stopped_or_backward_clock_keeps_the_last_time() {
     let mut world = World::watching();
     world.now = Time::ZERO;
     world.informer.handle(Time::ZERO, Input::Tick);
@@ -32,7 +32,7 @@ fn a_clock_that_stands_still_or_runs_backward_is_taken_for_the_last_time() {
 }
 
 #[test]
-fn a_suspend_fires_what_is_due_once_and_then_looks_at_the_input() {
+fn suspend_fires_due_timers_once_before_the_input() {
     let mut world = World::watching();
     world.add_handler(1, Some(Duration::from_secs(30)));
     world.told(1);
@@ -42,16 +42,17 @@ fn a_suspend_fires_what_is_due_once_and_then_looks_at_the_input() {
     world.input(Input::Body { id, bytes: late.as_bytes() });
     assert_eq!(world.cancelled, [2]);
     assert_eq!((world.stored().join(""), world.informer.stats().stale_answers), ("ns/a@4".into(), 1));
-    assert_eq!(world.watch_version(), "5", "the event comes again");
-    assert_eq!(world.told(1), ["resync ns/a@4 by Resync"], "the periods that were missed are one");
+    assert_eq!(world.watch_version(), "5", "the event is replayed");
+    assert_eq!(world.told(1), ["resync ns/a@4 by Resync"], "missed periods cause one resync");
     assert_eq!(world.log.iter().filter(|line| line.starts_with("resync")).count(), 1);
     assert_eq!(world.deadline.unwrap().at, world.now + Duration::from_secs(10));
 }
 
 #[test]
-fn a_clock_that_jumps_two_hours_and_back_fires_each_timer_once() {
-    for mut world in everywhere() {
-        let (phase, finished) = (world.phase(), world.has_kept());
+fn clock_jump_of_two_hours_and_back_fires_each_timer_once() {
+    for mut world in worlds_in_every_state() {
+        let phase = world.phase();
+        let finished = world.has_kept();
         world.add_handler(1, Some(Duration::from_secs(60)));
         let start = world.now;
         world.pass(7_200_000);
@@ -63,7 +64,7 @@ fn a_clock_that_jumps_two_hours_and_back_fires_each_timer_once() {
             assert_eq!(again, deadline, "from {phase}");
         }
         assert_eq!(world.log.len(), after);
-        // Each timer fired: what is waited for now lies ahead of the time that was jumped to.
+        // Every timer has fired, so the next deadline is after the time that the clock jumped to.
         assert!(deadline.is_none_or(|deadline| deadline.at > world.now), "from {phase}");
         assert_eq!(deadline.is_none(), phase == Phase::Idle || finished, "from {phase}");
         let resyncs = world.log.iter().filter(|line| line.starts_with("resync")).count();
@@ -72,7 +73,7 @@ fn a_clock_that_jumps_two_hours_and_back_fires_each_timer_once() {
 }
 
 #[test]
-fn a_wall_clock_that_ran_ahead_means_a_suspend_and_the_watch_is_opened_anew_and_quietly() {
+fn wall_clock_jump_reopens_the_watch_without_a_failure() {
     let mut world = World::watching();
     world.body(&event("ADDED", "b", "7"));
     world.wall_clock(NOW);
@@ -89,16 +90,17 @@ fn a_wall_clock_that_ran_ahead_means_a_suspend_and_the_watch_is_opened_anew_and_
 }
 
 #[test]
-fn clocks_that_part_by_less_run_back_or_are_told_for_the_first_time_change_nothing() {
-    for mut world in everywhere() {
-        let (phase, line) = (world.phase(), world.log.len());
+fn small_backward_or_first_wall_clock_reading_changes_nothing() {
+    for mut world in worlds_in_every_state() {
+        let phase = world.phase();
+        let line = world.log.len();
         world.wall_clock(NOW);
         let mut unix = NOW;
         for millis in [0, 4_999, 0, 4_999] {
             unix += Duration::from_millis(millis);
             world.wall_clock(unix);
         }
-        // Set back by an hour; from then on that is the clock.
+        // The clock is moved back by an hour, and later readings are compared with that.
         world.wall_clock(unix - Duration::from_secs(3_600));
         world.wall_clock(unix - Duration::from_secs(3_596));
         world.wall_clock(Duration::ZERO);
@@ -108,9 +110,11 @@ fn clocks_that_part_by_less_run_back_or_are_told_for_the_first_time_change_nothi
 }
 
 #[test]
-fn a_suspend_in_any_other_state_costs_a_fresh_connection_and_no_request() {
-    for mut world in everywhere() {
-        let (phase, line, deadline) = (world.phase(), world.log.len(), world.deadline);
+fn suspend_in_other_states_only_forces_a_fresh_connection() {
+    for mut world in worlds_in_every_state() {
+        let phase = world.phase();
+        let line = world.log.len();
+        let deadline = world.deadline;
         if phase == Phase::Watching {
             continue;
         }
@@ -128,10 +132,12 @@ fn a_suspend_in_any_other_state_costs_a_fresh_connection_and_no_request() {
 }
 
 #[test]
-fn a_wall_clock_that_jumps_all_the_time_makes_no_hot_loop() {
+fn repeated_wall_clock_jumps_cause_no_hot_loop() {
     let mut world = World::watching();
     world.wall_clock(NOW);
-    let (start, mut unix, mut watches) = (world.now, NOW, 0);
+    let start = world.now;
+    let mut unix = NOW;
+    let mut watches = 0;
     while world.now < start + Duration::from_secs(80) {
         unix += Duration::from_secs(60);
         world.wall_clock(unix);
@@ -146,7 +152,7 @@ fn a_wall_clock_that_jumps_all_the_time_makes_no_hot_loop() {
 }
 
 #[test]
-fn a_date_to_wait_for_is_read_against_the_wall_clock_where_the_answer_has_none() {
+fn retry_after_date_uses_the_wall_clock_without_a_date_header() {
     // 784111777 is Sun, 06 Nov 1994 08:49:37 GMT.
     let unix = Duration::from_secs(784_111_777);
     let mut head = Head::new(503);
@@ -154,14 +160,14 @@ fn a_date_to_wait_for_is_read_against_the_wall_clock_where_the_answer_has_none()
     let mut world = World::opening();
     world.wall_clock(unix);
     world.pass(10_000);
-    // The connection was too slow; the clock went on.
+    // The wall clock advances while the connection is slow.
     world.back_off(800);
     let passed = world.now.since(Time::from_millis(1_000_000)).as_millis() as u64;
     world.head_with(&head);
     world.close();
     let left = (30_000 - passed).div_ceil(1_000) * 1_000;
     world.back_off_in(left, left + left / 4);
-    // The answer's own date wins, and without any clock the date is passed over.
+    // The response's `Date` header takes precedence. Without any clock, the date is ignored.
     head.set("date", "Sun, 06 Nov 1994 08:50:00 GMT");
     world.head_with(&head);
     world.close();

@@ -1,4 +1,4 @@
-//! What concerns every state: stopping, starting anew, strictness, flow control and handlers.
+//! Behaviour common to all states: stop, refresh, strict decoding, backpressure and handlers.
 
 use super::harness::{World, bookmark, config, end_marker, error_event, event, list, object};
 use crate::informer::{HandlerId, IN_FLIGHT_BYTES, Informer, InformerConfig, Input, Notice, Output};
@@ -11,8 +11,8 @@ use std::string::{String, ToString};
 use std::vec;
 use std::vec::Vec;
 
-/// One world in each state but `Stopped`, with the requests so far looked at.
-pub(super) fn everywhere() -> Vec<World> {
+/// One world in each state except `Stopped`, with its earlier requests consumed.
+pub(super) fn worlds_in_every_state() -> Vec<World> {
     let mut backoff = World::listing();
     backoff.answer(500, "");
     let mut finished = World::listing();
@@ -37,9 +37,10 @@ pub(super) fn everywhere() -> Vec<World> {
 }
 
 #[test]
-fn stop_ends_every_state_for_good() {
-    for mut world in everywhere() {
-        let (phase, in_flight) = (world.phase(), world.current);
+fn stop_ends_every_state_permanently() {
+    for mut world in worlds_in_every_state() {
+        let phase = world.phase();
+        let in_flight = world.current;
         world.add_handler(1, Some(Duration::from_secs(10)));
         world.input(Input::Stop);
         assert_eq!(world.cancelled.last().map(|id| RequestId(*id)), in_flight, "from {phase}");
@@ -57,7 +58,7 @@ fn stop_ends_every_state_for_good() {
 }
 
 #[test]
-fn an_informer_that_has_not_started_waits_for_nothing() {
+fn unstarted_informer_has_no_deadline() {
     let mut world = World::new(ListStrategy::Auto);
     world.input(Input::Tick);
     world.input(Input::Refresh);
@@ -69,9 +70,10 @@ fn an_informer_that_has_not_started_waits_for_nothing() {
 }
 
 #[test]
-fn a_refresh_lists_the_newest_state_from_every_state_that_has_begun() {
-    for mut world in everywhere() {
-        let (phase, in_flight) = (world.phase(), world.current);
+fn refresh_lists_the_newest_state_from_every_started_state() {
+    for mut world in worlds_in_every_state() {
+        let phase = world.phase();
+        let in_flight = world.current;
         world.input(Input::Refresh);
         if phase == Phase::Idle {
             assert!(!world.has_sent());
@@ -94,12 +96,12 @@ fn a_refresh_lists_the_newest_state_from_every_state_that_has_begun() {
 }
 
 #[test]
-fn a_refresh_decodes_what_has_not_changed_and_a_relist_does_not() {
+fn refresh_decodes_unchanged_objects_and_a_relist_does_not() {
     let mut world = World::watching();
     world.add_handler(1, None);
     world.told(1);
     world.input(Input::Refresh);
-    // Also if it needs more than one try.
+    // This also holds if the list has to be retried.
     world.answer(500, "");
     world.back_off(800);
     world.answer(200, &list("9", &[("a", "4")]));
@@ -110,11 +112,12 @@ fn a_refresh_decodes_what_has_not_changed_and_a_relist_does_not() {
     assert_eq!(world.told(1), [""; 0]);
 }
 
-/// F41: whoever may write one object must not be able to stop the cache of its whole kind.
+/// Permission to write one object must not be enough to stop the cache of its whole kind.
 #[test]
-fn an_object_that_is_nested_too_deeply_is_told_of_and_stops_nobody() {
+fn too_deeply_nested_object_is_reported_and_blocks_nothing() {
     let deep = |version: &str| {
-        let (open, close) = ("[".repeat(5_000), "]".repeat(5_000));
+        let open = "[".repeat(5_000);
+        let close = "]".repeat(5_000);
         format!(
             r#"{{"metadata":{{"namespace":"ns","name":"deep","resourceVersion":"{version}"}},"spec":{open}{close}}}"#
         )
@@ -125,25 +128,24 @@ fn an_object_that_is_nested_too_deeply_is_told_of_and_stops_nobody() {
     let item = object("a", "4");
     world.answer(200, &format!(r#"{{"metadata":{{"resourceVersion":"5"}},"items":[{},{item}]}}"#, deep("3")));
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "5".into()));
-    let told = "ns/deep at version 3 cannot be used: it is nested too deeply";
-    assert!(world.failure().message.starts_with(told), "{}", world.failure());
-    assert!(world.failure().to_string().starts_with(&format!("pods: {told}")), "no list failed");
+    let message = "ns/deep at version 3 cannot be used: it is nested too deeply";
+    assert!(world.failure().message.starts_with(message), "{}", world.failure());
+    assert!(world.failure().to_string().starts_with(&format!("pods: {message}")), "no list failed");
 
     world.head(200);
     world.body(&format!("{{\"type\":\"MODIFIED\",\"object\":{}}}{}", deep("6"), event("MODIFIED", "a", "7")));
     assert!(world.failure().message.starts_with("ns/deep at version 6 cannot be used: "), "{}", world.failure());
     assert!(world.failure().quarantined, "no watch failed");
-    assert_eq!(world.phase(), Phase::Watching, "the stream goes on");
+    assert_eq!(world.phase(), Phase::Watching, "the stream continues");
     assert_eq!(world.told(1), ["added ns/a@4 by List", "updated ns/a@7 (was 4) by Watch"]);
-    // Its deletion needs no body.
+    // Its deletion is applied without decoding the body.
     world.body(&format!("{{\"type\":\"DELETED\",\"object\":{}}}", deep("8")));
     assert_eq!(world.store.quarantined().count(), 0);
 }
 
-/// The content type is not asked: what is no JSON is found by its first byte, and what is JSON is read (a proxy may have
-/// changed the header).
+/// A proxy may change `Content-Type`, so it is ignored. The first byte shows whether a body is JSON.
 #[test]
-fn the_content_type_makes_no_difference() {
+fn content_type_is_ignored() {
     for content_type in
         [None, Some("application/json"), Some("Application/JSON; charset=UTF-8"), Some("text/plain"), Some("")]
     {
@@ -168,7 +170,7 @@ fn the_content_type_makes_no_difference() {
 }
 
 #[test]
-fn a_strict_informer_fails_a_list_with_an_object_that_does_not_decode() {
+fn strict_decode_fails_a_list_with_an_undecodable_object() {
     let bad = r#"{"kind":"PodList","metadata":{"resourceVersion":"5"},"items":[
         {"metadata":{"namespace":"ns","name":"bad","resourceVersion":"3","labels":7}}]}"#;
     let mut config = config(ListStrategy::Paged);
@@ -188,9 +190,9 @@ fn a_strict_informer_fails_a_list_with_an_object_that_does_not_decode() {
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "6".into()));
 }
 
-/// Wherever the reflector stands when the list turns out to be bad: nothing goes on from it.
+/// No watch continues from a rejected list, whatever state the reflector has reached by then.
 #[test]
-fn a_strict_informer_never_watches_on_from_a_streaming_list_that_it_rejected() {
+fn strict_decode_never_watches_from_a_rejected_streaming_list() {
     const BAD: &str = "{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"c\",\"resourceVersion\":\"4\",\"labels\":7}}}\n";
     type Then = fn(&mut World);
     let goes_on: Then = |world| world.body(&event("ADDED", "b", "10"));
@@ -254,7 +256,7 @@ fn big(name: &str, version: &str, size: usize) -> String {
 }
 
 #[test]
-fn a_body_is_paused_over_4_mib_and_its_deadlines_stand_still_until_half_of_that_is_decoded() {
+fn body_pauses_above_4_mib_without_timeouts_until_half_is_decoded() {
     let mut world = World::listing();
     world.answer(200, &list("5", &[]));
     let timeout: u64 = world.sent().query_value("timeoutSeconds").unwrap().parse().unwrap();
@@ -269,17 +271,17 @@ fn a_body_is_paused_over_4_mib_and_its_deadlines_stand_still_until_half_of_that_
     world.pass(100_000);
     world.body(&big("last", "20", quarter));
     assert_eq!((world.paused, world.deadline), (world.current, None));
-    // Neither the silence nor the end of the watch counts while we do not read.
+    // Neither the silence timeout nor the watch timeout runs while the body is paused.
     world.pass(10_000_000);
     assert_eq!((world.phase(), world.failures.len(), world.cancelled.len()), (Phase::Watching, 0, 0));
     let mut steps = 0;
     while world.paused.is_some() {
-        assert!(world.work(), "it goes on by itself");
+        assert!(world.work(), "the work continues without input");
         steps += 1;
     }
     assert!(steps > 3, "not before 2 MiB are left");
     let left = Duration::from_secs(150);
-    assert_eq!(world.deadline.unwrap().at, world.now + left, "the whole silence: the last byte came as we paused");
+    assert_eq!(world.deadline.unwrap().at, world.now + left, "the whole silence timeout is left");
     while world.work() {}
     world.body(&bookmark("30"));
     while world.work() {}
@@ -296,7 +298,7 @@ fn a_body_is_paused_over_4_mib_and_its_deadlines_stand_still_until_half_of_that_
 }
 
 #[test]
-fn bookmarks_that_wait_are_one_however_many_come() {
+fn queued_bookmarks_are_coalesced() {
     let mut world = World::watching();
     world.lazy = true;
     world.body(&bookmark("6")); // keeps the store busy
@@ -308,9 +310,9 @@ fn bookmarks_that_wait_are_one_however_many_come() {
     assert_eq!((world.store.version().as_str(), steps), ("4999", 2));
 }
 
-/// One read of gzip stands for more than may wait: its rest is read when there is room, and only then its end counts.
+/// One gzip chunk expands past the limit. The rest is parsed when there is room, and only then does the response end.
 #[test]
-fn what_was_read_of_a_compressed_list_waits_and_its_end_with_it() {
+fn compressed_chunk_is_held_and_defers_the_end_of_its_response() {
     let items: Vec<_> = (0..6).map(|n| big(&format!("n{n}"), "3", IN_FLIGHT_BYTES / 4)).collect();
     let items: Vec<_> = items.iter().map(|e| &e["{\"type\":\"ADDED\",\"object\":".len()..e.len() - 2]).collect();
     let held = |tail: &str| {
@@ -324,7 +326,7 @@ fn what_was_read_of_a_compressed_list_waits_and_its_end_with_it() {
         world.head_with(&head);
         let id = world.id();
         world.input(Input::Body { id, bytes: &body });
-        assert_eq!((world.paused, world.deadline), (Some(id), None), "our own slowness is not the server's silence");
+        assert_eq!((world.paused, world.deadline), (Some(id), None), "no timeout runs while paused");
         world.close();
         assert_eq!((world.phase(), world.has_sent(), world.deadline), (Phase::Listing, false, None));
         world
@@ -334,7 +336,7 @@ fn what_was_read_of_a_compressed_list_waits_and_its_end_with_it() {
     while world.work() {}
     assert_eq!((world.store.len(), world.watch_version().as_str(), world.failures.len()), (6, "5", 0));
 
-    // What has ended for the driver is not cancelled, whatever becomes of it.
+    // A request that has ended for the driver is never cancelled.
     let mut world = held("}");
     while world.work() {}
     assert_eq!((world.failure().reason.as_str(), world.cancelled.len(), world.store.len()), ("Undecodable", 0, 0));
@@ -348,7 +350,7 @@ fn what_was_read_of_a_compressed_list_waits_and_its_end_with_it() {
 }
 
 #[test]
-fn a_request_that_has_no_body_yet_is_not_paused() {
+fn request_without_a_body_is_not_paused() {
     let mut world = World::listing();
     world.request();
     world.lazy = true;
@@ -377,36 +379,37 @@ fn a_request_that_has_no_body_yet_is_not_paused() {
     assert_eq!((world.store.len(), world.watch_version()), (3, "5".into()));
 }
 
-/// One of two handlers, or both, have too much before them.
+/// Reports whether the handler's buffer is full.
 fn backlog(world: &mut World, id: u64, full: bool) {
     world.input(Input::Backlog { id: HandlerId(id), full });
 }
 
 #[test]
-fn while_a_handler_is_full_nothing_is_read_or_committed_and_deadlines_stand_still() {
+fn full_handler_suspends_reads_commits_and_timeouts() {
     let mut world = World::watching();
     for id in [1, 2] {
         world.add_handler(id, None);
     }
     world.body(&event("ADDED", "a", "6"));
-    let (watch, silence) = (world.current, Duration::from_secs(150));
+    let watch = world.current;
+    let silence = Duration::from_secs(150);
     backlog(&mut world, 1, true);
     backlog(&mut world, 2, true);
     assert_eq!((world.paused, world.deadline), (watch, None));
-    world.body(&event("ADDED", "b", "7")); // was on its way
+    world.body(&event("ADDED", "b", "7")); // already in transit
     world.pass(10_000_000);
     assert_eq!((world.store.len(), world.phase(), world.failures.len()), (1, Phase::Watching, 0));
     backlog(&mut world, 1, false);
     assert_eq!((world.paused, world.store.len()), (watch, 1), "the other one is full");
     world.remove_handler(2);
     assert_eq!((world.paused, world.store.len()), (None, 2));
-    assert_eq!(world.deadline.unwrap().at, world.now + silence, "no second of the pause counts");
+    assert_eq!(world.deadline.unwrap().at, world.now + silence, "the pause does not count");
     backlog(&mut world, 2, true);
     assert_eq!(world.paused, None, "it is gone");
 }
 
 #[test]
-fn a_full_handler_holds_up_lists_too_and_what_has_no_body_yet_as_soon_as_it_has_one() {
+fn full_handler_pauses_lists_and_new_requests_once_they_have_a_body() {
     let mut world = World::watching();
     world.add_handler(1, None);
     backlog(&mut world, 1, true);
@@ -426,7 +429,7 @@ fn a_full_handler_holds_up_lists_too_and_what_has_no_body_yet_as_soon_as_it_has_
 }
 
 #[test]
-fn a_stop_ends_what_waits_for_a_full_handler() {
+fn stop_drops_work_blocked_by_a_full_handler() {
     let mut world = World::watching();
     world.add_handler(1, None);
     backlog(&mut world, 1, true);
@@ -452,7 +455,7 @@ fn cancelling_a_paused_body_forgets_the_pause() {
 }
 
 #[test]
-fn what_is_decoded_of_a_list_that_was_given_up_does_not_show() {
+fn decoded_items_of_an_aborted_list_are_not_visible() {
     let mut world = World::listing();
     world.request();
     world.lazy = true;
@@ -468,7 +471,7 @@ fn what_is_decoded_of_a_list_that_was_given_up_does_not_show() {
 }
 
 #[test]
-fn a_resync_is_exact_and_at_least_a_second() {
+fn resync_period_is_exact_and_at_least_a_second() {
     let mut world = World::watching();
     world.add_handler(1, Some(Duration::from_millis(10)));
     let raised = Notice::ResyncRaised { handler: HandlerId(1), asked: Duration::from_millis(10) };
@@ -480,11 +483,11 @@ fn a_resync_is_exact_and_at_least_a_second() {
     world.remove_handler(1);
     assert_eq!(world.deadline.unwrap().why, "silence of a body");
     world.add_handler(1, Some(Duration::ZERO));
-    assert_eq!(world.deadline.unwrap().why, "silence of a body", "zero is never");
+    assert_eq!(world.deadline.unwrap().why, "silence of a body", "zero disables resync");
 }
 
 #[test]
-fn each_handler_is_resynced_in_its_own_period_whatever_the_others_ask_for() {
+fn each_handler_has_its_own_resync_period() {
     let resync = || vec!["resync ns/a@4 by Resync".to_string()];
     let mut world = World::watching();
     for (id, period) in [(1, None), (2, Some(2)), (3, Some(3))] {
@@ -507,13 +510,15 @@ fn each_handler_is_resynced_in_its_own_period_whatever_the_others_ask_for() {
     assert_eq!(world.told(1), [""; 0]);
 }
 
-/// Both bounds of an informer can be set.
+/// The in-flight limit and the minimum resync period are configurable.
 #[test]
-fn a_smaller_bound_pauses_sooner_and_a_smaller_period_is_not_raised() {
-    let (head, id) = (Head::new(200), RequestId(1));
+fn in_flight_limit_and_minimum_resync_are_configurable() {
+    let head = Head::new(200);
+    let id = RequestId(1);
     let mut config = InformerConfig::new(Resource::namespaced("", "v1", "pods", "Pod"));
     config.reflector.strategy = ListStrategy::Paged;
-    (config.in_flight_bytes, config.min_resync) = (1000, Duration::from_millis(10));
+    config.in_flight_bytes = 1000;
+    config.min_resync = Duration::from_millis(10);
     let mut informer = Informer::<DynamicObject>::new(config, 7);
     informer.handle(Time::ZERO, Input::AddHandler { id: HandlerId(1), resync: Some(Duration::from_millis(10)) });
     informer.handle(Time::ZERO, Input::Start);
@@ -532,13 +537,13 @@ fn a_smaller_bound_pauses_sooner_and_a_smaller_period_is_not_raised() {
 }
 
 #[test]
-fn handlers_get_the_whole_store_once_a_list_is_in_it_and_late_ones_at_once() {
+fn handlers_receive_the_whole_store_at_sync_or_when_added_later() {
     let mut world = World::listing();
     world.add_handler(1, None);
     assert_eq!(world.told(1), [""; 0]);
     world.answer(500, "");
     world.back_off(800);
-    assert!(!world.informer.has_synced(), "a list that failed is none (B050)");
+    assert!(!world.informer.has_synced(), "a failed list does not sync");
     world.answer(200, &list("5", &[("a", "4")]));
     assert_eq!(world.told(1), ["added ns/a@4 by List"]);
     assert!(world.listeners[&1].synced && world.informer.has_synced());
@@ -550,7 +555,7 @@ fn handlers_get_the_whole_store_once_a_list_is_in_it_and_late_ones_at_once() {
 }
 
 #[test]
-fn a_relist_tells_deletions_first_then_the_list_in_order_and_nothing_of_what_is_the_same() {
+fn relist_notifies_deletions_first_then_changes_in_order() {
     let mut world = World::listing();
     world.add_handler(1, None);
     world.answer(200, &list("5", &[("a", "1"), ("b", "2"), ("c", "3")]));
@@ -569,7 +574,7 @@ fn a_relist_tells_deletions_first_then_the_list_in_order_and_nothing_of_what_is_
 }
 
 #[test]
-fn of_a_key_that_a_relist_has_twice_the_last_object_counts_and_is_told_once() {
+fn duplicate_key_in_a_relist_keeps_the_last_object_and_notifies_once() {
     let mut world = World::listing();
     world.add_handler(1, None);
     world.answer(200, &list("5", &[("a", "1"), ("a", "2")]));
@@ -581,7 +586,7 @@ fn of_a_key_that_a_relist_has_twice_the_last_object_counts_and_is_told_once() {
 }
 
 #[test]
-fn an_object_made_anew_unseen_is_deleted_and_added() {
+fn recreated_object_is_notified_as_delete_and_add() {
     let mut world = World::listing();
     world.add_handler(1, None);
     world.answer(200, &list("5", &[("a", "1")]));
@@ -593,16 +598,16 @@ fn an_object_made_anew_unseen_is_deleted_and_added() {
 }
 
 #[test]
-#[should_panic(expected = "HandlerId(1) is in use: give each handler its own")]
-fn two_handlers_of_one_number_are_a_mistake() {
+#[should_panic(expected = "HandlerId(1) is already in use: each handler needs its own id")]
+fn duplicate_handler_id_panics() {
     let mut world = World::listing();
     world.add_handler(1, None);
     world.add_handler(1, None);
 }
 
 #[test]
-#[should_panic(expected = "Committed answers a Commit, and none is out")]
-fn an_answer_that_nobody_asked_for_is_a_mistake() {
+#[should_panic(expected = "Input::Committed without an outstanding Output::Commit")]
+fn unrequested_commit_result_panics() {
     let mut world = World::listing();
     let receipt = crate::store::Receipt::default();
     world.input(Input::Committed(receipt));
@@ -624,7 +629,7 @@ fn informers_that_differ_in_their_selectors_draw_different_jitter() {
 }
 
 #[test]
-fn an_absurd_watch_timeout_is_a_day() {
+fn watch_timeout_is_capped_at_a_day() {
     let mut config = config(ListStrategy::Paged);
     config.reflector.min_watch_timeout = Duration::MAX;
     let mut world = World::with(config, 1);

@@ -1,7 +1,7 @@
-//! [`World`]: an informer with its driver, store and rings in plain cells, at times that the test picks.
+//! [`World`]: an informer with a single-threaded driver, store and rings, in virtual time.
 //!
-//! The fuzz target `machine` compiles this file from outside of the crate, where enums may grow: hence arms that cannot be
-//! reached from here.
+//! The fuzz target `machine` compiles this file outside the crate, where the enums are non-exhaustive. That is the
+//! reason for the unreachable match arms.
 
 use crate::decode::{Codec, DecodeJob, NoGuard};
 use crate::informer::{HandlerId, Informer, InformerConfig, Input, Notice, Output};
@@ -18,15 +18,15 @@ use std::vec::Vec;
 
 pub(super) const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
-/// How many requests one wait may be followed by, pages with a token apart: a streaming list that expired, one for the
-/// newest state, pages in its place, and those without a limit; then the watch.
+/// The most requests that may follow one delay, excluding continued pages: an expired streaming list, one for the
+/// newest state, a paged list in its place, an unpaged list, and the watch.
 pub(super) const AT_ONCE: u64 = 5;
 
-/// A handler and what it believes.
+/// A handler and its view of the cache.
 pub(super) struct Listener {
     pub(super) ring: Ring<DynamicObject>,
     pub(super) attached: bool,
-    /// Versions by key, as told.
+    /// The last version delivered for each key.
     pub(super) view: BTreeMap<String, String>,
     pub(super) synced: bool,
     pub(super) told: Vec<String>,
@@ -40,9 +40,9 @@ pub(super) struct World {
     pub(super) listeners: BTreeMap<u64, Listener>,
     /// Every output, as text.
     pub(super) log: Vec<String>,
-    /// Requests that no test has looked at.
+    /// Requests that the test has not consumed yet.
     sent: VecDeque<Request>,
-    /// When requests were sent, those that follow a continue token apart: one page is no new attempt.
+    /// When each request was sent, excluding continued pages, which are not new attempts.
     pub(super) attempts: Vec<Time>,
     pub(super) pages: usize,
     /// The request in flight.
@@ -51,10 +51,10 @@ pub(super) struct World {
     pub(super) last: Option<Request>,
     pub(super) cancelled: Vec<u64>,
     pub(super) failures: Vec<Failure>,
-    /// How many of them `reasons` has told.
-    told_failures: usize,
+    /// How many of the failures `reasons` has returned.
+    returned_failures: usize,
     pub(super) paused: Option<RequestId>,
-    /// Effects are kept until [`World::work`].
+    /// If set, decodes and commits are deferred until [`World::work`].
     pub(super) lazy: bool,
     kept: VecDeque<Effect>,
     pub(super) deadline: Option<Deadline>,
@@ -78,7 +78,7 @@ impl World {
 
     pub(super) fn with(config: InformerConfig, seed: u64) -> Self {
         World {
-            // Not zero: an absolute time must not be taken for a span.
+            // Not zero, to catch code that mistakes a time for a duration.
             now: Time::from_millis(1_000_000),
             informer: Informer::new(config, seed),
             store: Store::new(seed),
@@ -92,7 +92,7 @@ impl World {
             last: None,
             cancelled: Vec::new(),
             failures: Vec::new(),
-            told_failures: 0,
+            returned_failures: 0,
             paused: None,
             lazy: false,
             kept: VecDeque::new(),
@@ -100,13 +100,13 @@ impl World {
         }
     }
 
-    /// With objects of an earlier run, by name and version, and the version that they stand for.
+    /// Creates a world whose store is preloaded at `version` with objects, given by name and version.
     pub(super) fn preloaded(config: InformerConfig, seed: u64, objects: &[(&str, &str)], version: &str) -> Self {
         let objects: Vec<String> = objects.iter().map(|(name, version)| object(name, version)).collect();
         World::preloaded_with(config, seed, &objects, version)
     }
 
-    /// The same, with the JSON of the objects.
+    /// Like `preloaded`, with the JSON of the objects.
     pub(super) fn preloaded_with(mut config: InformerConfig, seed: u64, objects: &[String], version: &str) -> Self {
         config.preloaded = Some(Version::new(version));
         let mut world = World::with(config, seed);
@@ -116,14 +116,14 @@ impl World {
         world
     }
 
-    /// Started, and paged.
+    /// Has sent its first paged list.
     pub(super) fn listing() -> Self {
         let mut world = World::new(ListStrategy::Paged);
         world.input(Input::Start);
         world
     }
 
-    /// Has listed `a` at version 4, and stands at version 5 with a watch that was sent.
+    /// Has listed `a` at version 4, and has sent a watch from version 5.
     pub(super) fn opening() -> Self {
         let mut world = World::listing();
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
@@ -133,7 +133,7 @@ impl World {
         world
     }
 
-    /// The same, and the watch is open.
+    /// Like `opening`, with the watch open.
     pub(super) fn watching() -> Self {
         let mut world = World::opening();
         world.head(200);
@@ -141,7 +141,7 @@ impl World {
         world
     }
 
-    /// Started, with a streaming list that was sent; `Auto`.
+    /// Has sent its first streaming list, with the strategy `Auto`.
     pub(super) fn streaming() -> Self {
         let mut world = World::new(ListStrategy::Auto);
         world.input(Input::Start);
@@ -159,7 +159,7 @@ impl World {
         loop {
             match self.informer.poll_output() {
                 Output::Send(request) => {
-                    assert!(self.current.is_none(), "one request at a time (I27)");
+                    assert!(self.current.is_none(), "one request at a time");
                     self.log.push(format!("send {} {} {:?}", request.id, request.target(), request.accept_encoding));
                     self.current = Some(request.id);
                     if request.query_value("continue").is_some() {
@@ -234,7 +234,7 @@ impl World {
                     self.log.push(format!("wait {deadline:?}"));
                     break;
                 }
-                #[allow(unreachable_patterns)] // from inside of the crate
+                #[allow(unreachable_patterns)] // inside the crate
                 _ => panic!("an output that this harness does not know"),
             }
         }
@@ -268,7 +268,7 @@ impl World {
         }
     }
 
-    /// Carries out one effect that was kept. False if there was none.
+    /// Performs one deferred decode or commit. Returns false if there was none.
     pub(super) fn work(&mut self) -> bool {
         let Some(effect) = self.kept.pop_front() else { return false };
         self.carry_out(effect);
@@ -280,13 +280,14 @@ impl World {
         !self.kept.is_empty()
     }
 
-    /// Lets `millis` pass and says so.
+    /// Advances the clock by `millis` and ticks.
     pub(super) fn pass(&mut self, millis: u64) {
         self.now = self.now + Duration::from_millis(millis);
         self.input(Input::Tick);
     }
 
-    /// Sleeps until the deadline, which is `millis` away and is called `why`, and one nanosecond less does nothing.
+    /// Sleeps until the deadline. Asserts that it is `millis` away, is named `why`, and does not fire a nanosecond
+    /// early.
     pub(super) fn sleep(&mut self, millis: u64, why: &str) {
         let deadline = self.deadline.expect("there is a deadline");
         let want = self.now + Duration::from_millis(millis);
@@ -299,19 +300,20 @@ impl World {
         self.input(Input::Tick);
     }
 
-    /// Sleeps through a backoff whose step is `step` milliseconds: the wait is in [step, 2·step).
+    /// Sleeps through a backoff of [step, 2·step) milliseconds.
     pub(super) fn back_off(&mut self, step: u64) {
         self.back_off_in(step, 2 * step);
     }
 
-    /// Sleeps through a backoff of [low, high) milliseconds; the failure that was reported last has named it.
+    /// Sleeps through a backoff of [low, high) milliseconds, and asserts that the last failure reported that delay.
     pub(super) fn back_off_in(&mut self, low: u64, high: u64) {
         assert_eq!(self.phase(), Phase::Backoff);
         let deadline = self.deadline.expect("there is a deadline");
         let wait = deadline.at.since(self.now);
         assert_eq!(deadline.why, "backoff");
         assert_eq!(self.failure().retry_in, Some(wait), "the failure says when the next request goes out");
-        let (low, high) = (Duration::from_millis(low), Duration::from_millis(high));
+        let low = Duration::from_millis(low);
+        let high = Duration::from_millis(high);
         assert!((low..high).contains(&wait), "{wait:?} is not in [{low:?}, {high:?})");
         assert!(self.current.is_none(), "no request in a backoff");
         self.now = deadline.at;
@@ -324,24 +326,24 @@ impl World {
 
     /// Code and reason of the failures since the last call.
     pub(super) fn reasons(&mut self) -> Vec<String> {
-        let news = &self.failures[self.told_failures..];
-        self.told_failures = self.failures.len();
-        news.iter().map(|f| format!("{} {} {}", f.phase_name(), f.code, f.reason)).collect()
+        let new = &self.failures[self.returned_failures..];
+        self.returned_failures = self.failures.len();
+        new.iter().map(|f| format!("{} {} {}", f.phase_name(), f.code, f.reason)).collect()
     }
 
-    /// The last request that no one has looked at.
+    /// Consumes the pending requests and returns the last.
     pub(super) fn sent(&mut self) -> Request {
         let request = self.sent.pop_back().expect("a request was sent");
         self.sent.clear();
         request
     }
 
-    /// Its target.
+    /// Like `sent`, but returns the request's target.
     pub(super) fn request(&mut self) -> String {
         self.sent().target()
     }
 
-    /// The version that the watch which was just sent goes on from.
+    /// The version from which the watch that was just sent resumes.
     pub(super) fn watch_version(&mut self) -> String {
         let request = self.sent();
         assert_eq!(request.query_value("watch"), Some("true"), "{}", request.target());
@@ -349,7 +351,7 @@ impl World {
         request.query_value("resourceVersion").expect("a watch names its version").to_string()
     }
 
-    /// The version that the streaming list which was just sent asks for; `None` if it is a list.
+    /// The version that the streaming list which was just sent requests; `None` for a paged list.
     pub(super) fn stream_version(&mut self) -> Option<String> {
         let request = self.sent();
         request.query_value("sendInitialEvents")?;
@@ -402,7 +404,7 @@ impl World {
         self.end(&End::Refused("connection refused".into()));
     }
 
-    /// Answers the request in flight, whole. What ends itself within the body has no end.
+    /// Sends a whole response to the request in flight, but stops if the informer cancels it.
     pub(super) fn answer(&mut self, status: u16, body: &str) {
         let id = self.id();
         self.head(status);
@@ -414,7 +416,7 @@ impl World {
         }
     }
 
-    /// Answers with a failure that asks for a wait.
+    /// Responds with an error and a `Retry-After` header.
     pub(super) fn answer_later(&mut self, status: u16, retry_after: &str) {
         let mut head = Head::new(status);
         head.set("retry-after", retry_after);
@@ -426,23 +428,23 @@ impl World {
         self.informer.phase()
     }
 
-    /// Something will happen, or nothing ever has to.
+    /// Asserts that the informer has a request in flight, a deadline or deferred work, so it cannot hang.
     pub(super) fn assert_alive(&self) {
         let waits = self.current.is_some() || self.deadline.is_some() || self.has_kept();
-        assert!(waits, "a machine that is {} does nothing for ever", self.phase());
+        assert!(waits, "a machine that is {} would hang", self.phase());
         assert!(self.paused.is_none() || self.has_kept(), "paused, with nothing left to decode");
         match self.phase() {
             Phase::Streaming | Phase::Opening | Phase::Watching => assert!(self.current.is_some()),
             Phase::Backoff | Phase::Polling | Phase::Idle | Phase::Stopped => assert!(self.current.is_none()),
-            // In flight, or finished and on its way into the store.
+            // The list is in flight, or complete and awaiting its commit.
             Phase::Listing => {}
-            #[allow(unreachable_patterns)] // from inside of the crate
+            #[allow(unreachable_patterns)] // inside the crate
             other => panic!("a phase that this harness does not know: {other}"),
         }
     }
 
-    /// I30: since `start` there were no more requests than the envelope of the waits allows, pages with a token apart.
-    /// At the very worst the server is kept happy enough for no wait ever to grow. A refresh is a list at once.
+    /// Asserts that the requests since `start`, excluding continued pages, are within the rate limit. In the worst case
+    /// the server keeps resetting the backoff, so no delay grows. Each refresh adds an immediate list.
     pub(super) fn assert_paced(&self, start: Time, refreshes: u64) {
         let sends = self.log.iter().filter(|line| line.starts_with("send") && !line.contains("continue=")).count();
         let most = AT_ONCE * (self.now.since(start).as_millis() as u64 / 800 + 1 + refreshes);
@@ -454,7 +456,8 @@ impl World {
     }
 
     pub(super) fn add_handler_with(&mut self, id: u64, resync: Option<Duration>, overflow: Overflow) {
-        let (ring, view) = (Ring::new(overflow), BTreeMap::new());
+        let ring = Ring::new(overflow);
+        let view = BTreeMap::new();
         self.listeners.insert(id, Listener { ring, attached: false, view, synced: false, told: Vec::new() });
         self.input(Input::AddHandler { id: HandlerId(id), resync });
     }
@@ -463,7 +466,7 @@ impl World {
         self.input(Input::RemoveHandler { id: HandlerId(id) });
     }
 
-    /// Lets a handler take up to `most` deliveries. Panics if what it is told is no legal chain.
+    /// Delivers up to `most` notifications to a handler. Panics if they are not a valid sequence.
     pub(super) fn deliver(&mut self, id: u64, most: usize) {
         let listener = self.listeners.get_mut(&id).expect("it was added");
         for _ in 0..most {
@@ -471,13 +474,13 @@ impl World {
                 None => return,
                 Some(Delivery::Synced) => assert!(!core::mem::replace(&mut listener.synced, true), "synced twice"),
                 Some(Delivery::Notification(notification)) => listener.see(&notification),
-                #[allow(unreachable_patterns)] // from inside of the crate
+                #[allow(unreachable_patterns)] // inside the crate
                 Some(_) => panic!("a delivery that this harness does not know"),
             }
         }
     }
 
-    /// What a handler was told since the last call.
+    /// The notifications that a handler has received since the last call.
     pub(super) fn told(&mut self, id: u64) -> Vec<String> {
         self.deliver(id, usize::MAX);
         core::mem::take(&mut self.listeners.get_mut(&id).expect("it was added").told)
@@ -498,16 +501,16 @@ impl Listener {
             Notification::Added { object, .. } => self.view.insert(key, object.version().to_string()),
             Notification::Updated { new, .. } => self.view.insert(key, new.version().to_string()),
             Notification::Deleted { .. } => self.view.remove(&key),
-            #[allow(unreachable_patterns)] // from inside of the crate
+            #[allow(unreachable_patterns)] // inside the crate
             other => panic!("a notification that this harness does not know: {other:?}"),
         };
         let old = notification.old().map(|old| old.version().to_string());
-        assert_eq!(before, old, "{notification:?}: old is what the handler saw last (I12)");
+        assert_eq!(before, old, "{notification:?}: old is what the handler saw last");
         self.told.push(format!("{notification:?}"));
     }
 }
 
-/// `a` at a version, in the namespace `ns`.
+/// The JSON of an object in the namespace `ns`.
 pub(super) fn object(name: &str, version: &str) -> String {
     format!(r#"{{"metadata":{{"namespace":"ns","name":"{name}","uid":"u-{name}","resourceVersion":"{version}"}}}}"#)
 }

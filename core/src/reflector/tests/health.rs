@@ -1,4 +1,4 @@
-//! What can be seen from outside of how an informer stands: contact, events, degradation, repeats.
+//! The informer's reported health: last contact, last event, degradation and repeated failures.
 
 use super::harness::{World, bookmark, error_event, event, list, status};
 use crate::reflector::{Health, Phase};
@@ -21,9 +21,9 @@ impl World {
 }
 
 #[test]
-fn contact_and_events_are_told_apart_and_a_watch_is_open_from_its_head_on() {
+fn health_separates_contact_from_events_and_recovers_at_the_watch_headers() {
     let mut world = World::listing();
-    assert_eq!(world.health(), Health::default(), "nothing came yet");
+    assert_eq!(world.health(), Health::default(), "no response yet");
     world.pass(100);
     world.answer(200, &list("5", &[("a", "4")]));
     let listed = Some(world.now);
@@ -34,19 +34,19 @@ fn contact_and_events_are_told_apart_and_a_watch_is_open_from_its_head_on() {
     assert_eq!((world.phase(), world.health().last_contact), (Phase::Watching, Some(world.now)));
     world.pass(100);
     world.body(&event("ADDED", "b", "6"));
-    let told = Some(world.now);
-    assert_eq!((world.health().last_contact, world.health().last_event), (told, told));
+    let event_at = Some(world.now);
+    assert_eq!((world.health().last_contact, world.health().last_event), (event_at, event_at));
     world.pass(60_000);
     world.body(&bookmark("9"));
-    assert_eq!((world.health().last_contact, world.health().last_event), (Some(world.now), told));
+    assert_eq!((world.health().last_contact, world.health().last_event), (Some(world.now), event_at));
     world.pass(60_000);
     world.body("{\"type\":\"ADD");
-    assert_eq!((world.health().last_contact, world.health().last_event), (Some(world.now), told));
+    assert_eq!((world.health().last_contact, world.health().last_event), (Some(world.now), event_at));
     assert_eq!(world.degraded(), None);
 }
 
 #[test]
-fn a_refusal_is_contact_and_a_broken_connection_is_none() {
+fn error_response_counts_as_contact_but_a_broken_connection_does_not() {
     let mut world = World::opening();
     let before = world.health().last_contact;
     world.pass(100);
@@ -58,7 +58,7 @@ fn a_refusal_is_contact_and_a_broken_connection_is_none() {
 }
 
 #[test]
-fn an_informer_whose_lists_fail_is_degraded_since_the_first_failure_and_serves_what_it_has() {
+fn failing_lists_degrade_from_the_first_failure_and_keep_the_cache() {
     let mut world = World::watching();
     world.pass(5_000);
     world.body(&error_event(410, "Expired"));
@@ -67,7 +67,7 @@ fn an_informer_whose_lists_fail_is_degraded_since_the_first_failure_and_serves_w
         let wait = world.failure().retry_in.unwrap().as_millis() as u64 + 1;
         world.pass(wait);
         world.answer(500, &status(500, "InternalError"));
-        assert_eq!((world.degraded(), world.stored().join(" ")), (since, "ns/a@4".into()), "B062");
+        assert_eq!((world.degraded(), world.stored().join(" ")), (since, "ns/a@4".into()), "the cache stays readable");
     }
     world.pass(60_000);
     world.answer(200, &list("9", &[("b", "8")]));
@@ -77,7 +77,7 @@ fn an_informer_whose_lists_fail_is_degraded_since_the_first_failure_and_serves_w
 }
 
 #[test]
-fn a_watch_that_ends_within_a_second_ends_no_trouble_and_one_that_lasts_or_tells_something_does() {
+fn outage_ends_only_with_a_watch_that_lasts_or_delivers() {
     let mut world = World::opening();
     world.answer(405, "");
     let since = Some(world.now);
@@ -86,10 +86,10 @@ fn a_watch_that_ends_within_a_second_ends_no_trouble_and_one_that_lasts_or_tells
         world.answer(200, &list(version, &[("a", "4")]));
         assert_eq!(world.degraded(), since);
         world.head(200);
-        assert_eq!(world.degraded(), None, "it may be good");
+        assert_eq!(world.degraded(), None, "on probation");
         world.pass(999);
         world.close();
-        assert_eq!(world.degraded(), since, "it was not");
+        assert_eq!(world.degraded(), since, "probation failed");
         world.pass(60_000);
         world.answer(405, "");
         assert_eq!(world.degraded(), since);
@@ -99,7 +99,7 @@ fn a_watch_that_ends_within_a_second_ends_no_trouble_and_one_that_lasts_or_tells
     world.head(200);
     world.pass(1_000);
     world.broken();
-    assert_eq!(world.degraded(), Some(world.now), "a new trouble");
+    assert_eq!(world.degraded(), Some(world.now), "a new outage");
     world.pass(60_000);
     world.head(200);
     world.body(&event("ADDED", "c", "9"));
@@ -108,7 +108,7 @@ fn a_watch_that_ends_within_a_second_ends_no_trouble_and_one_that_lasts_or_tells
 }
 
 #[test]
-fn an_object_that_cannot_be_decoded_and_a_clean_end_degrade_nothing() {
+fn undecodable_object_and_clean_end_do_not_degrade() {
     let mut world = World::watching();
     world.body("{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"odd\"}}}\n");
     world.pass(1_000);
@@ -117,7 +117,7 @@ fn an_object_that_cannot_be_decoded_and_a_clean_end_degrade_nothing() {
 }
 
 #[test]
-fn a_failure_that_repeats_says_how_often_until_its_request_works() {
+fn repeated_failure_is_counted_until_its_request_succeeds() {
     let mut world = World::listing();
     for _ in 0..3 {
         world.answer(403, "");
@@ -130,7 +130,7 @@ fn a_failure_that_repeats_says_how_often_until_its_request_works() {
     assert_eq!(world.repeats(), [0, 1, 2, 0, 1]);
     let text = world.failure().to_string();
     assert!(text.contains("(500 InternalError), 2 times in a row; retrying in "), "{text}");
-    // A collection that can only be listed: the lists between do not make the refusals new (B058).
+    // If only the watches are rejected, the successful lists between them do not reset the count.
     for version in ["5", "6", "7"] {
         world.answer(200, &list(version, &[]));
         world.answer(405, "");

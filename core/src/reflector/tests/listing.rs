@@ -7,7 +7,7 @@ use crate::reflector::{ListStrategy, Phase};
 use crate::wire::{Head, gzip_member};
 use std::string::{String, ToString};
 
-/// Every failure of a list that only costs a wait: the next list asks the same thing.
+/// Asserts that `fault` causes a backoff, followed by the same list.
 fn fails(code: &str, fault: impl FnOnce(&mut World)) {
     let mut world = World::listing();
     let first = world.request();
@@ -19,24 +19,24 @@ fn fails(code: &str, fault: impl FnOnce(&mut World)) {
 }
 
 #[test]
-fn a_connection_has_10_s_and_the_next_request_takes_a_fresh_one() {
+fn connect_times_out_after_10s_and_forces_a_fresh_connection() {
     let mut world = World::listing();
     assert!(!world.sent().fresh_connection);
     world.sleep(10_000, "connecting");
     assert_eq!(world.cancelled, [1]);
     assert_eq!(
         world.failure().to_string().split("; retrying").next(),
-        Some("pods: the list failed (DeadlineExceeded: nothing came in time: the response to a list)")
+        Some("pods: the list failed (DeadlineExceeded: timed out waiting for the response to a list)")
     );
     world.back_off(800);
-    assert!(world.sent().fresh_connection, "whatever was silent, its connection is not to be trusted");
+    assert!(world.sent().fresh_connection, "the silent connection may be dead");
     world.sleep(10_000, "connecting");
     world.back_off(1_600);
     assert!(world.sent().fresh_connection);
 }
 
 #[test]
-fn the_head_of_a_list_has_60_s_from_the_sending() {
+fn list_headers_time_out_60s_after_sending() {
     let mut world = World::listing();
     world.pass(5_000);
     world.connected();
@@ -45,7 +45,7 @@ fn the_head_of_a_list_has_60_s_from_the_sending() {
 }
 
 #[test]
-fn a_list_may_be_silent_for_60_s() {
+fn list_body_times_out_after_60s_of_silence() {
     let mut world = World::listing();
     world.head(200);
     world.pass(59_999);
@@ -58,7 +58,7 @@ fn a_list_may_be_silent_for_60_s() {
 }
 
 #[test]
-fn the_body_of_a_failure_has_5_s_and_its_code_is_enough() {
+fn error_body_times_out_after_5s_and_its_code_is_used() {
     let mut world = World::listing();
     world.head(503);
     world.pass(2_000);
@@ -72,7 +72,7 @@ fn the_body_of_a_failure_has_5_s_and_its_code_is_enough() {
 }
 
 #[test]
-fn a_list_that_fails_waits_longer_each_time_up_to_30_s_and_pages_never_reset_that() {
+fn list_backoff_grows_to_30s_and_pages_do_not_reset_it() {
     let mut world = World::listing();
     for step in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000, 30_000] {
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
@@ -81,11 +81,11 @@ fn a_list_that_fails_waits_longer_each_time_up_to_30_s_and_pages_never_reset_tha
         world.answer(500, "");
         world.back_off(step);
     }
-    assert!(world.store.is_empty(), "nothing of a list shows before it is whole (I5)");
+    assert!(world.store.is_empty(), "an incomplete list is not visible");
 }
 
 #[test]
-fn refused_connections_count_steps_of_their_own_up_to_3_s() {
+fn refused_connections_have_their_own_backoff_up_to_3s() {
     let mut world = World::listing();
     for step in [800, 1_600, 3_000, 3_000, 3_000] {
         world.request();
@@ -99,7 +99,7 @@ fn refused_connections_count_steps_of_their_own_up_to_3_s() {
 }
 
 #[test]
-fn a_broken_connection_a_cut_body_and_what_is_no_list_cost_a_step() {
+fn broken_truncated_or_invalid_list_backs_off() {
     fails("list 0 ConnectionReset", World::broken);
     fails("list 0 ConnectionReset", World::close);
     fails("list 0 ConnectionReset", |world| {
@@ -132,13 +132,13 @@ fn a_broken_connection_a_cut_body_and_what_is_no_list_cost_a_step() {
 }
 
 #[test]
-fn a_wait_that_the_server_asks_for_is_kept_up_to_60_s() {
+fn retry_after_is_capped_at_60s_plus_jitter() {
     for (asked, low, high) in [("5", 5_000, 6_250), ("86400", 60_000, 75_000), ("0", 800, 1_600), ("soon", 800, 1_600)]
     {
         let mut world = World::listing();
         world.answer_later(503, asked);
         world.back_off_in(low, high);
-        // The step went on meanwhile: a server that stops asking finds us patient.
+        // The step has advanced meanwhile, so retries stay slow when the server stops sending `Retry-After`.
         world.answer(503, "");
         world.back_off(1_600);
     }
@@ -152,7 +152,7 @@ fn a_wait_that_the_server_asks_for_is_kept_up_to_60_s() {
 }
 
 #[test]
-fn pages_are_followed_and_stand_for_the_version_of_the_first() {
+fn paged_list_has_the_version_of_its_first_page() {
     let mut world = World::listing();
     world.request();
     world.answer(200, &page("5", "x", &[]));
@@ -166,12 +166,16 @@ fn pages_are_followed_and_stand_for_the_version_of_the_first() {
 }
 
 #[test]
-fn a_list_that_does_not_end_fails() {
+fn endless_paging_fails() {
     let mut world = World::listing();
     world.answer(200, &page("5", "x", &[]));
     world.answer(200, &page("5", "y", &[]));
     world.answer(200, &page("5", "x", &[]));
-    assert!(world.failure().message.contains("a continue token came twice (3 pages read)"), "{}", world.failure());
+    assert!(
+        world.failure().message.contains("the server repeated a continue token (3 pages read)"),
+        "{}",
+        world.failure()
+    );
     world.back_off(800);
 
     let mut config = config(ListStrategy::Paged);
@@ -185,7 +189,7 @@ fn a_list_that_does_not_end_fails() {
 }
 
 #[test]
-fn a_token_that_aged_out_is_answered_with_one_list_without_pages_at_once() {
+fn expired_continue_token_relists_immediately_without_paging() {
     let mut world = World::listing();
     world.request();
     world.answer(200, &page("5", "x", &[("gone", "1")]));
@@ -194,11 +198,11 @@ fn a_token_that_aged_out_is_answered_with_one_list_without_pages_at_once() {
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0");
     world.answer(200, &list("9", &[("a", "8")]));
     assert_eq!(world.watch_version(), "9");
-    assert_eq!(world.stored(), ["ns/a@8"], "nothing of the list that was given up is there");
+    assert_eq!(world.stored(), ["ns/a@8"], "the aborted list left nothing");
 }
 
 #[test]
-fn a_server_that_makes_pages_all_the_same_and_expires_them_meets_the_backoff() {
+fn expired_token_of_an_unpaged_list_backs_off() {
     let mut world = World::listing();
     for want in ["?limit=500&resourceVersion=0", "?resourceVersion=0", "?limit=500", ""] {
         assert_eq!(world.request(), std::format!("/api/v1/pods{want}"));
@@ -210,9 +214,9 @@ fn a_server_that_makes_pages_all_the_same_and_expires_them_meets_the_backoff() {
     assert_eq!(world.request(), "/api/v1/pods?limit=500", "the newest state, in pages");
 }
 
-/// Servers compress a list when they are asked to; a proxy may do it with the Status of a failure as well.
+/// Servers compress lists on request, and a proxy may also compress the `Status` of an error.
 #[test]
-fn a_failure_in_gzip_is_understood() {
+fn gzipped_error_body_is_parsed() {
     let body = gzip_member(0, &[too_large().as_bytes()]).0;
     for pieces in [1, body.len()] {
         let mut world = World::opening();
@@ -230,7 +234,7 @@ fn a_failure_in_gzip_is_understood() {
         assert_eq!(world.reasons().last().map(String::as_str), Some("list 504 Timeout"));
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "its version is too large for the server");
     }
-    // Damaged, or in another encoding: then the code has to do.
+    // If the body is corrupt or in another encoding, the status code alone is used.
     for encoding in ["gzip", "br"] {
         let mut world = World::listing();
         let mut head = Head::new(403);
@@ -243,7 +247,7 @@ fn a_failure_in_gzip_is_understood() {
 }
 
 #[test]
-fn an_expired_or_too_large_version_asks_for_the_newest_state_at_once_and_then_waits() {
+fn expired_or_too_large_version_requests_the_newest_state_then_backs_off() {
     for (code, body) in
         [(410, status(410, "Expired")), (410, String::new()), (200, status(410, "Gone")), (504, too_large())]
     {
@@ -264,7 +268,7 @@ fn an_expired_or_too_large_version_asks_for_the_newest_state_at_once_and_then_wa
 }
 
 #[test]
-fn another_timeout_is_no_reason_to_ask_for_more_than_before() {
+fn other_504_retries_the_same_list() {
     let mut world = World::opening();
     world.answer(403, "");
     world.back_off(800);
@@ -275,7 +279,7 @@ fn another_timeout_is_no_reason_to_ask_for_more_than_before() {
 }
 
 #[test]
-fn a_cache_that_lags_is_refused_once_and_the_newest_state_believed() {
+fn stale_list_is_rejected_once_and_the_newest_state_accepted() {
     let mut world = World::opening();
     world.answer(403, "");
     world.back_off(800);
@@ -283,7 +287,7 @@ fn a_cache_that_lags_is_refused_once_and_the_newest_state_believed() {
     world.reasons();
     world.answer(200, &list("3", &[("old", "2")]));
     assert_eq!(world.reasons(), ["list 0 StaleList"]);
-    assert_eq!(world.stored(), ["ns/a@4"], "what is older than the cache does not get in");
+    assert_eq!(world.stored(), ["ns/a@4"], "a stale list is not applied");
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
     world.answer(200, &list("3", &[("old", "2")]));
     assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"], "restored from a backup");
@@ -292,7 +296,7 @@ fn a_cache_that_lags_is_refused_once_and_the_newest_state_believed() {
 }
 
 #[test]
-fn a_version_that_a_restore_gave_out_again_does_not_hide_other_content() {
+fn list_after_restore_applies_new_content_under_a_reused_version() {
     let mut world = World::opening();
     world.answer(410, "");
     world.back_off(800);
@@ -312,7 +316,7 @@ fn a_version_that_a_restore_gave_out_again_does_not_hide_other_content() {
     world.answer(200, &other("4"));
     assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"]);
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/a@4 ns/b@3".into(), "4".into()));
-    assert_eq!(world.told(1), ["updated ns/a@4 (was 4) by Relist"], "what is the same is no news");
+    assert_eq!(world.told(1), ["updated ns/a@4 (was 4) by Relist"], "unchanged content is not notified");
     assert!(world.store.get("ns/a").unwrap().json().contains("other"));
     // The same content again causes no update.
     world.answer(403, "");
@@ -347,10 +351,10 @@ fn relist_applies_new_content_under_the_same_version() {
 }
 
 #[test]
-fn what_is_set_back_stays_in_doubt_until_a_list_of_it_is_in_the_store() {
+fn versions_stay_untrusted_after_a_rollback_until_a_list_is_committed() {
     let mut world = refused_as_stale();
     world.request();
-    // The first page tells how old the state is, and the last one never comes.
+    // The first page reveals the older version, and the last page never arrives.
     world.answer(200, &page("4", "more", &[("a", "4")]));
     world.answer(500, "");
     world.back_off(1_600);
@@ -361,7 +365,7 @@ fn what_is_set_back_stays_in_doubt_until_a_list_of_it_is_in_the_store() {
 }
 
 #[test]
-fn versions_that_cannot_be_compared_are_taken_as_they_come() {
+fn incomparable_list_versions_are_accepted() {
     let mut world = World::opening();
     world.answer(403, "");
     world.back_off(800);
@@ -373,7 +377,7 @@ fn versions_that_cannot_be_compared_are_taken_as_they_come() {
 }
 
 #[test]
-fn a_list_that_echoes_our_version_is_believed_until_its_watch_has_expired_too() {
+fn list_at_our_own_version_is_trusted_until_its_watch_expires() {
     let mut world = World::watching();
     world.body(&error_event(410, "Expired"));
     world.back_off(800);
@@ -384,7 +388,7 @@ fn a_list_that_echoes_our_version_is_believed_until_its_watch_has_expired_too() 
     world.back_off(1_600);
     assert_eq!(world.request(), "/api/v1/pods?limit=500", "that cache is as far behind as its watch");
 
-    // Anything that came in between is progress, and the cache may be asked again.
+    // An event in between is progress, so the watch cache may be used again.
     let mut world = World::watching();
     world.body(&error_event(410, "Expired"));
     world.back_off(800);
@@ -397,7 +401,7 @@ fn a_list_that_echoes_our_version_is_believed_until_its_watch_has_expired_too() 
 }
 
 #[test]
-fn a_finished_list_waits_for_its_commit_without_a_deadline() {
+fn complete_list_awaits_its_commit_without_a_deadline() {
     let mut world = World::listing();
     world.request();
     world.lazy = true;
@@ -411,7 +415,7 @@ fn a_finished_list_waits_for_its_commit_without_a_deadline() {
 }
 
 #[test]
-fn an_item_that_cannot_be_built_is_reported_and_the_list_goes_on() {
+fn undecodable_item_is_reported_and_the_list_continues() {
     let mut world = World::listing();
     let bad = r#"{"kind":"PodList","metadata":{"resourceVersion":"5"},"items":[
         {"metadata":{"namespace":"ns","name":"bad","uid":"u","resourceVersion":"3","labels":7}},
@@ -421,19 +425,19 @@ fn an_item_that_cannot_be_built_is_reported_and_the_list_goes_on() {
     assert_eq!(world.reasons(), ["list 0 Undecodable", "list 0 Undecodable"]);
     assert_eq!(world.stored(), ["ns/a@4"]);
     assert!(world.informer.has_synced());
-    assert_eq!(world.store.quarantined().count(), 1, "what has no key has no place there");
+    assert_eq!(world.store.quarantined().count(), 1, "an item without a key cannot be quarantined");
 }
 
-/// W4, C6: the token that comes with the news that ours is gone mixes two states.
+/// A 410 can carry a new continue token. Following it would mix pages of two states.
 #[test]
-fn the_token_in_a_status_is_never_followed() {
+fn continue_token_in_a_status_is_never_followed() {
     let gone = r#"{"kind":"Status","status":"Failure","reason":"Expired","code":410,
         "metadata":{"resourceVersion":"9","continue":"mixes-two-states"}}"#;
     for code in [410, 200] {
         let mut world = World::listing();
         world.answer(200, &page("5", "next", &[("a", "4")]));
         world.answer(code, gone);
-        assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0", "{code}: all at once, from the beginning");
+        assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0", "{code}: unpaged, from the beginning");
         world.answer(code, gone);
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "{code}");
         world.answer(code, gone);

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::string::ToString;
 
 #[test]
-fn a_watch_asks_for_bookmarks_and_an_end_within_5_to_10_minutes() {
+fn watch_requests_bookmarks_and_a_timeout_of_5_to_10_minutes() {
     let mut world = World::listing();
     world.answer(200, &super::harness::list("5", &[]));
     let request = world.sent();
@@ -21,7 +21,7 @@ fn a_watch_asks_for_bookmarks_and_an_end_within_5_to_10_minutes() {
 }
 
 #[test]
-fn a_connection_has_10_s_and_the_head_of_a_watch_30_s() {
+fn watch_times_out_after_10s_connecting_or_30s_without_headers() {
     let mut world = World::opening();
     world.sleep(10_000, "connecting");
     world.back_off(800);
@@ -36,7 +36,7 @@ fn a_connection_has_10_s_and_the_head_of_a_watch_30_s() {
 }
 
 #[test]
-fn what_says_nothing_about_our_version_is_answered_with_the_same_watch() {
+fn transient_watch_errors_retry_the_same_watch() {
     type Fault = fn(&mut World);
     let faults: [(&str, Fault); 7] = [
         ("watch 0 ConnectionRefused", World::refused),
@@ -63,7 +63,7 @@ fn what_says_nothing_about_our_version_is_answered_with_the_same_watch() {
 }
 
 #[test]
-fn what_a_watch_cannot_go_on_from_is_answered_with_a_list() {
+fn unresumable_watch_errors_relist() {
     for code in [400, 403, 404, 405, 410] {
         let mut world = World::opening();
         world.answer(code, "");
@@ -87,7 +87,7 @@ fn what_a_watch_cannot_go_on_from_is_answered_with_a_list() {
 }
 
 #[test]
-fn five_internal_errors_in_a_row_are_answered_with_a_list() {
+fn five_consecutive_internal_errors_relist() {
     let mut world = World::opening();
     let mut step = 800;
     for _ in 0..4 {
@@ -102,7 +102,7 @@ fn five_internal_errors_in_a_row_are_answered_with_a_list() {
 }
 
 #[test]
-fn an_event_or_a_good_end_in_between_breaks_the_row_of_internal_errors() {
+fn event_or_clean_end_resets_the_count_of_internal_errors() {
     let bookmarked: fn(&mut World) = |world| {
         world.head(200);
         world.body(&bookmark("6"));
@@ -133,7 +133,7 @@ fn an_event_or_a_good_end_in_between_breaks_the_row_of_internal_errors() {
 }
 
 #[test]
-fn an_object_that_its_storage_cannot_read_is_found_out_by_a_list() {
+fn storage_read_error_relists() {
     let mut world = World::opening();
     world.answer(500, &status(500, "StorageReadError"));
     world.back_off(800);
@@ -141,7 +141,7 @@ fn an_object_that_its_storage_cannot_read_is_found_out_by_a_list() {
 }
 
 #[test]
-fn a_wait_that_the_server_asks_for_is_kept() {
+fn retry_after_of_a_watch_is_obeyed() {
     let mut world = World::opening();
     world.answer_later(429, "7");
     world.back_off_in(7_000, 8_750);
@@ -149,19 +149,19 @@ fn a_wait_that_the_server_asks_for_is_kept() {
 }
 
 #[test]
-fn a_200_list_with_an_expired_watch_for_ever_still_backs_off() {
+fn expired_watch_after_every_list_still_backs_off() {
     let mut world = World::opening();
     for step in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000] {
         world.answer(410, "");
         world.back_off(step);
         let version = (world.now.as_millis()).to_string();
         world.answer(200, &super::harness::list(&version, &[("a", "4")]));
-        assert_eq!(world.watch_version(), version, "each list is progress (B055)");
+        assert_eq!(world.watch_version(), version, "each list is progress");
     }
 }
 
 #[test]
-fn bytes_and_ends_of_another_request_are_dropped_and_counted() {
+fn inputs_for_a_stale_request_are_dropped_and_counted() {
     let mut world = World::opening();
     let stale = crate::wire::RequestId(1);
     let before = world.log.len();

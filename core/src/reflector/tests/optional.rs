@@ -125,9 +125,12 @@ fn optional_resource_is_absent_from_a_group_with_other_resources() {
 
 #[test]
 fn optional_resource_is_not_taken_for_absent_without_proof() {
-    let (none, v1, v2) = (groups(&[]), groups(&["v1"]), groups(&["v2"]));
-    let (widgets, misspelled, escape) =
-        (resources("widgets", "Widget"), resources("widget", "Widget"), groups(&["../x"]));
+    let none = groups(&[]);
+    let v1 = groups(&["v1"]);
+    let v2 = groups(&["v2"]);
+    let widgets = resources("widgets", "Widget");
+    let misspelled = resources("widget", "Widget");
+    let escape = groups(&["../x"]);
     let not_found = (LIST, 404, PAGE);
     let cases: [(&[Response<'_>], &str); 12] = [
         (&[(LIST, 403, "")], "403"),
@@ -225,16 +228,20 @@ fn optional_resource_catches_up_only_with_a_later_proof() {
 #[test]
 fn optional_resource_is_polled_in_one_of_many_namespaces() {
     let mut machine = MultiNamespace::<DynamicObject>::new(optional(ListStrategy::Paged), 7);
-    let (mut store, mut now, mut notices) = (Store::new(7), Time::ZERO, Vec::new());
+    let mut store = Store::new(7);
+    let mut now = Time::ZERO;
+    let mut notices = Vec::new();
     machine.set_namespaces(now, (0..20).map(|n| format!("ns{n}")).collect());
     machine.handle(now, Input::Start);
     // Returns the number of requests until then.
     let mut run_until = |seconds: u64, is_installed: bool| {
-        let (mut requests, end) = (0, Time::from_millis(seconds * 1_000));
+        let mut requests = 0;
+        let end = Time::from_millis(seconds * 1_000);
         loop {
             match machine.poll_output() {
                 Output::Send(request) => {
-                    let (id, is_watch) = (request.id, request.query_value("watch").is_some());
+                    let id = request.id;
+                    let is_watch = request.query_value("watch").is_some();
                     let (code, body) = match &*request.path {
                         "/apis" => (200, groups(&[])),
                         _ if is_installed => (200, list("5", &[])),

@@ -1,8 +1,8 @@
-//! How often a server is asked, whatever it does (I30): envelopes as code, and servers that push against them.
+//! Upper bounds on the request rate, checked against servers that try to exceed them.
 //!
-//! Waits cut a life into rounds: a round is what is sent without a wait in between, pages that follow a continue token
-//! apart (each is an answer that the server chose to cut; they have a bound of their own). The longest round is
-//! [`ROUND`]. Between the last request of one round and the first of the next lies at least [`LEAST_WAIT`].
+//! A round is the requests that are sent without a delay in between. Continued pages do not count, because the server
+//! chooses them and they have their own limit. The longest round is [`ROUND`] requests, and at least [`MIN_DELAY`]
+//! passes between two rounds.
 
 use super::harness::{World, bookmark, config, end_marker, error_event, event, list, page, status, too_large};
 use super::random::{bodies, strategy};
@@ -17,25 +17,25 @@ use std::string::{String, ToString};
 use std::vec;
 use std::vec::Vec;
 
-/// A streaming list; the same for the newest state, if the first was expired or stale, or pages in its place; pages for
-/// the newest state, if those were; the same all at once, if a token expired; then the watch.
+/// A streaming list; another for the newest state if the first was expired or stale, or a paged list in its place; a
+/// paged list of the newest state if that was expired or stale; an unpaged list if a token expired; and the watch.
 const ROUND: u64 = 5;
 
-/// Once in a life a round has one more: the first list may ask for any state, in pages and all at once, before it asks
-/// for the newest.
+/// One round may have an extra request: the first list may request any state, paged and then unpaged, before it
+/// requests the newest.
 const FIRST: u64 = 1;
 
-/// The watch behind a version probe, and the probe itself: it follows a watch that may have been sent just before.
+/// A version probe and the watch after it. The probe may directly follow another watch.
 const PROBE: u64 = 2;
 
-/// The first step of the backoff, and the pace of watches that end soon. What a server asks for is at least a second.
-const LEAST_WAIT: Duration = Duration::from_millis(800);
+/// The first backoff step, and the pace of short-lived watches. `Retry-After` is at least a second.
+const MIN_DELAY: Duration = Duration::from_millis(800);
 
-/// The most requests in any span of this length, of a server that does its worst: each wait is the least there is,
-/// since it sends an event now and then.
+/// The most requests in any period of this length. In the worst case the server sends an occasional event, which keeps
+/// every delay at its minimum.
 pub(super) fn most(span: Duration, probe: Duration) -> u64 {
     let fits = |period: Duration| (span.as_nanos() / period.as_nanos().max(1)) as u64 + 1;
-    ROUND * fits(LEAST_WAIT) + FIRST + PROBE * fits(probe)
+    ROUND * fits(MIN_DELAY) + FIRST + PROBE * fits(probe)
 }
 
 /// The `k`th step of the backoff, before jitter.
@@ -48,7 +48,8 @@ fn step(k: u64) -> Duration {
 pub(super) fn within(sent: &[Time], most: impl Fn(Duration) -> u64) -> Result<(), String> {
     for (a, from) in sent.iter().enumerate() {
         for (b, to) in sent.iter().enumerate().skip(a) {
-            let (count, most) = ((b - a + 1) as u64, most(to.since(*from)));
+            let count = (b - a + 1) as u64;
+            let most = most(to.since(*from));
             if count > most {
                 return Err(format!("requests {a} to {b} came in {:?}: {count}, and {most} may", to.since(*from)));
             }
@@ -57,9 +58,9 @@ pub(super) fn within(sent: &[Time], most: impl Fn(Duration) -> u64) -> Result<()
     Ok(())
 }
 
-/// Checks each window of a server from which no watch ever got anything: the waits double up to their cap, and nothing
-/// resets them. With `round` requests between two waits, `n` requests hold at least `n / round - 1` of them, and before
-/// the request `a` there were at least `a / round - 1`.
+/// Checks each window for a server whose watches never deliver anything, so the delays double up to their cap without a
+/// reset. With `round` requests between two delays, `n` requests contain at least `n / round - 1` delays, and at least
+/// `a / round - 1` preceded request `a`.
 fn within_the_backoff(sent: &[Time], round: u64) -> Result<(), String> {
     // Sums of steps, so that a window costs one subtraction.
     let mut sums = vec![Duration::ZERO];
@@ -69,7 +70,8 @@ fn within_the_backoff(sent: &[Time], round: u64) -> Result<(), String> {
     let waits = |requests: usize| (requests as u64).saturating_sub(FIRST).div_ceil(round).saturating_sub(1) as usize;
     for (a, from) in sent.iter().enumerate() {
         for (b, to) in sent.iter().enumerate().skip(a) {
-            let (first, more) = (waits(a + 1), waits(b - a + 1));
+            let first = waits(a + 1);
+            let more = waits(b - a + 1);
             let least = sums[first + more] - sums[first];
             if to.since(*from) < least {
                 return Err(format!("requests {a} to {b} came in {:?}, and need {least:?}", to.since(*from)));
@@ -87,7 +89,7 @@ pub(super) enum Reply {
     Closed,
     /// A status code, a body, `retry-after`.
     Failing(u16, String, Option<&'static str>),
-    /// 200, a body, and how it ends; `None` is not at all.
+    /// 200, a body, and how it ends; with `None` it stays open.
     Good(String, Option<End>),
 }
 
@@ -96,7 +98,7 @@ fn close(body: impl Into<String>) -> Reply {
 }
 
 impl World {
-    /// Answers the request in flight as far as it gets.
+    /// Sends as much of the reply as the informer accepts.
     fn reply(&mut self, reply: &Reply) {
         let id = self.id();
         if matches!(reply, Reply::Broken | Reply::Closed) {
@@ -127,14 +129,15 @@ impl World {
         }
     }
 
-    /// Lives `requests` attempts long with a server that takes these replies in turn, each after its milliseconds.
-    pub(super) fn suffer(&mut self, replies: &[(u64, Reply)], requests: usize) {
+    /// Runs for `requests` attempts against a server that cycles through `replies`, each after its delay in
+    /// milliseconds.
+    pub(super) fn run_against(&mut self, replies: &[(u64, Reply)], requests: usize) {
         self.input(Input::Start);
-        self.go_on_suffering(replies, requests, &mut 0);
+        self.continue_against(replies, requests, &mut 0);
     }
 
-    /// The same in parts: `turn` counts the replies that were given.
-    fn go_on_suffering(&mut self, replies: &[(u64, Reply)], requests: usize, turn: &mut usize) {
+    /// Like `run_against`, but resumable: `turn` counts the replies so far.
+    fn continue_against(&mut self, replies: &[(u64, Reply)], requests: usize, turn: &mut usize) {
         let most = *turn + 1_000 * (requests + 1);
         while self.attempts.len() < requests && self.pages <= 20 * requests {
             let (after, reply) = &replies[*turn % replies.len()];
@@ -142,7 +145,7 @@ impl World {
             assert!(*turn < most, "{} does not get on", self.informer.reflector().state_name());
             // An open body waits for its deadline.
             while !self.informer.reflector().awaits_head() {
-                self.now = self.deadline.expect("something is waited for").at;
+                self.now = self.deadline.expect("there is a deadline").at;
                 self.input(Input::Tick);
             }
             if *after > 0 {
@@ -193,7 +196,7 @@ fn delay() -> impl Strategy<Value = u64> {
 
 proptest! {
     #[test]
-    fn no_server_is_asked_more_often_than_the_envelope_allows_in_any_window(
+    fn request_rate_is_bounded_in_every_window_for_any_server(
         strategy in strategy(), seed: u64, probe: bool, replies in prop::collection::vec((delay(), reply()), 1..6),
     ) {
         let mut config = config(strategy);
@@ -202,20 +205,20 @@ proptest! {
         }
         let probe = config.reflector.tuning.version_probe;
         let mut world = World::with(config, seed);
-        world.suffer(&replies, 120);
+        world.run_against(&replies, 120);
         let kept = within(&world.attempts, |span| most(span, probe));
         prop_assert!(kept.is_ok(), "{kept:?}");
     }
 
     #[test]
-    fn a_server_that_only_fails_is_asked_within_the_envelope_of_the_backoff_in_any_window(
+    fn request_rate_to_a_failing_server_follows_the_backoff_in_every_window(
         strategy in strategy(), seed: u64, pattern in prop::collection::vec(0usize..14, 1..5),
     ) {
         // A connection that closes at once counts as refused, and has its own steps.
         let delayed = |reply| (if matches!(reply, Reply::Broken | Reply::Closed) { 1_000 } else { 0 }, reply);
         let replies: Vec<_> = pattern.iter().map(|which| delayed(failing()[*which].clone())).collect();
         let mut world = World::with(config(strategy), seed);
-        world.suffer(&replies, 120);
+        world.run_against(&replies, 120);
         let kept = within_the_backoff(&world.attempts, ROUND);
         prop_assert!(kept.is_ok(), "{kept:?}");
         if world.attempts.len() == 120 {
@@ -225,7 +228,7 @@ proptest! {
     }
 }
 
-/// What gets no watch anywhere, and asks for no wait shorter than the backoff's.
+/// Replies with which no watch makes progress, and whose `Retry-After` is not shorter than the backoff.
 fn failing() -> Vec<Reply> {
     vec![
         Reply::Failing(500, String::new(), None),
@@ -246,7 +249,7 @@ fn failing() -> Vec<Reply> {
 }
 
 #[test]
-fn the_longest_round_that_a_server_can_have_is_the_one_that_the_envelope_allows() {
+fn longest_possible_round_equals_the_bound() {
     let mut world = World::streaming();
     let expires_behind_its_first_page = |world: &mut World| {
         world.answer(200, &page("5", "next", &[]));
@@ -262,7 +265,7 @@ fn the_longest_round_that_a_server_can_have_is_the_one_that_the_envelope_allows(
     world.reply(&Reply::Good(bookmark("6") + &error_event(410, "Expired"), None));
     world.back_off(800);
     world.attempts.clear();
-    // The request that ended the wait is in flight.
+    // The first request after the delay is in flight.
     world.attempts.push(world.now);
     world.answer(500, "");
     for _ in 0..2 {
@@ -273,9 +276,9 @@ fn the_longest_round_that_a_server_can_have_is_the_one_that_the_envelope_allows(
     assert!(world.attempts.iter().all(|at| *at == world.now));
 }
 
-/// Servers from the field, each with the most requests that it sees between two waits, once it is known.
+/// Failures seen in real clusters, each with its steady-state number of requests between two delays.
 #[test]
-fn servers_that_fail_in_the_same_way_for_ever_are_asked_ever_more_rarely() {
+fn persistent_failures_are_retried_ever_more_rarely() {
     let always = |reply: Reply| vec![(0, reply)];
     let listed = |watch: Reply| vec![(0, close(list("5", &[("a", "4")]))), (0, watch)];
     #[rustfmt::skip]
@@ -292,19 +295,19 @@ fn servers_that_fail_in_the_same_way_for_ever_are_asked_ever_more_rarely() {
     ];
     for (name, round, replies) in servers {
         let mut world = World::with(config(ListStrategy::Paged), 3);
-        // A server that asks for a second gets no more than that.
+        // A `Retry-After` of one second replaces the longer backoff.
         let asks = name.contains("too large");
-        world.suffer(&replies, 60);
+        world.run_against(&replies, 60);
         let kept = if asks { Ok(()) } else { within_the_backoff(&world.attempts, round) };
         assert_eq!(kept, Ok(()), "{name}");
         let first_minutes = world.attempts.iter().filter(|at| at.since(world.attempts[0]).as_secs() < 600).count();
         let most = if asks { 600 } else { 30 * round as usize };
-        assert!(first_minutes <= most, "{name}: {first_minutes} requests in ten minutes (B053)");
+        assert!(first_minutes <= most, "{name}: {first_minutes} requests in ten minutes");
     }
 }
 
 #[test]
-fn a_watch_that_delivers_one_event_and_closes_is_opened_every_800_ms_and_no_sooner() {
+fn watch_that_closes_after_one_event_is_reopened_every_800ms() {
     for (n, body) in [event("MODIFIED", "a", "6"), bookmark("6")].into_iter().enumerate() {
         let mut world = World::opening();
         let start = world.now;
@@ -319,17 +322,17 @@ fn a_watch_that_delivers_one_event_and_closes_is_opened_every_800_ms_and_no_soon
         let watches = world.attempts.iter().filter(|at| **at >= start).count();
         // The list was sent at the start, too.
         assert_eq!(watches, 102, "{n}");
-        assert!(world.attempts[2..].windows(2).all(|two| two[1].since(two[0]) == LEAST_WAIT));
+        assert!(world.attempts[2..].windows(2).all(|two| two[1].since(two[0]) == MIN_DELAY));
         assert!(world.failures.is_empty());
     }
 }
 
 #[test]
-fn two_hundred_lists_that_are_followed_by_an_expired_watch_each_show_and_back_off_all_the_same() {
+fn lists_followed_by_expired_watches_are_applied_and_still_back_off() {
     let mut world = World::listing();
     for round in 0..200 {
         world.answer(200, &list(&format!("{}", 10 + round), &[("a", &format!("{}", 5 + round))]));
-        assert_eq!(world.stored(), [format!("ns/a@{}", 5 + round)], "each list is progress (B055)");
+        assert_eq!(world.stored(), [format!("ns/a@{}", 5 + round)], "each list is progress");
         world.answer(200, &error_event(410, "Expired"));
         let wait = world.failure().retry_in.unwrap();
         assert!(wait >= step(round) && wait < 2 * step(round), "{round}: {wait:?}");
@@ -338,11 +341,11 @@ fn two_hundred_lists_that_are_followed_by_an_expired_watch_each_show_and_back_of
     world.answer(200, &list("900", &[("a", "899")]));
     world.head(200);
     world.body(&event("MODIFIED", "a", "901"));
-    assert_eq!(world.stored(), ["ns/a@901"], "and the first that works goes on normally");
+    assert_eq!(world.stored(), ["ns/a@901"], "the first successful watch continues normally");
 }
 
 #[test]
-fn pages_with_ever_new_tokens_end_at_their_bound() {
+fn paging_with_unique_tokens_stops_at_the_page_limit() {
     let mut config = config(ListStrategy::Paged);
     config.reflector.tuning.pages = 50;
     let mut world = World::with(config, 1);
@@ -361,15 +364,15 @@ fn pages_with_ever_new_tokens_end_at_their_bound() {
     assert_eq!(within_the_backoff(&world.attempts, 1), Ok(()));
 }
 
-/// Many machines and one server; every answer is instant.
+/// Many informers and one server, which responds instantly.
 struct Fleet {
     worlds: Vec<World>,
-    /// When something is due, and whose.
-    agenda: BTreeMap<(Time, usize), ()>,
+    /// The deadlines, each with the index of its informer.
+    deadlines: BTreeMap<(Time, usize), ()>,
 }
 
 impl Fleet {
-    /// All of them watch.
+    /// Creates informers that are all watching.
     fn new(machines: usize) -> Self {
         let mut worlds = Vec::new();
         for seed in 0..machines {
@@ -381,23 +384,23 @@ impl Fleet {
             world.attempts.clear();
             worlds.push(world);
         }
-        Fleet { worlds, agenda: BTreeMap::new() }
+        Fleet { worlds, deadlines: BTreeMap::new() }
     }
 
-    /// Every watch breaks at one instant, and for `outage` every request gets `reply`. Says when requests came.
+    /// Breaks every watch at once, and responds with `reply` for the duration of `outage`. Returns the request times.
     fn cut(&mut self, outage: Duration, reply: &Reply) -> Vec<Time> {
         let start = self.worlds[0].now;
         for (n, world) in self.worlds.iter_mut().enumerate() {
             world.broken();
-            self.agenda.insert((world.deadline.expect("a backoff").at, n), ());
+            self.deadlines.insert((world.deadline.expect("a backoff").at, n), ());
         }
         let end = start + outage;
-        while let Some(((now, n), ())) = self.agenda.pop_first() {
+        while let Some(((now, n), ())) = self.deadlines.pop_first() {
             let world = &mut self.worlds[n];
             world.now = now;
             world.input(Input::Tick);
             if now >= end {
-                // The server is back. Who was told of five internal errors lists first.
+                // The server is back. An informer that received five internal errors lists first.
                 if world.phase() == Phase::Listing {
                     world.answer(200, &list("5", &[("a", "4")]));
                 }
@@ -406,7 +409,7 @@ impl Fleet {
                 continue;
             }
             world.reply(reply);
-            self.agenda.insert((world.deadline.expect("a backoff").at, n), ());
+            self.deadlines.insert((world.deadline.expect("a backoff").at, n), ());
         }
         let mut sent: Vec<Time> = self.worlds.iter().flat_map(|world| world.attempts.iter().copied()).collect();
         sent.sort();
@@ -415,30 +418,34 @@ impl Fleet {
 }
 
 /// The most of `sent`, from `from` on, in any 100 ms.
-fn densest(sent: &[Time], from: Time) -> usize {
+fn max_per_100ms(sent: &[Time], from: Time) -> usize {
     let sent: Vec<_> = sent.iter().filter(|at| **at >= from).collect();
     let window = |a: usize| sent[a..].iter().take_while(|at| at.since(*sent[a]) < Duration::from_millis(100)).count();
     (0..sent.len()).map(window).max().unwrap_or(0)
 }
 
 #[test]
-fn a_fleet_that_lost_its_server_comes_back_spread_out() {
+fn reconnects_of_many_informers_are_spread_out() {
     const MACHINES: usize = 200;
     let cases = [
-        // Waits of [3, 6) s, so 4.4 of them in 100 ms on average.
+        // Delays of [3, 6) s give 4.4 requests per 100 ms on average.
         ("refused", Reply::Refused, Duration::from_secs(20), MACHINES * 8 / 100),
-        // Waits of [30, 60) s: 0.44.
+        // Delays of [30, 60) s give 0.44.
         ("503", Reply::Failing(503, String::new(), None), Duration::from_secs(300), MACHINES * 4 / 100),
     ];
     for (name, reply, grown, most) in cases {
         let mut fleet = Fleet::new(MACHINES);
         let start = fleet.worlds[0].now;
         let sent = fleet.cut(grown + Duration::from_secs(300), &reply);
-        // The first retry after the common cut lies in [0.8, 1.6) s: an eighth of all in 100 ms, and some for chance.
+        // The first retries fall in [0.8, 1.6) s, so 100 ms hold an eighth of them, plus a margin for randomness.
         let first: Vec<_> = sent.iter().take(MACHINES).copied().collect();
-        assert!(densest(&first, start) <= MACHINES / 5, "{name}: {} at the first retry", densest(&first, start));
-        assert!(first[0].since(start) >= LEAST_WAIT && first[MACHINES - 1].since(start) < 2 * LEAST_WAIT, "{name}");
-        let late = densest(&sent, start + grown);
+        assert!(
+            max_per_100ms(&first, start) <= MACHINES / 5,
+            "{name}: {} at the first retry",
+            max_per_100ms(&first, start)
+        );
+        assert!(first[0].since(start) >= MIN_DELAY && first[MACHINES - 1].since(start) < 2 * MIN_DELAY, "{name}");
+        let late = max_per_100ms(&sent, start + grown);
         assert!(late <= most, "{name}: {late} of {MACHINES} in 100 ms once the backoff has grown");
         let lists = fleet.worlds.iter().map(|world| world.informer.stats().lists).max();
         assert!(lists <= Some(if name == "refused" { 1 } else { 2 }), "{name}: {lists:?} lists");
@@ -446,7 +453,7 @@ fn a_fleet_that_lost_its_server_comes_back_spread_out() {
 }
 
 #[test]
-fn equal_seeds_give_equal_traces_alone_and_beside_another_informer_and_different_ones_share_nothing() {
+fn traces_depend_only_on_the_seed_and_the_informer() {
     let replies = |n: u64| {
         [
             (n, close(list("5", &[("a", "4")]))),
@@ -465,21 +472,24 @@ fn equal_seeds_give_equal_traces_alone_and_beside_another_informer_and_different
     };
     let alone = |selector: &str, n: u64| {
         let mut world = of(selector);
-        world.suffer(&replies(n), 60);
+        world.run_against(&replies(n), 60);
         (world.log, world.attempts)
     };
-    let (a, b) = (alone("app=a", 3), alone("app=b", 3));
+    let a = alone("app=a", 3);
+    let b = alone("app=b", 3);
     assert_eq!((&a, &b), (&alone("app=a", 3), &alone("app=b", 3)), "twice the same");
-    assert_ne!(a.1, b.1, "two informers of one seed draw different waits");
-    // Now in turns: one request of this, one of that.
-    let (mut one, mut two) = (of("app=a"), of("app=b"));
-    let (mut turn_of_one, mut turn_of_two) = (0, 0);
+    assert_ne!(a.1, b.1, "two informers of one seed draw different delays");
+    // Now interleave the two, one request at a time.
+    let mut one = of("app=a");
+    let mut two = of("app=b");
+    let mut turn_of_one = 0;
+    let mut turn_of_two = 0;
     one.input(Input::Start);
     two.input(Input::Start);
     for requests in 1..=60 {
-        one.go_on_suffering(&replies(3), requests, &mut turn_of_one);
-        two.go_on_suffering(&replies(3), requests, &mut turn_of_two);
+        one.continue_against(&replies(3), requests, &mut turn_of_one);
+        two.continue_against(&replies(3), requests, &mut turn_of_two);
     }
-    assert_eq!((one.attempts, two.attempts), (a.1, b.1), "neither knows of the other");
+    assert_eq!((one.attempts, two.attempts), (a.1, b.1), "they do not affect each other");
     assert_eq!((one.log, two.log), (a.0, b.0));
 }

@@ -11,7 +11,7 @@ use std::string::ToString;
 const PROBE: &str = "/api/v1/pods?limit=1";
 
 impl World {
-    /// Has been watching for 10 minutes without news, over four streams, and has sent a probe.
+    /// Has watched for 10 minutes without an event or bookmark, over four streams, and has sent a probe.
     pub(super) fn probing() -> Self {
         let mut world = World::watching();
         world.body(&bookmark("6"));
@@ -24,11 +24,11 @@ impl World {
         world
     }
 
-    /// Lets `millis` pass on a watch without news. Streams that are given up or end are opened again at once.
+    /// Lets `millis` pass on a silent watch. Streams that are cancelled or end are reopened immediately.
     fn quiet(&mut self, millis: u64) {
         let until = self.now + Duration::from_millis(millis);
         while self.now < until {
-            self.now = self.deadline.expect("a watch always waits for something").at.min(until);
+            self.now = self.deadline.expect("a watch always has a deadline").at.min(until);
             self.input(Input::Tick);
             if self.phase() == Phase::Opening {
                 self.head(200);
@@ -36,8 +36,8 @@ impl World {
         }
     }
 
-    /// A probe that ends as `fault` makes it: it is reported as `reason`, costs a step, changes nothing, and the watch
-    /// goes on at its version.
+    /// Asserts that a probe which fails with `fault` is reported as `reason` and changes nothing, and that the watch
+    /// resumes at its version after one backoff step.
     fn probe_fails(reason: &str, fault: impl FnOnce(&mut World)) {
         let mut world = World::probing();
         assert_eq!(world.request(), PROBE);
@@ -52,17 +52,17 @@ impl World {
 }
 
 #[test]
-fn ten_minutes_without_news_over_however_many_streams_are_answered_with_a_list_of_one_object() {
+fn probe_follows_ten_silent_minutes_across_reconnects() {
     let mut world = World::probing();
     assert_eq!(world.phase(), Phase::Listing);
     let probe = world.sent();
-    assert_eq!(probe.target(), PROBE, "no version: the newest is asked for");
-    assert!(probe.fresh_connection, "whatever made the watch silent, its connection is not to be trusted");
-    assert_eq!(world.cancelled.last(), Some(&5), "one request at a time: the watch is given up");
+    assert_eq!(probe.target(), PROBE, "a consistent read has no version");
+    assert!(probe.fresh_connection, "the silent connection may be dead");
+    assert_eq!(world.cancelled.last(), Some(&5), "one request at a time: the watch is cancelled");
 }
 
 #[test]
-fn streams_that_end_without_news_do_not_put_the_probe_off() {
+fn empty_watches_do_not_delay_the_probe() {
     let mut world = World::watching();
     for _ in 0..9 {
         world.pass(60_000);
@@ -75,14 +75,14 @@ fn streams_that_end_without_news_do_not_put_the_probe_off() {
 }
 
 #[test]
-fn an_event_a_bookmark_and_a_list_put_the_probe_off_and_white_space_does_not() {
-    for news in [event("ADDED", "b", "7"), bookmark("7"), bookmark("6"), bookmark("")] {
+fn event_bookmark_and_list_delay_the_probe_but_whitespace_does_not() {
+    for frame in [event("ADDED", "b", "7"), bookmark("7"), bookmark("6"), bookmark("")] {
         let mut world = World::watching();
         world.quiet(595_000);
-        world.body(&news);
+        world.body(&frame);
         world.quiet(595_000);
         world.sleep(5_000, "version probe");
-        assert_eq!(world.request(), PROBE, "{news}");
+        assert_eq!(world.request(), PROBE, "{frame}");
     }
     let mut world = World::watching();
     world.pass(140_000);
@@ -95,7 +95,7 @@ fn an_event_a_bookmark_and_a_list_put_the_probe_off_and_white_space_does_not() {
 }
 
 #[test]
-fn a_stream_that_was_just_opened_has_a_second_for_what_waited() {
+fn new_watch_gets_one_second_before_a_probe() {
     let mut world = World::watching();
     world.quiet(599_000);
     world.close();
@@ -113,7 +113,7 @@ fn a_stream_that_was_just_opened_has_a_second_for_what_waited() {
 }
 
 #[test]
-fn a_streaming_list_is_news_too() {
+fn streaming_list_delays_the_probe() {
     let mut world = World::streaming();
     world.head(200);
     world.pass(14_000);
@@ -125,8 +125,8 @@ fn a_streaming_list_is_news_too() {
 }
 
 #[test]
-fn a_server_that_is_not_older_is_watched_again_at_the_same_version_and_asked_again_ten_minutes_later() {
-    // Newer is no news: other objects are written too. What cannot be compared says nothing.
+fn probe_that_is_not_older_resumes_the_watch_and_repeats_in_ten_minutes() {
+    // Writes to other collections also advance the version. A version that cannot be compared proves nothing.
     for newest in ["6", "7", "60", "99999999999999999999999999999999999999999", "", "0", "05", "five"] {
         let mut world = World::probing();
         assert_eq!(world.request(), PROBE);
@@ -151,7 +151,7 @@ fn a_server_that_is_not_older_is_watched_again_at_the_same_version_and_asked_aga
 }
 
 #[test]
-fn the_next_probe_is_exactly_ten_minutes_after_the_answer_to_the_last() {
+fn probe_interval_counts_from_the_last_probe_response() {
     let mut world = World::probing();
     world.answer(200, &list("6", &[]));
     let answered = world.now;
@@ -162,7 +162,7 @@ fn the_next_probe_is_exactly_ten_minutes_after_the_answer_to_the_last() {
 }
 
 #[test]
-fn a_server_that_was_set_back_is_announced_once_and_its_newest_state_listed_at_once() {
+fn rollback_is_reported_once_and_relisted_immediately() {
     let mut world = World::probing();
     world.add_handler(1, None);
     world.told(1);
@@ -170,15 +170,15 @@ fn a_server_that_was_set_back_is_announced_once_and_its_newest_state_listed_at_o
     world.answer(200, &page("3", "more", &[("old", "2")]));
     assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"]);
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
-    assert_eq!(world.stored(), ["ns/a@4"], "nothing goes before the list is there");
+    assert_eq!(world.stored(), ["ns/a@4"], "nothing is deleted before the list arrives");
     world.answer(200, &list("3", &[("old", "2")]));
-    assert_eq!(world.reasons(), [""; 0], "it was announced");
+    assert_eq!(world.reasons(), [""; 0], "it was already reported");
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/old@2".into(), "3".into()));
     assert_eq!(world.told(1), ["deleted ns/a@4 (final state unknown) by Relist", "added ns/old@2 by Relist"]);
 }
 
 #[test]
-fn a_server_that_was_set_back_is_read_by_the_strategy_in_force() {
+fn rollback_relist_uses_the_list_strategy() {
     let mut world = World::streaming();
     world.head(200);
     world.body(&(event("ADDED", "a", "4") + &end_marker("6")));
@@ -195,7 +195,7 @@ fn a_server_that_was_set_back_is_read_by_the_strategy_in_force() {
 }
 
 #[test]
-fn after_a_server_was_set_back_no_version_hides_other_content() {
+fn rollback_relist_applies_new_content_under_a_reused_version() {
     let mut world = World::probing();
     world.add_handler(1, None);
     world.told(1);
@@ -208,7 +208,7 @@ fn after_a_server_was_set_back_no_version_hides_other_content() {
 }
 
 #[test]
-fn what_was_set_back_is_listed_until_that_works_and_never_watched_before() {
+fn rollback_relist_is_retried_before_any_watch() {
     let mut world = World::probing();
     world.answer(200, &list("3", &[]));
     for step in [800, 1_600] {
@@ -217,14 +217,14 @@ fn what_was_set_back_is_listed_until_that_works_and_never_watched_before() {
         world.back_off(step);
     }
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
-    // It may have come further, past where we were: what is there now stands under versions that were given anew.
+    // The server may have passed our old version by now, reusing versions for different content.
     world.answer(200, &list("9", &[("b", "8")]));
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/b@8".into(), "9".into()));
     assert_eq!(world.reasons().iter().filter(|reason| reason.contains("VersionWentBackwards")).count(), 1);
 }
 
 #[test]
-fn a_probe_that_fails_in_any_way_is_reported_and_the_watch_goes_on_after_a_step() {
+fn failed_probe_is_reported_and_the_watch_resumes_after_backoff() {
     World::probe_fails("list 403 Forbidden", |world| world.answer(403, ""));
     World::probe_fails("list 404 NotFound", |world| world.answer(404, "404 page not found"));
     World::probe_fails("list 500 InternalError", |world| world.answer(500, &status(500, "InternalError")));
@@ -250,7 +250,7 @@ fn a_probe_that_fails_in_any_way_is_reported_and_the_watch_goes_on_after_a_step(
 }
 
 #[test]
-fn a_probe_has_the_deadlines_of_a_list_and_two_minutes_in_all() {
+fn probe_has_the_timeouts_of_a_list_and_two_minutes_in_total() {
     World::probe_fails("list 0 DeadlineExceeded", |world| world.sleep(10_000, "connecting"));
     World::probe_fails("list 0 DeadlineExceeded", |world| {
         world.connected();
@@ -279,7 +279,7 @@ fn a_probe_has_the_deadlines_of_a_list_and_two_minutes_in_all() {
 }
 
 #[test]
-fn a_probe_that_is_asked_to_wait_waits() {
+fn probe_obeys_retry_after() {
     let mut world = World::probing();
     world.answer_later(429, "7");
     world.back_off_in(7_000, 8_750);
@@ -291,7 +291,7 @@ fn a_probe_that_is_asked_to_wait_waits() {
 }
 
 #[test]
-fn a_probe_that_failed_is_tried_again_ten_minutes_later_and_401_forces_new_credentials() {
+fn failed_probe_repeats_in_ten_minutes_and_401_refreshes_credentials() {
     let mut world = World::probing();
     world.answer(401, "");
     let failed = world.now;
@@ -304,7 +304,7 @@ fn a_probe_that_failed_is_tried_again_ten_minutes_later_and_401_forces_new_crede
 }
 
 #[test]
-fn a_list_that_ignores_the_limit_is_read_to_its_end_and_nothing_of_it_is_kept() {
+fn probe_response_that_ignores_the_limit_is_read_and_discarded() {
     let mut world = World::probing();
     world.lazy = true;
     world.head(200);
@@ -321,7 +321,7 @@ fn a_list_that_ignores_the_limit_is_read_to_its_end_and_nothing_of_it_is_kept() 
 }
 
 #[test]
-fn time_in_which_we_do_not_read_does_not_count() {
+fn paused_time_does_not_count_towards_the_probe() {
     let mut world = World::watching();
     world.lazy = true;
     world.body(&bookmark("6")); // keeps the store busy
@@ -338,7 +338,7 @@ fn time_in_which_we_do_not_read_does_not_count() {
 }
 
 #[test]
-fn time_in_which_nobody_answers_or_nobody_drives_does_not_count() {
+fn outage_and_suspend_do_not_count_towards_the_probe() {
     // An outage of an hour after five minutes of silence.
     let mut world = World::watching();
     world.quiet(301_000);
@@ -353,7 +353,7 @@ fn time_in_which_nobody_answers_or_nobody_drives_does_not_count() {
     world.quiet(200_000);
     assert_eq!((world.phase(), world.deadline.unwrap().why), (Phase::Watching, "version probe"));
     assert_eq!(world.deadline.unwrap().at, Time::from_millis(1_000_000) + Duration::from_secs(600) + outage);
-    // A day in which the machine was not called.
+    // The driver does not run for a day.
     let mut world = World::watching();
     world.pass(100_000);
     world.body("\n");
@@ -367,7 +367,7 @@ fn time_in_which_nobody_answers_or_nobody_drives_does_not_count() {
 }
 
 #[test]
-fn a_probe_can_be_stopped_and_refreshed_like_any_list() {
+fn probe_can_be_stopped_and_refreshed() {
     let mut world = World::probing();
     let id = world.id();
     world.input(Input::Stop);
@@ -381,7 +381,7 @@ fn a_probe_can_be_stopped_and_refreshed_like_any_list() {
 }
 
 #[test]
-fn a_strict_informer_that_rejects_its_list_gives_a_probe_up() {
+fn strict_rejection_of_a_list_cancels_the_probe() {
     const BAD: &str = "{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"c\",\"resourceVersion\":\"4\",\"labels\":7}}}\n";
     let mut config = config(ListStrategy::Auto);
     config.strict_decode = true;
@@ -401,7 +401,7 @@ fn a_strict_informer_that_rejects_its_list_gives_a_probe_up() {
 }
 
 #[test]
-fn a_tuning_without_a_probe_never_probes_and_one_without_a_wait_does_not_spin() {
+fn probe_can_be_disabled_and_a_zero_interval_does_not_spin() {
     for (probe, want) in [(Duration::MAX, 0), (Duration::ZERO, 7)] {
         let mut config = config(ListStrategy::Paged);
         config.reflector.tuning.version_probe = probe;

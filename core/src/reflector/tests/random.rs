@@ -1,4 +1,4 @@
-//! Random servers, drivers and handlers: what must hold whatever they do.
+//! Invariants that hold with random servers, drivers and handlers.
 
 use super::harness::{World, bookmark, config, end_marker, error_event, event, list, page, status, too_large};
 use super::pace::{Reply, most, within};
@@ -17,17 +17,17 @@ use std::string::{String, ToString};
 use std::vec;
 use std::vec::Vec;
 
-/// What a server or a driver does next, for better or worse.
+/// The next action of the server or the driver, valid or not.
 #[derive(Clone, Debug)]
 enum Step {
     Pass(u64),
     /// Sleep until the deadline.
     Sleep,
-    /// The request in flight is answered as a good server does; a watch is opened.
+    /// Responds correctly to the request in flight; a watch is opened.
     Good,
     Connected,
     Head(u16, Option<&'static str>, Option<&'static str>),
-    /// A part of a body: which one, and where it is cut.
+    /// A chunk of a body: which body, and where it is split.
     Body(usize, usize),
     Closed,
     Broken,
@@ -135,7 +135,7 @@ fn take(world: &mut World, step: &Step, bodies: &[String]) {
                     if awaits_head {
                         world.head(200);
                     }
-                    // It may have given up on the head, for pages.
+                    // The informer may have cancelled the request after its headers, to fall back to a paged list.
                     if world.phase() == Phase::Streaming {
                         world.body(&end_marker("12"));
                     }
@@ -150,7 +150,7 @@ fn take(world: &mut World, step: &Step, bodies: &[String]) {
                 | Phase::Stopped => {}
             }
         }
-        // The others are answers to a request.
+        // The remaining steps are responses to a request.
         Step::Connected if world.current.is_some() => world.connected(),
         Step::Head(code, retry, encoding) if world.current.is_some() => {
             let mut head = Head::new(*code);
@@ -169,14 +169,18 @@ fn take(world: &mut World, step: &Step, bodies: &[String]) {
     }
 }
 
-/// Something will happen, or nothing ever has to.
+/// Asserts that the informer has a documented deadline, or needs none.
 fn assert_alive(world: &World) -> Result<(), TestCaseError> {
     let reflector = world.informer.reflector();
     match reflector.deadline() {
         Some(deadline) => prop_assert!(why::ALL.contains(&deadline.why), "{deadline:?} is documented nowhere"),
         None => {
-            prop_assert!(reflector.rests(), "a machine that is {} waits for nothing", reflector.state_name());
-            // What it rests for is the driver's to do.
+            prop_assert!(
+                reflector.needs_no_deadline(),
+                "a machine that is {} waits for nothing",
+                reflector.state_name()
+            );
+            // Without a deadline, it must be waiting for the driver.
             prop_assert!(world.has_kept() || matches!(world.phase(), Phase::Idle | Phase::Stopped));
         }
     }
@@ -188,7 +192,7 @@ pub(super) fn strategy() -> impl Strategy<Value = ListStrategy> {
     prop::sample::select(vec![ListStrategy::Auto, ListStrategy::Streaming, ListStrategy::Paged])
 }
 
-/// Half of all machines probe after seconds, so that these runs get there; a third has the other queue.
+/// Half of the informers probe after seconds, so that these short runs reach a probe. A third use `DeltaFifo`.
 fn config_of(strategy: ListStrategy, seed: u64) -> InformerConfig {
     let mut config = config(strategy);
     if seed % 2 == 0 {
@@ -204,7 +208,7 @@ fn run(strategy: ListStrategy, seed: u64, lazy: bool, steps: &[Step]) -> Result<
     walk(strategy, seed, lazy, steps, |_| {})
 }
 
-/// Takes the steps, and shows the world after each.
+/// Performs the steps, and passes the world to the callback after each.
 fn walk(
     strategy: ListStrategy,
     seed: u64,
@@ -214,7 +218,7 @@ fn walk(
 ) -> Result<World, TestCaseError> {
     let bodies = bodies();
     let config = config_of(strategy, seed);
-    // Some begin with the state of an earlier run, at a version of another server, perhaps.
+    // Some start with preloaded state, whose version may come from another server.
     let mut world = match seed % 5 {
         0 => World::preloaded(config, seed, &[("a", "2"), ("d", "6")], ["3", "6", "9", "x"][seed as usize / 5 % 4]),
         _ => World::with(config, seed),
@@ -236,9 +240,9 @@ fn walk(
     Ok(world)
 }
 
-/// Every state waits for something, with each reason that it can have, and the random servers above get everywhere.
+/// The random servers reach every state with every deadline that it can have.
 #[test]
-fn every_state_is_walked_through_and_waits_for_something_with_a_documented_reason() {
+fn random_runs_reach_every_state_with_a_documented_deadline() {
     let mut runner = TestRunner::deterministic();
     let mut seen = BTreeSet::new();
     for seed in 0..400 {
@@ -265,7 +269,7 @@ fn every_state_is_walked_through_and_waits_for_something_with_a_documented_reaso
 
 proptest! {
     #[test]
-    fn no_server_and_no_driver_makes_it_panic_hang_or_run_away(
+    fn random_inputs_cause_no_panic_hang_or_hot_loop(
         strategy in strategy(), seed: u64, lazy: bool, steps in prop::collection::vec(step(), 0..150),
     ) {
         let mut world = run(strategy, seed, lazy, &steps)?;
@@ -278,12 +282,13 @@ proptest! {
     fn equal_seeds_and_inputs_give_equal_outputs(
         strategy in strategy(), seed: u64, lazy: bool, steps in prop::collection::vec(step(), 0..80),
     ) {
-        let (a, b) = (run(strategy, seed, lazy, &steps)?, run(strategy, seed, lazy, &steps)?);
+        let a = run(strategy, seed, lazy, &steps)?;
+        let b = run(strategy, seed, lazy, &steps)?;
         prop_assert_eq!(a.log, b.log);
     }
 }
 
-/// What looks like a list and is no whole one, and what is no deletion of ours.
+/// Incomplete or invalid lists, and events that do not delete one of our objects.
 fn half() -> impl Strategy<Value = Reply> {
     let whole = list("9", &[("b", "8"), ("c", "7")]);
     let streamed = event("ADDED", "b", "8") + &bookmark("9");
@@ -316,9 +321,9 @@ fn half() -> impl Strategy<Value = Reply> {
 }
 
 proptest! {
-    /// I5: whatever breaks off, lies or fails, an object goes by its deletion or by a whole list, and by nothing else.
+    /// Whatever fails, an object leaves the cache only through its deletion or a complete list.
     #[test]
-    fn nothing_but_a_whole_list_takes_an_object_away(
+    fn only_a_complete_list_or_a_deletion_removes_an_object(
         strategy in strategy(), seed: u64, replies in prop::collection::vec(half(), 1..8),
     ) {
         let mut world = World::with(config_of(strategy, seed), seed);
@@ -332,23 +337,23 @@ proptest! {
         }
         prop_assert_eq!(world.stored(), ["ns/a@4"]);
         let replies: Vec<_> = replies.into_iter().map(|reply| (0, reply)).collect();
-        world.suffer(&replies, 40);
+        world.run_against(&replies, 40);
         prop_assert!(world.stored().contains(&"ns/a@4".to_string()), "{:?}", world.stored());
-        // Each failure was dealt with: something is being done.
+        // The informer is still making attempts after each failure.
         assert_alive(&world)?;
     }
 }
 
-/// A server with a history: it lists, streams and watches as a good one does, and can be made to fail.
+/// A correct server with a history of changes, which lists, streams and watches, and can be made to fail.
 #[derive(Default)]
 struct Server {
     version: u64,
     /// Uid and version by name.
     live: BTreeMap<u8, (u64, u64)>,
     history: Vec<(u64, String)>,
-    /// Versions before this are gone.
+    /// Versions before this one are compacted.
     compacted: u64,
-    /// The request that was answered last, and the version up to which it was.
+    /// The last request that got a response, and the version up to which events were sent.
     open: Option<(RequestId, u64)>,
 }
 
@@ -379,7 +384,7 @@ impl Server {
         self.history.push((version, format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n")));
     }
 
-    /// Answers the request in flight, or sends up to `most` events on the watch that is open.
+    /// Responds to the request in flight, or sends up to `most` events on the open watch.
     fn serve(&mut self, world: &mut World, most: usize) {
         let Some(id) = world.current else { return };
         if self.open.is_none_or(|(open, _)| open != id) {
@@ -506,14 +511,14 @@ fn perform(world: &mut World, server: &mut Server, act: &Act) {
 }
 
 proptest! {
-    /// I11, I12: every chain is legal on the way, and at rest every handler, the store and the server agree.
+    /// Every handler receives a valid sequence, and in the end agrees with the store and the server.
     #[test]
-    fn at_rest_every_handler_the_store_and_the_server_agree(
+    fn handlers_store_and_server_converge(
         strategy in strategy(), seed: u64, lazy: bool, acts in prop::collection::vec(act(), 0..250),
         earlier_run in prop::option::of(prop::collection::vec((0u8..5, any::<bool>()), 1..20)),
     ) {
         let mut server = Server::new();
-        // Half of what happened before the start was seen by an earlier run, whose state this one is given.
+        // The preloaded state has half of the changes from before the start.
         let mut world = match earlier_run {
             Some(changes) => {
                 let (seen, missed) = changes.split_at(changes.len() / 2);
@@ -543,7 +548,7 @@ proptest! {
             }
         }
         while world.work() {}
-        prop_assert!(server.is_quiet(&world) && world.informer.has_synced(), "it comes to rest");
+        prop_assert!(server.is_quiet(&world) && world.informer.has_synced(), "it converges");
         let want: BTreeMap<String, String> =
             server.live.iter().map(|(name, (_, version))| (format!("ns/p{name}"), version.to_string())).collect();
         let stored: BTreeMap<String, String> =
@@ -559,12 +564,12 @@ proptest! {
     }
 }
 
-/// The walk above once ran for ever here: each watch is silent, and so is the answer to each probe.
+/// Every watch is silent, and so is the response to every probe.
 #[test]
-fn a_server_that_says_nothing_at_all_is_given_up_again_and_again() {
+fn silent_server_times_out_repeatedly() {
     let mut world = World::with(config_of(ListStrategy::Paged, 1), 1);
     world.input(Input::Start);
     world.answer(200, &list("5", &[("a", "4")]));
-    world.suffer(&[(0, Reply::Good(String::new(), None))], 40);
+    world.run_against(&[(0, Reply::Good(String::new(), None))], 40);
     assert_eq!((world.stored().join(" "), world.attempts.len()), ("ns/a@4".into(), 40));
 }

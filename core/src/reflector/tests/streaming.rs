@@ -7,12 +7,12 @@ use core::time::Duration;
 use std::string::ToString;
 
 #[test]
-fn the_end_marker_makes_the_list_whole_and_the_stream_goes_on_as_a_watch() {
+fn end_marker_completes_the_list_and_the_stream_continues_as_a_watch() {
     let mut world = World::streaming();
     world.add_handler(1, None);
     world.head(200);
     world.body(&(event("ADDED", "a", "3") + &bookmark("4") + &event("ADDED", "b", "2")));
-    assert!(!world.informer.has_synced() && world.store.is_empty(), "an ordinary bookmark says nothing (B039)");
+    assert!(!world.informer.has_synced() && world.store.is_empty(), "an ordinary bookmark is not an end marker");
     assert_eq!(world.phase(), Phase::Streaming);
     world.body(&(end_marker("9") + &event("MODIFIED", "a", "10")));
     assert_eq!((world.phase(), world.informer.has_synced()), (Phase::Watching, true));
@@ -25,7 +25,7 @@ fn the_end_marker_makes_the_list_whole_and_the_stream_goes_on_as_a_watch() {
 }
 
 #[test]
-fn later_streaming_lists_ask_for_nothing_older_and_delete_what_is_gone() {
+fn later_streaming_lists_request_not_older_and_delete_missing_objects() {
     let mut world = World::streaming();
     world.head(200);
     world.body(&(event("ADDED", "a", "3") + &event("ADDED", "b", "4") + &end_marker("9")));
@@ -38,11 +38,11 @@ fn later_streaming_lists_ask_for_nothing_older_and_delete_what_is_gone() {
 }
 
 #[test]
-fn its_deadlines_are_those_of_a_list() {
+fn streaming_list_has_the_timeouts_of_a_list() {
     let mut world = World::streaming();
     world.sleep(10_000, "connecting");
     world.back_off(800);
-    assert_eq!(world.stream_version().as_deref(), Some(""), "nobody refused anything");
+    assert_eq!(world.stream_version().as_deref(), Some(""), "streaming is still enabled");
     world.connected();
     world.sleep(60_000, "head of an answer");
     assert_eq!(world.reasons(), ["streaming 0 DeadlineExceeded", "streaming 0 DeadlineExceeded"]);
@@ -62,7 +62,7 @@ fn its_deadlines_are_those_of_a_list() {
 }
 
 #[test]
-fn a_stream_that_goes_on_for_ever_without_its_marker_is_ended() {
+fn streaming_list_without_end_marker_is_cancelled_at_the_watch_timeout() {
     let mut config = config(ListStrategy::Streaming);
     config.reflector.min_watch_timeout = Duration::from_secs(100);
     let mut world = World::with(config, 3);
@@ -78,7 +78,7 @@ fn a_stream_that_goes_on_for_ever_without_its_marker_is_ended() {
 }
 
 #[test]
-fn three_streams_without_an_end_marker_and_lists_are_paged_for_good() {
+fn three_missing_end_markers_disable_streaming() {
     let mut world = World::streaming();
     for step in [800, 1_600, 3_200] {
         world.head(200);
@@ -96,7 +96,7 @@ fn three_streams_without_an_end_marker_and_lists_are_paged_for_good() {
 }
 
 #[test]
-fn a_marker_in_between_breaks_the_row() {
+fn end_marker_resets_the_count_of_failed_streams() {
     let mut world = World::streaming();
     for version in ["5", "6", "7", "8"] {
         world.head(200);
@@ -111,7 +111,7 @@ fn a_marker_in_between_breaks_the_row() {
 }
 
 #[test]
-fn a_server_that_does_not_know_streaming_lists_is_asked_once() {
+fn unsupported_streaming_list_is_requested_once() {
     for code in [400, 405, 406, 415, 422] {
         let mut world = World::streaming();
         world.answer(code, "");
@@ -125,7 +125,7 @@ fn a_server_that_does_not_know_streaming_lists_is_asked_once() {
 }
 
 #[test]
-fn any_other_refusal_is_answered_with_pages_at_once_and_the_next_list_streams_again() {
+fn other_errors_fall_back_to_pages_for_one_list() {
     for code in [301, 401, 403, 404, 500, 503] {
         let mut world = World::streaming();
         world.answer(code, "");
@@ -160,7 +160,7 @@ fn any_other_refusal_is_answered_with_pages_at_once_and_the_next_list_streams_ag
 }
 
 #[test]
-fn a_busy_server_is_given_time() {
+fn streaming_list_backs_off_from_an_overloaded_server() {
     let mut world = World::streaming();
     world.answer(429, "");
     world.back_off(800);
@@ -173,11 +173,11 @@ fn a_busy_server_is_given_time() {
     assert_eq!(world.stream_version().as_deref(), Some(""));
     world.answer_later(422, "2");
     world.back_off_in(2_000, 2_500);
-    assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "it waits, and is not asked again");
+    assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "no streaming list follows the delay");
 }
 
 #[test]
-fn an_expired_version_asks_for_the_newest_state_at_once_and_then_waits() {
+fn expired_streaming_list_requests_the_newest_state_then_backs_off() {
     for (code, body) in [(410, status(410, "Expired")), (200, error_event(410, "Gone")), (504, too_large())] {
         let mut world = World::streaming();
         world.head(200);
@@ -198,7 +198,7 @@ fn an_expired_version_asks_for_the_newest_state_at_once_and_then_waits() {
 }
 
 #[test]
-fn a_stream_that_is_older_than_the_cache_is_refused_once() {
+fn stale_streaming_list_is_rejected_once() {
     let mut world = World::streaming();
     world.head(200);
     world.body(&(event("ADDED", "a", "3") + &end_marker("9") + &error_event(410, "Expired")));
@@ -215,7 +215,7 @@ fn a_stream_that_is_older_than_the_cache_is_refused_once() {
 }
 
 #[test]
-fn a_version_that_a_restore_gave_out_again_does_not_hide_other_content_of_a_stream() {
+fn streaming_list_after_restore_applies_new_content_under_a_reused_version() {
     let mut world = World::streaming();
     world.head(200);
     world.body(&(event("ADDED", "a", "3") + &end_marker("9") + &error_event(410, "Expired")));
@@ -232,7 +232,7 @@ fn a_version_that_a_restore_gave_out_again_does_not_hide_other_content_of_a_stre
 }
 
 #[test]
-fn an_informer_that_only_streams_never_asks_for_pages() {
+fn streaming_strategy_never_falls_back_to_pages() {
     let mut world = World::new(ListStrategy::Streaming);
     world.input(Input::Start);
     for step in [800, 1_600, 3_200, 6_400] {
@@ -249,7 +249,7 @@ fn an_informer_that_only_streams_never_asks_for_pages() {
 }
 
 #[test]
-fn a_streaming_list_may_take_objects_back_and_name_a_bad_one_twice() {
+fn streaming_list_may_delete_objects_and_repeat_an_undecodable_one() {
     let bad = "{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"c\",\"resourceVersion\":\"4\",\"labels\":7}}}\n";
     let mut world = World::streaming();
     world.head(200);
@@ -267,10 +267,10 @@ fn a_streaming_list_may_take_objects_back_and_name_a_bad_one_twice() {
     assert_eq!((world.store.quarantined().count(), world.store.is_stale_key("ns/c")), (1, true));
 }
 
-/// The list is complete and the store slow; then the stream breaks and the next list is given up. What follows the
-/// first list must not be applied to a store that never got it.
+/// The list is complete but the store is slow. Then the stream breaks, and the next list is aborted. The events after
+/// the first list must not be applied to a store that never received it.
 #[test]
-fn a_finished_list_comes_into_the_store_even_if_a_later_one_is_given_up() {
+fn complete_list_is_committed_even_if_a_later_one_is_aborted() {
     let mut world = World::streaming();
     world.add_handler(1, None);
     world.lazy = true;

@@ -23,7 +23,7 @@ fn events_and_bookmarks_move_the_cursor_byte_for_byte() {
 }
 
 #[test]
-fn a_clean_end_goes_on_at_once_but_not_within_800_ms_of_the_last_request() {
+fn clean_end_reopens_no_sooner_than_800ms_after_the_last_request() {
     let mut world = World::watching();
     world.pass(100);
     world.body(&bookmark("6"));
@@ -44,7 +44,7 @@ fn a_clean_end_goes_on_at_once_but_not_within_800_ms_of_the_last_request() {
 }
 
 #[test]
-fn three_watches_that_end_at_once_are_answered_with_a_list() {
+fn three_short_watches_relist() {
     let mut world = World::opening();
     for step in [800, 1_600] {
         world.head(200);
@@ -62,11 +62,11 @@ fn three_watches_that_end_at_once_are_answered_with_a_list() {
     world.head(200);
     world.close();
     world.back_off(6_400);
-    assert_eq!(world.watch_version(), "5", "the row began anew");
+    assert_eq!(world.watch_version(), "5", "the count was reset");
 }
 
 #[test]
-fn a_longer_watch_breaks_the_row_of_short_ones() {
+fn longer_watch_resets_the_count_of_short_watches() {
     let mut world = World::opening();
     for _ in 0..4 {
         world.head(200);
@@ -80,18 +80,18 @@ fn a_longer_watch_breaks_the_row_of_short_ones() {
 }
 
 #[test]
-fn a_broken_watch_is_opened_again_from_the_last_event() {
+fn broken_watch_resumes_from_the_last_event() {
     let mut world = World::watching();
     world.body(&event("MODIFIED", "a", "6"));
     world.body("{\"type\":\"MODIFIED\",\"obj");
     world.broken();
     assert_eq!(world.reasons(), ["watch 0 ConnectionReset"]);
     world.pass(1_600);
-    assert_eq!(world.watch_version(), "6", "what was cut is read again");
+    assert_eq!(world.watch_version(), "6", "the truncated event is replayed");
 }
 
 #[test]
-fn an_event_or_bookmark_resets_the_backoff_and_so_do_ten_quiet_seconds() {
+fn event_bookmark_or_ten_open_seconds_reset_the_backoff() {
     type Fault = fn(&mut World);
     let faults: [Fault; 3] =
         [World::broken, |world| world.body(&error_event(410, "Expired")), |world| world.body("<html>")];
@@ -118,7 +118,7 @@ fn an_event_or_bookmark_resets_the_backoff_and_so_do_ten_quiet_seconds() {
 }
 
 #[test]
-fn a_watch_that_is_silent_for_150_s_is_opened_again_quietly_and_twice_means_no_bookmarks() {
+fn silent_watch_is_reopened_after_150s_and_two_disable_the_timeout() {
     let mut world = World::watching();
     world.sleep(150_000, "silence of a body");
     assert_eq!((world.reasons().len(), world.cancelled.as_slice()), (0, &[2][..]));
@@ -128,23 +128,23 @@ fn a_watch_that_is_silent_for_150_s_is_opened_again_quietly_and_twice_means_no_b
     world.head(200);
     world.sleep(150_000, "silence of a body");
     assert_eq!((world.reasons().len(), world.cancelled.as_slice()), (0, &[2, 3][..]));
-    // A server that sends no bookmarks is believed, and left to its timeout and the version probe.
+    // If the server sends no bookmarks, only the watch timeout and the version probe apply.
     world.head(200);
     assert_ne!(world.deadline.unwrap().why, "silence of a body");
     world.pass(290_000);
     assert_eq!((world.phase(), world.failures.len()), (Phase::Watching, 0));
-    // One bookmark, and it is held to them again.
+    // One bookmark re-enables the silence timeout.
     world.body(&bookmark("6"));
     world.sleep(150_000, "silence of a body");
     assert_eq!(world.watch_version(), "6");
 }
 
 #[test]
-fn a_server_that_sent_bookmarks_and_is_silent_twice_is_reported() {
+fn second_silence_is_reported_if_the_server_sent_bookmarks() {
     let mut world = World::watching();
     world.body(&bookmark("6"));
     world.sleep(150_000, "silence of a body");
-    assert_eq!(world.reasons(), [""; 0], "quietly the first time");
+    assert_eq!(world.reasons(), [""; 0], "the first silence is not reported");
     world.head(200);
     world.sleep(150_000, "silence of a body");
     assert_eq!(world.reasons(), ["watch 0 DeadlineExceeded"]);
@@ -152,7 +152,7 @@ fn a_server_that_sent_bookmarks_and_is_silent_twice_is_reported() {
 }
 
 #[test]
-fn silence_is_counted_from_the_last_byte_even_of_white_space() {
+fn silence_counts_from_the_last_byte_including_whitespace() {
     let mut world = World::watching();
     world.pass(149_000);
     world.body("\n");
@@ -160,7 +160,7 @@ fn silence_is_counted_from_the_last_byte_even_of_white_space() {
 }
 
 #[test]
-fn a_watch_is_closed_10_s_after_the_end_that_it_asked_for() {
+fn watch_is_cancelled_10s_after_its_timeout() {
     let mut world = World::listing();
     world.answer(200, &list("5", &[]));
     let timeout = timeout(&mut world);
@@ -176,7 +176,7 @@ fn a_watch_is_closed_10_s_after_the_end_that_it_asked_for() {
 }
 
 #[test]
-fn an_expired_watch_lists_at_its_version_after_a_step_in_every_encoding() {
+fn expired_watch_relists_at_its_version_after_backoff_in_every_encoding() {
     for body in [
         error_event(410, "Expired"),
         error_event(410, "Gone"),
@@ -189,12 +189,12 @@ fn an_expired_watch_lists_at_its_version_after_a_step_in_every_encoding() {
         assert_eq!(world.cancelled, [2]);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=6", "{body}");
-        assert_eq!(world.stored(), ["ns/a@6"], "what came before counts");
+        assert_eq!(world.stored(), ["ns/a@6"], "earlier events are applied");
     }
 }
 
 #[test]
-fn an_error_that_says_nothing_is_answered_with_a_list_and_an_internal_one_with_a_watch() {
+fn unspecific_error_event_relists_and_internal_error_resumes() {
     let mut world = World::watching();
     world.body("{\"type\":\"ERROR\",\"object\":{}}");
     world.back_off(800);
@@ -214,7 +214,7 @@ fn an_error_that_says_nothing_is_answered_with_a_list_and_an_internal_one_with_a
 }
 
 #[test]
-fn what_cannot_be_attributed_gives_the_stream_up_and_never_moves_the_cursor() {
+fn unattributable_event_aborts_the_watch_without_moving_the_cursor() {
     let frames = [
         "{\"type\":\"MODIFIED\",\"object\":{\"metadata\":{\"resourceVersion\":\"99\"}}}\n",
         "{\"type\":\"ADDED\",\"object\":{\"kind\":\"Node\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"n\",\"resourceVersion\":\"99\"}}}\n",
@@ -235,7 +235,7 @@ fn what_cannot_be_attributed_gives_the_stream_up_and_never_moves_the_cursor() {
 }
 
 #[test]
-fn an_object_without_a_version_is_put_aside_and_moves_nothing() {
+fn object_without_a_version_is_quarantined_and_keeps_the_cursor() {
     let mut world = World::watching();
     world.body("{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"odd\"}}}\n");
     assert_eq!(world.reasons(), ["watch 0 Undecodable"]);
@@ -247,22 +247,22 @@ fn an_object_without_a_version_is_put_aside_and_moves_nothing() {
 }
 
 #[test]
-fn an_object_that_cannot_be_built_keeps_its_last_good_state_and_can_still_be_deleted() {
+fn undecodable_object_keeps_its_last_good_state_and_can_be_deleted() {
     let mut world = World::watching();
     world.body("{\"type\":\"MODIFIED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"a\",\"resourceVersion\":\"6\",\"labels\":7}}}\n");
     assert_eq!(world.reasons(), ["watch 0 Undecodable"]);
     assert!(world.store.is_stale_key("ns/a") && world.stored() == ["ns/a@4"]);
     world.pass(1_000);
     world.close();
-    assert_eq!(world.watch_version(), "6", "the cursor goes on");
+    assert_eq!(world.watch_version(), "6", "the cursor advances");
     world.head(200);
     world.body("{\"type\":\"DELETED\",\"object\":{\"metadata\":{\"namespace\":\"ns\",\"name\":\"a\",\"resourceVersion\":\"7\",\"labels\":7}}}\n");
     assert_eq!((world.stored().len(), world.store.quarantined().count()), (0, 0));
 }
 
-/// What an ERROR event may hold, and what follows: a list, or the same watch again. Nothing in it moves the cursor.
+/// Each form of ERROR event leads to a list or to the same watch again, and none moves the cursor.
 #[test]
-fn error_events_of_every_make_are_understood_or_answered_with_a_list() {
+fn error_events_of_every_form_resume_or_relist() {
     const LIST: &str = "/api/v1/pods?resourceVersion=5";
     for (object, code, next) in [
         (
@@ -288,7 +288,7 @@ fn error_events_of_every_make_are_understood_or_answered_with_a_list() {
         (r#"{"code":500,"reason":""}"#, 500, "watch"),
         (r#"{"kind":"Status","code":429,"reason":"TooManyRequests"}"#, 429, "watch"),
         (r#"{"kind":"Status","code":401,"reason":"Unauthorized"}"#, 401, "watch"),
-        // W12: the server was too slow, which says nothing about our version.
+        // A server timeout does not invalidate our version.
         (
             r#"{"kind":"Status","code":504,"reason":"Timeout","message":"request did not complete within the allotted timeout"}"#,
             504,
@@ -307,7 +307,7 @@ fn error_events_of_every_make_are_understood_or_answered_with_a_list() {
         }
         assert_eq!(world.stored(), ["ns/a@4"], "{object}");
     }
-    // W5: without the missing versions there is only the newest state.
+    // The missing versions cannot be replayed, so only the newest state helps.
     for object in [
         r#"{"kind":"Status","code":504,"reason":"Timeout","details":{"causes":[{"reason":"ResourceVersionTooLarge"}]}}"#,
         r#"{"kind":"Status","code":504,"reason":"Timeout","details":{"causes":[{"message":"Too large resource version"}]}}"#,

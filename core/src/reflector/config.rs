@@ -1,0 +1,70 @@
+//! Settings of a reflector.
+
+use super::Tuning;
+use crate::object::Resource;
+use crate::selector::Shard;
+use crate::time::Duration;
+use crate::wire::Limits;
+use alloc::string::String;
+
+/// How an informer reads the current state before it watches.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub enum ListStrategy {
+    /// Tries a streaming list, and falls back to a paged list if the server rejects it or never completes it.
+    #[default]
+    Auto,
+    /// Uses only streaming lists (client-go's `WatchList`).
+    Streaming,
+    /// Uses only paged lists.
+    Paged,
+}
+
+/// What a reflector reads and how.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ReflectorConfig {
+    /// The collection.
+    pub resource: Resource,
+    /// One namespace, or all.
+    pub namespace: Option<String>,
+    /// A label selector, in the syntax of the `labelSelector` query parameter.
+    pub label_selector: Option<String>,
+    /// A field selector, in the syntax of the `fieldSelector` query parameter.
+    pub field_selector: Option<String>,
+    /// Reads only the objects of this shard. Set by the manager.
+    #[doc(hidden)]
+    pub shard: Option<Shard>,
+    /// How the state is read.
+    pub strategy: ListStrategy,
+    /// Objects per page of a list; 0 disables paging.
+    pub page_size: u32,
+    /// The `timeoutSeconds` of each watch is random, between this and twice this. Clamped to between a second and a
+    /// day.
+    pub min_watch_timeout: Duration,
+    /// Size and depth limits for watch frames and list items.
+    pub limits: Limits,
+    /// Timeouts, delays and retry counts.
+    pub tuning: Tuning,
+    /// The resource may not be installed. While discovery confirms that, the informer is synced and healthy.
+    pub optional: bool,
+}
+
+impl ReflectorConfig {
+    /// The defaults, for `resource` in all namespaces.
+    pub fn new(resource: Resource) -> Self {
+        ReflectorConfig {
+            resource,
+            namespace: None,
+            label_selector: None,
+            field_selector: None,
+            shard: None,
+            strategy: ListStrategy::Auto,
+            page_size: 500,
+            min_watch_timeout: Duration::from_secs(300),
+            limits: Limits::default(),
+            tuning: Tuning::default(),
+            optional: false,
+        }
+    }
+}

@@ -53,14 +53,17 @@ impl Client {
 
     fn send(&self, attempt: Attempt) -> Result<Response, Fault> {
         let outgoing = attempt.outgoing(self.config())?;
-        let limits =
-            Limits { connect: attempt.deadline, answer: Some(attempt.deadline), cancellation: attempt.cancellation.0 };
-        let mut answer = self.transport.exchange(&outgoing, &limits, &Nobody)?;
-        let mut response = Response::new(answer.head.clone());
-        while let Some(chunk) = answer.wire.part()? {
+        let limits = Limits {
+            connect: attempt.deadline,
+            response: Some(attempt.deadline),
+            cancellation: attempt.cancellation.0,
+        };
+        let mut incoming = self.transport.exchange(&outgoing, &limits, &NoWatcher)?;
+        let mut response = Response::new(incoming.head.clone());
+        while let Some(chunk) = incoming.wire.chunk()? {
             response.push(&chunk)?;
         }
-        self.transport.keep(answer, &outgoing);
+        self.transport.keep(incoming, &outgoing);
         Ok(response)
     }
 
@@ -78,10 +81,10 @@ impl Client {
     }
 }
 
-/// Calls end by their limits, so no other thread needs their socket.
-struct Nobody;
+/// An API call ends by its own timeouts, so no other thread needs its socket.
+struct NoWatcher;
 
-impl Watcher for Nobody {
+impl Watcher for NoWatcher {
     fn dialing(&self) -> Result<(), Fault> {
         Ok(())
     }

@@ -195,7 +195,7 @@ where
         }
     }
 
-    /// If the system has no thread, the other workers take its keys.
+    /// If no thread can be spawned, the existing workers take the keys.
     fn add_worker(self: &Arc<Self>) {
         let Some(factory) = self.factory.upgrade() else { return };
         let pool = Arc::clone(self);

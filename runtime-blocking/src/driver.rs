@@ -1,11 +1,11 @@
-//! The one driver thread of a factory: feeds every informer, carries out what it asks for, and sleeps.
+//! The driver thread of a factory: passes events to every informer and performs the IO that they request.
 //!
 //! ```text
-//! loop: timers and commands ─► informers that were started, what came on connections ─► sleep until woken or due
+//! loop: timers and commands ─► newly started informers, connection events ─► sleep until woken or due
 //! ```
 
 use crate::request::{Link, cancel, cost, open};
-use crate::shared::{Event, ForDriver, Inner, Name};
+use crate::shared::{Event, Inner, Message, RequestKey};
 use informer_core::time::Deadline;
 use informer_runtime::informer::driver::{Drive, GATHER, IoAction, IoEvent};
 use informer_runtime::sync::Arc;
@@ -13,11 +13,11 @@ use std::collections::{BTreeMap, HashMap};
 
 pub(crate) struct Driver {
     inner: Arc<Inner>,
-    /// By a number that is never used again: what comes late for one that has stopped finds nobody.
+    /// Ids are never reused, so a late event for a stopped informer is ignored.
     informers: BTreeMap<usize, Running>,
     next: usize,
-    /// The connections that are open. What comes under another name is not wanted any more.
-    links: HashMap<Name, Arc<Link>>,
+    /// The open requests. Events of any other request are ignored.
+    links: HashMap<RequestKey, Arc<Link>>,
 }
 
 struct Running {
@@ -30,7 +30,7 @@ impl Driver {
         Driver { inner, informers: BTreeMap::new(), next: 0, links: HashMap::new() }
     }
 
-    /// Returns when the factory is to stop and every informer has.
+    /// Runs until the factory is asked to stop, then stops every informer.
     pub(crate) fn run(mut self) {
         let inner = Arc::clone(&self.inner);
         loop {
@@ -50,101 +50,101 @@ impl Driver {
             let until = soonest.and_then(|deadline| inner.core.clock().instant(deadline));
             inner.core.wake().wait_past(seen, until);
         }
-        for at in self.numbers() {
-            self.step(at, IoEvent::Stop);
+        for informer_id in self.informer_ids() {
+            self.step(informer_id, IoEvent::Stop);
         }
     }
 
     fn round(&mut self) {
-        for at in self.numbers() {
-            self.step(at, IoEvent::Tick);
+        for informer_id in self.informer_ids() {
+            self.step(informer_id, IoEvent::Tick);
         }
-        // What comes meanwhile waits for the next round, so that timers are never far behind.
+        // Events that arrive meanwhile wait for the next round, so that timers are not starved.
         let mut inbox = self.inner.inbox.take();
         let mut gathered = 0;
         while let Some(next) = inbox.pop_front() {
-            let (name, event) = match next {
-                ForDriver::Came(name, event) => (name, event),
-                ForDriver::Start(drive) => {
+            let (key, event) = match next {
+                Message::Io(key, event) => (key, event),
+                Message::Start(drive) => {
                     self.start(drive);
                     continue;
                 }
             };
-            // Parts of one body that are there already become one batch.
-            let (Event::Body(bytes), Some(ForDriver::Came(next, Event::Body(_)))) = (&event, inbox.front()) else {
+            // Consecutive chunks of one body are decoded as one batch.
+            let (Event::Body(bytes), Some(Message::Io(next, Event::Body(_)))) = (&event, inbox.front()) else {
                 gathered = 0;
-                self.deliver(name, &event);
+                self.deliver(key, &event);
                 continue;
             };
             gathered += bytes.len();
-            if *next == name && gathered < GATHER {
-                self.gather(name, bytes);
+            if *next == key && gathered < GATHER {
+                self.gather(key, bytes);
             } else {
                 gathered = 0;
-                self.deliver(name, &event);
+                self.deliver(key, &event);
             }
         }
     }
 
     fn start(&mut self, drive: Box<dyn Drive>) {
-        let at = self.next;
+        let informer_id = self.next;
         self.next += 1;
-        self.informers.insert(at, Running { drive, deadline: None });
-        self.step(at, IoEvent::Start);
+        self.informers.insert(informer_id, Running { drive, deadline: None });
+        self.step(informer_id, IoEvent::Start);
     }
 
-    fn numbers(&self) -> Vec<usize> {
+    fn informer_ids(&self) -> Vec<usize> {
         self.informers.keys().copied().collect()
     }
 
-    /// Hands over a part of a body; what the informer asks for waits until the next part is handed over too.
-    fn gather(&mut self, name: Name, part: &Vec<u8>) {
-        let Some(link) = self.links.get(&name) else { return };
-        link.taken(cost(part));
+    /// Passes on a chunk of a body without polling, because another chunk follows at once.
+    fn gather(&mut self, key: RequestKey, chunk: &Vec<u8>) {
+        let Some(link) = self.links.get(&key) else { return };
+        link.taken(cost(chunk));
         let now = self.inner.core.clock().now();
-        if let Some(informer) = self.informers.get_mut(&name.0) {
-            informer.drive.handle(now, IoEvent::Body(name.1, part));
+        if let Some(informer) = self.informers.get_mut(&key.informer) {
+            informer.drive.handle(now, IoEvent::Body(key.id, chunk));
         }
     }
 
-    fn deliver(&mut self, name: Name, event: &Event) {
-        let Some(link) = self.links.get(&name) else { return };
-        let (at, id) = name;
+    fn deliver(&mut self, key: RequestKey, event: &Event) {
+        let Some(link) = self.links.get(&key) else { return };
+        let RequestKey { informer: informer_id, id } = key;
         match event {
-            Event::Connected => self.step(at, IoEvent::Connected(id)),
-            Event::Head(head) => self.step(at, IoEvent::Head(id, head)),
-            Event::Body(part) => {
-                link.taken(cost(part));
-                self.step(at, IoEvent::Body(id, part));
+            Event::Connected => self.step(informer_id, IoEvent::Connected(id)),
+            Event::Head(head) => self.step(informer_id, IoEvent::Head(id, head)),
+            Event::Body(chunk) => {
+                link.taken(cost(chunk));
+                self.step(informer_id, IoEvent::Body(id, chunk));
             }
             Event::End(end) => {
-                self.links.remove(&name);
-                self.step(at, IoEvent::End(id, end));
+                self.links.remove(&key);
+                self.step(informer_id, IoEvent::End(id, end));
             }
         }
     }
 
-    /// Feeds one informer and carries out what it asks for.
-    fn step(&mut self, at: usize, event: IoEvent<'_>) {
+    /// Passes an event to one informer and performs the IO that it requests.
+    fn step(&mut self, informer_id: usize, event: IoEvent<'_>) {
         let clock = self.inner.core.clock();
-        let Some(informer) = self.informers.get_mut(&at) else { return };
+        let Some(informer) = self.informers.get_mut(&informer_id) else { return };
         informer.drive.handle(clock.now(), event);
         loop {
             match informer.drive.poll(clock.now()) {
                 IoAction::Send(request) => {
-                    let name = (at, request.id);
-                    let link = open(&self.inner, name, request, &*informer.drive);
-                    self.links.insert(name, link);
+                    let key = RequestKey { informer: informer_id, id: request.id };
+                    let link = open(&self.inner, key, request, &*informer.drive);
+                    self.links.insert(key, link);
                 }
                 IoAction::Cancel(id) => {
-                    if let Some(link) = self.links.remove(&(at, id)) {
+                    if let Some(link) = self.links.remove(&RequestKey { informer: informer_id, id }) {
                         cancel(&link);
                     }
                 }
-                IoAction::Pause(id) => pause(&self.links, (at, id), true),
-                IoAction::Resume(id) => pause(&self.links, (at, id), false),
+                IoAction::Pause(id) => pause(&self.links, RequestKey { informer: informer_id, id }, true),
+                IoAction::Resume(id) => pause(&self.links, RequestKey { informer: informer_id, id }, false),
                 IoAction::Wait(_) if informer.drive.is_stopped() => {
-                    self.informers.remove(&at);
+                    self.informers.remove(&informer_id);
                     return;
                 }
                 IoAction::Wait(deadline) => {
@@ -157,14 +157,14 @@ impl Driver {
 }
 
 impl Drop for Driver {
-    /// However it ends, no reader stays behind.
+    /// Cancels every reader, even if the driver panicked.
     fn drop(&mut self) {
         self.links.values().for_each(|link| cancel(link));
     }
 }
 
-fn pause(links: &HashMap<Name, Arc<Link>>, name: Name, paused: bool) {
-    if let Some(link) = links.get(&name) {
+fn pause(links: &HashMap<RequestKey, Arc<Link>>, key: RequestKey, paused: bool) {
+    if let Some(link) = links.get(&key) {
         link.pause(paused);
     }
 }

@@ -1,13 +1,13 @@
 //! [`Factory`]: creates, starts and stops the informers of one client.
 //!
 //! ```text
-//! Factory (clones) ──► Owner: the last one asks for a stop
+//! Factory (clones) ──► Owner: dropping the last one requests a stop
 //!        └──► Inner ◄── Informer, Controller, every thread
 //! ```
 
 use crate::client::Client;
 use crate::driver::Driver;
-use crate::shared::{ForDriver, Inner, no_thread};
+use crate::shared::{Inner, Message, spawn_failed};
 use informer_runtime::__private::{FactoryCatchUp, with_factory_client};
 use informer_runtime::factory::{FactoryCore, FactoryOptions};
 use informer_runtime::sync::Arc;
@@ -78,10 +78,10 @@ impl Drop for Owner {
     }
 }
 
-/// However the driver ends, also by a panic of ours: the factory is stopped then, and nobody waits for it.
-struct Ended(Arc<Inner>);
+/// Stops the factory when the driver thread ends, even by a panic, so that nothing waits for it forever.
+struct StopOnDrop(Arc<Inner>);
 
-impl Drop for Ended {
+impl Drop for StopOnDrop {
     fn drop(&mut self) {
         self.0.request_stop();
         // Informers that are dropped unstarted close their handlers.
@@ -98,12 +98,12 @@ impl Inner {
         let thread = self.inbox.begin(|| {
             let inner = Arc::clone(self);
             self.try_spawn(name, None, move || {
-                let _ended = Ended(Arc::clone(&inner));
+                let _stop = StopOnDrop(Arc::clone(&inner));
                 Driver::new(inner).run();
             })
         });
-        thread.unwrap_or_else(|error| no_thread(name, &error));
-        self.core.take_unstarted().into_iter().for_each(|drive| self.tell_driver(ForDriver::Start(drive)));
+        thread.unwrap_or_else(|error| spawn_failed(name, &error));
+        self.core.take_unstarted().into_iter().for_each(|drive| self.send_to_driver(Message::Start(drive)));
     }
 }
 
@@ -158,8 +158,8 @@ impl Factory {
     /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
     /// [`Error::Stopped`] if the factory has stopped.
     pub fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
-        let (wait, deadline) =
-            (FactoryCatchUp::new(&self.inner.core)?, informer_runtime::sync::deadline(Instant::now(), timeout));
+        let wait = FactoryCatchUp::new(&self.inner.core)?;
+        let deadline = informer_runtime::sync::deadline(Instant::now(), timeout);
         while let Some(seen) = wait.poll(Instant::now() >= deadline)? {
             self.inner.core.changed().wait_past(seen, Some(deadline));
         }

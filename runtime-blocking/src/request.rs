@@ -1,15 +1,15 @@
-//! One thread per open connection: it connects, sends, reads, and puts what comes into the driver's
+//! One thread per open connection. It connects, sends the request, and puts the response into the driver's
 //! [`Inbox`](informer_runtime::sync::mailbox::Inbox).
 //!
 //! ```text
-//!  driver ── open ──► thread: dial ─► send ─► head ─► part ─► part … ─► end ──► Inbox ──► driver
-//!     └─ Link: pause, resume, taken, cancel (shuts the socket) ─┘
+//!  driver ── open ──► thread: dial ─► send ─► head ─► chunk ─► chunk … ─► end ──► Inbox ──► driver
+//!     └─ Link: pause, resume, taken, cancel (shuts the socket) ───┘
 //! ```
 //!
-//! What the two know of each other, and how memory is bounded, is [`informer_runtime::transport::flow_control`]. A reader that is cancelled
-//! while it connects and is left behind runs no code of the user's, and delivers nothing.
+//! [`informer_runtime::transport::flow_control`] describes the shared state and the memory bound. A reader that is
+//! cancelled while it connects may outlive a stop, but it runs no user code and delivers nothing.
 
-use crate::shared::{Event, ForDriver, Inner, Name};
+use crate::shared::{Event, Inner, Message, RequestKey};
 use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
@@ -23,54 +23,55 @@ use informer_runtime::transport::request::Outgoing;
 use std::cell::Cell;
 use std::time::Instant;
 
-/// A connection, as the driver knows it.
+/// The driver's flow control handle to one reader.
 pub(crate) type Link = flow_control::Link<Handle>;
 
 /// Sends a request on a thread of its own.
-pub(crate) fn open(inner: &Arc<Inner>, name: Name, request: Request, informer: &dyn Drive) -> Arc<Link> {
+pub(crate) fn open(inner: &Arc<Inner>, key: RequestKey, request: Request, informer: &dyn Drive) -> Arc<Link> {
     let source = informer.source();
     let link = Arc::new(Link::new(inner.core.lives().enter(), informer.enter()));
-    let reader = Reader { inner: Arc::clone(inner), link: Arc::clone(&link), name, told_connected: Cell::new(false) };
+    let reader =
+        Reader { inner: Arc::clone(inner), link: Arc::clone(&link), key, reported_connected: Cell::new(false) };
     let thread = std::thread::Builder::new().name("informer-conn".into()).spawn(move || reader.run(&request, source));
     if let Err(error) = thread {
-        let end = End::Broken(format!("no thread for a connection: {error}"));
-        inner.tell_driver(ForDriver::Came(name, Event::End(end)));
+        let end = End::Broken(format!("cannot spawn a thread for the connection: {error}"));
+        inner.send_to_driver(Message::Io(key, Event::End(end)));
     }
     link
 }
 
-/// Ends the reader.
+/// Ends the reader by shutting down its socket.
 pub(crate) fn cancel(link: &Link) {
     if let Some(socket) = link.cancel() {
         socket.shut();
     }
 }
 
-/// What it takes to keep a part, which of a small one is most of it.
-pub(crate) fn cost(part: &Vec<u8>) -> usize {
-    part.capacity() + size_of::<ForDriver>()
+/// The memory that a queued chunk uses. For a small chunk, the queue entry is most of it.
+pub(crate) fn cost(chunk: &Vec<u8>) -> usize {
+    chunk.capacity() + size_of::<Message>()
 }
 
 struct Reader {
     inner: Arc<Inner>,
     link: Arc<Link>,
-    name: Name,
-    told_connected: Cell<bool>,
+    key: RequestKey,
+    reported_connected: Cell<bool>,
 }
 
 impl Reader {
     fn run(self, request: &Request, source: Option<Source>) {
-        self.report(|reader| reader.talk(request, source));
+        self.report(|reader| reader.exchange(request, source));
     }
 
-    /// However the talk ends, also by a panic: the machine would wait for an answer that nobody brings.
-    fn report(self, talk: impl FnOnce(&Self) -> Result<(), Fault>) {
-        let talked = guard::call(|| talk(&self)).unwrap_or_else(|panic| Err(Fault::panicked(&panic)));
-        let end = talked.map_or_else(Fault::into_end, |()| End::Closed);
+    /// Runs `exchange` and reports its end, even after a panic. Otherwise the reflector would wait for a response forever.
+    fn report(self, exchange: impl FnOnce(&Self) -> Result<(), Fault>) {
+        let result = guard::call(|| exchange(&self)).unwrap_or_else(|panic| Err(Fault::panicked(&panic)));
+        let end = result.map_or_else(Fault::into_end, |()| End::Closed);
         self.push(Event::End(end));
     }
 
-    fn talk(&self, request: &Request, source: Option<Source>) -> Result<(), Fault> {
+    fn exchange(&self, request: &Request, source: Option<Source>) -> Result<(), Fault> {
         let transport = &self.inner.client.transport;
         self.inner.core.ask_gate(request).map_err(|error| Fault::refused(&error).because(error))?;
         if let Some(Source::Blocking(respond)) = source {
@@ -82,24 +83,24 @@ impl Reader {
                 if !chunk.is_empty() {
                     self.push(Event::Body(chunk));
                 }
-                go_on(self.link.wait_for_room())?;
+                check_wanted(self.link.wait_for_room())?;
             }
             return Ok(());
         }
         let outgoing = Outgoing::request(transport.config(), request)?;
         let limits =
-            Limits { connect: deadline(Instant::now(), request.connect_within), answer: None, cancellation: None };
-        let mut answer = transport.exchange(&outgoing, &limits, self)?;
-        self.push(Event::Head(std::mem::take(&mut answer.head)));
+            Limits { connect: deadline(Instant::now(), request.connect_within), response: None, cancellation: None };
+        let mut incoming = transport.exchange(&outgoing, &limits, self)?;
+        self.push(Event::Head(std::mem::take(&mut incoming.head)));
         loop {
-            go_on(self.link.wait_for_room())?;
-            match answer.wire.part()? {
+            check_wanted(self.link.wait_for_room())?;
+            match incoming.wire.chunk()? {
                 Some(bytes) => self.push(Event::Body(bytes)),
                 None => break,
             }
         }
         if self.link.give_back() {
-            transport.keep(answer, &outgoing);
+            transport.keep(incoming, &outgoing);
             if self.inner.core.is_stopping() {
                 transport.forget_idle();
             }
@@ -108,30 +109,30 @@ impl Reader {
     }
 
     fn push(&self, event: Event) {
-        if let Event::Body(part) = &event {
-            self.link.came(cost(part));
+        if let Event::Body(chunk) = &event {
+            self.link.came(cost(chunk));
         }
-        self.inner.tell_driver(ForDriver::Came(self.name, event));
+        self.inner.send_to_driver(Message::Io(self.key, event));
     }
 }
 
-/// Nobody reads this error: a request that was cancelled is no longer known.
-fn go_on(wanted: bool) -> Result<(), Fault> {
+/// Fails if the request was cancelled. The driver ignores the events of such a request, so the error is never shown.
+fn check_wanted(wanted: bool) -> Result<(), Fault> {
     if wanted { Ok(()) } else { Err(Fault::broken("cancelled")) }
 }
 
 impl Watcher for Reader {
     fn dialing(&self) -> Result<(), Fault> {
-        go_on(self.link.dial())
+        check_wanted(self.link.dial())
     }
 
     fn connecting(&self, socket: &Handle) -> Result<(), Fault> {
-        go_on(self.link.attach(socket.try_clone()?))
+        check_wanted(self.link.attach(socket.try_clone()?))
     }
 
     fn connected(&self, wire: &mut Wire) -> Result<(), Fault> {
-        go_on(self.link.attach(wire.handle()?))?;
-        if !self.told_connected.replace(true) {
+        check_wanted(self.link.attach(wire.handle()?))?;
+        if !self.reported_connected.replace(true) {
             self.push(Event::Connected);
         }
         Ok(())
@@ -139,7 +140,7 @@ impl Watcher for Reader {
 }
 
 impl Drop for Reader {
-    /// The thread ends, in whatever way; or there was none to be had.
+    /// Runs when the thread ends in any way, or could not be spawned.
     fn drop(&mut self) {
         self.link.end();
     }
@@ -158,43 +159,51 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_thread_that_panics_over_a_request_ends_it_with_the_text_of_the_panic() {
+    fn reader_panic_ends_the_request_with_its_message() {
         let factory = Factory::offline();
         let link = Arc::new(Link::new(factory.inner.core.lives().enter(), None));
-        let told_connected = Cell::new(false);
-        let reader = Reader { inner: Arc::clone(&factory.inner), link, name: (0, RequestId(7)), told_connected };
-        // Without a line on stderr.
+        let reported_connected = Cell::new(false);
+        let reader = Reader {
+            inner: Arc::clone(&factory.inner),
+            link,
+            key: RequestKey { informer: 0, id: RequestId(7) },
+            reported_connected,
+        };
+        // `resume_unwind` prints nothing to stderr.
         reader.report(|_| std::panic::resume_unwind(Box::new("no luck")));
-        let mut told = factory.inner.inbox.take();
-        let Some(ForDriver::Came((0, RequestId(7)), Event::End(End::Broken(text)))) = told.pop_front() else {
+        let mut events = factory.inner.inbox.take();
+        let Some(Message::Io(RequestKey { informer: 0, id: RequestId(7) }, Event::End(End::Broken(text)))) =
+            events.pop_front()
+        else {
             panic!("no end")
         };
         assert_eq!(text, "the request panicked: no luck");
-        assert!(told.is_empty());
+        assert!(events.is_empty());
         factory.stop(Duration::from_secs(2)).unwrap();
     }
 
     #[test]
-    fn parts_count_what_they_take_however_little_is_in_them() {
-        // As one byte comes after the other, and as much comes around each byte.
+    fn chunk_cost_includes_capacity_and_queue_entry() {
+        // One byte per chunk, in the smallest and the largest buffer.
         for capacity in [1, BUFFER] {
-            let part = || {
-                let mut part = Vec::with_capacity(capacity);
-                part.push(b'x');
-                part
+            let chunk = || {
+                let mut chunk = Vec::with_capacity(capacity);
+                chunk.push(b'x');
+                chunk
             };
-            let (mut untaken, mut inbox) = (0, Vec::new());
+            let mut untaken = 0;
+            let mut inbox = Vec::new();
             while untaken <= MAX_UNTAKEN {
-                untaken += cost(&part());
-                inbox.push(ForDriver::Came((0, RequestId(1)), Event::Body(part())));
+                untaken += cost(&chunk());
+                inbox.push(Message::Io(RequestKey { informer: 0, id: RequestId(1) }, Event::Body(chunk())));
             }
             let most = MAX_UNTAKEN / (capacity + size_of_val(&inbox[0])) + 1;
-            assert_eq!(inbox.len(), most, "parts of {capacity} bytes");
+            assert_eq!(inbox.len(), most, "chunks of {capacity} bytes");
         }
     }
 
     #[test]
-    fn a_driver_that_takes_nothing_bounds_what_is_read() {
+    fn reader_stops_when_the_driver_takes_no_chunks() {
         let maps = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
         let mut server = Server::new(informer_sim::Config::default());
         server.register_common();
@@ -222,21 +231,21 @@ mod tests {
 
         let mut inbox = Vec::new();
         let mut waiting = || {
-            // Before that it is the driver's.
+            // Until the driver is held, the inbox belongs to it.
             if factory.inner.core.is_held() {
                 inbox.extend(factory.inner.inbox.take());
             }
-            let cost = |what: &ForDriver| if let ForDriver::Came(_, Event::Body(part)) = what { cost(part) } else { 0 };
+            let cost = |what: &Message| if let Message::Io(_, Event::Body(chunk)) = what { cost(chunk) } else { 0 };
             inbox.iter().map(cost).sum::<usize>()
         };
-        let patience = Instant::now() + Duration::from_secs(60);
+        let deadline = Instant::now() + Duration::from_secs(60);
         while waiting() <= MAX_UNTAKEN {
-            assert!(Instant::now() < patience, "the list never came");
+            assert!(Instant::now() < deadline, "the list never arrived");
             std::thread::sleep(Duration::from_millis(1));
         }
-        // Time for a reader that does not wait to go on.
+        // Give a reader that ignores the limit time to exceed it.
         std::thread::sleep(Duration::from_millis(100));
-        assert!(waiting() <= MAX_UNTAKEN + BUFFER + size_of::<ForDriver>(), "{} bytes", waiting());
+        assert!(waiting() <= MAX_UNTAKEN + BUFFER + size_of::<Message>(), "{} bytes", waiting());
 
         inbox.into_iter().for_each(|what| factory.inner.inbox.put(what));
         factory.hold(false);

@@ -9,22 +9,22 @@ use informer_runtime::sync::Life;
 use informer_runtime::sync::mailbox::Inbox;
 use std::io;
 
-/// What threads and handles share.
+/// The state that a factory's threads and handles share.
 pub(crate) struct Inner {
     pub(crate) core: FactoryCore,
     pub(crate) client: Client,
-    pub(crate) inbox: Inbox<ForDriver>,
+    pub(crate) inbox: Inbox<Message>,
 }
 
-/// What is left for the driver.
-pub(crate) enum ForDriver {
-    /// It was started.
+/// A message to the driver.
+pub(crate) enum Message {
+    /// An informer to start.
     Start(Box<dyn Drive>),
-    /// It came on a connection.
-    Came(Name, Event),
+    /// An event of a request.
+    Io(RequestKey, Event),
 }
 
-/// What came on a connection.
+/// An event on a connection.
 pub(crate) enum Event {
     Connected,
     Head(Head),
@@ -32,19 +32,23 @@ pub(crate) enum Event {
     End(End),
 }
 
-/// Which request of which informer an event belongs to.
-pub(crate) type Name = (usize, RequestId);
+/// Identifies a request among those of all informers.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct RequestKey {
+    pub(crate) informer: usize,
+    pub(crate) id: RequestId,
+}
 
 impl Inner {
-    pub(crate) fn tell_driver(&self, what: ForDriver) {
+    pub(crate) fn send_to_driver(&self, what: Message) {
         self.inbox.put(what);
         self.core.wake().notify();
     }
 
-    /// A thread that is counted, for the factory and for the controller whose `life` it is, until what its work holds is
-    /// dropped: a stop waits for it.
+    /// Spawns a thread that a stop waits for. The factory's wait group, and that of `life`, count it until `work` and its
+    /// captures are dropped.
     pub(crate) fn spawn(&self, name: &str, life: Option<Life>, work: impl FnOnce() + Send + 'static) {
-        self.try_spawn(name, life, work).unwrap_or_else(|error| no_thread(name, &error));
+        self.try_spawn(name, life, work).unwrap_or_else(|error| spawn_failed(name, &error));
     }
 
     pub(crate) fn try_spawn(
@@ -64,11 +68,11 @@ impl Inner {
 
     pub(crate) fn request_stop(&self) {
         self.core.request_stop();
-        // Nothing stays open; another factory of this client opens its own again.
+        // Another factory of the same client opens new connections.
         self.client.transport.forget_idle();
     }
 }
 
-pub(crate) fn no_thread(name: &str, error: &io::Error) {
-    panic!("the system gives no thread for {name:?}: {error}");
+pub(crate) fn spawn_failed(name: &str, error: &io::Error) {
+    panic!("cannot spawn thread {name:?}: {error}");
 }

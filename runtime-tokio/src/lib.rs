@@ -118,10 +118,10 @@
 //! let pod = br#"{"metadata": {"namespace": "web", "name": "a", "uid": "u", "resourceVersion": "1"}}"#;
 //! let pod = Obj::of(DynamicObject::decode(pod, &pods)?).ok_or("no name")?;
 //! let (informer, feeder) = factory.fed(FedSpec::<DynamicObject>::of(pods))?;
-//! let (tell, mut runs) = tokio::sync::mpsc::unbounded_channel();
+//! let (sender, mut runs) = tokio::sync::mpsc::unbounded_channel();
 //! let running = Controller::new(informer).start(move |_key, _cx| {
-//!     let told = tell.send(Instant::now());
-//!     async move { told.map(|()| Outcome::requeue_after(HOUR)).map_err(Into::into) }
+//!     let sent = sender.send(Instant::now());
+//!     async move { sent.map(|()| Outcome::requeue_after(HOUR)).map_err(Into::into) }
 //! });
 //! factory.start();
 //! feeder.list([pod], Version::new("1"))?;

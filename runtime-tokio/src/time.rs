@@ -64,9 +64,9 @@ mod tests {
         assert_eq!(EXECUTOR.timeout_at(EXECUTOR.deadline(Duration::from_millis(1)), busy).await, None::<()>);
     }
 
-    /// Each waits for the other: on one thread that would never end.
+    /// Each blocks until the other runs, so the test would hang if they shared a thread.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_driver_and_the_reader_that_it_has_woken_run_side_by_side() {
+    async fn yield_to_woken_runs_both_tasks_in_parallel() {
         let both = Arc::new(std::sync::Barrier::new(2));
         let (woken, wakes) = tokio::sync::oneshot::channel();
         let (waiting, waits) = tokio::sync::oneshot::channel();

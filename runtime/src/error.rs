@@ -106,7 +106,7 @@ pub struct Lagging {
     pub subject: String,
     /// True if it reads no server, but is [fed](crate::informer::manual).
     pub fed: bool,
-    /// False if the factory was not started since the informer was asked for.
+    /// False if the factory has not been started since the informer was requested.
     pub started: bool,
     /// True if its driver panicked or its async runtime shut down. Its cache is no longer updated.
     pub dead: bool,
@@ -121,13 +121,13 @@ impl fmt::Display for Lagging {
         match (&self.failure, self.started) {
             _ if self.dead => write!(
                 f,
-                "{}: its driver ended by a panic, or with its runtime; ask the factory for the informer again, which gives a \
-                 fresh one, and call start()",
+                "{}: its driver panicked or its async runtime shut down; request the informer again to get a new \
+                 one, and call start()",
                 self.subject
             ),
-            // What is fed before the start counts, too.
+            // A manually populated informer syncs without a start.
             _ if self.fed => write!(f, "{}: nothing was fed yet: call Feeder::list", self.subject),
-            (_, false) => write!(f, "{}: not started; call start() after asking for an informer", self.subject),
+            (_, false) => write!(f, "{}: not started; call start() after requesting an informer", self.subject),
             _ if !self.blocked_by.is_empty() => {
                 write!(f, "{}: blocked by {}", self.subject, self.blocked_by.join(", "))
             }
@@ -211,7 +211,7 @@ impl fmt::Display for Error {
 
 informer_core::debug_is_display!(Error);
 
-/// What Display does not say: it holds what the error inside says, so that one's own source is the next.
+/// `Display` already includes the wrapped error's message, so `source` skips to that error's own source.
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
@@ -312,7 +312,7 @@ mod tests {
     use std::error::Error as _;
 
     #[test]
-    fn what_a_program_reads_from_text_fails_with_this_error_too() {
+    fn parse_errors_convert_to_unreadable() {
         let resource = || -> Result<Resource, Error> { Ok("podz".parse()?) };
         let selector = || -> Result<LabelSelector, Error> { Ok("a in".parse()?) };
         let key = || -> Result<Key, Error> { Ok("a/b/c".parse()?) };
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_main_that_returns_an_error_prints_what_a_person_can_read() {
+    fn debug_of_not_synced_is_a_readable_message() {
         let pods = Lagging {
             subject: "pods".into(),
             fed: false,
@@ -342,7 +342,7 @@ mod tests {
         assert_eq!(format!("{error:?}"), "an informer is not synced in time: pods: no response yet");
     }
 
-    /// One of each variant, whose number says that none was left out.
+    /// At least one error of each variant. The exhaustive match below ensures that none is missing.
     fn all() -> Vec<Error> {
         let get = ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n")).unwrap();
         let no_root = Config::from_url("https://a")
@@ -424,25 +424,25 @@ mod tests {
     }
 
     #[test]
-    fn no_error_says_what_its_source_says() {
+    fn display_does_not_repeat_the_source() {
         let mut sources = 0;
         for error in all() {
-            let mut told = error.to_string();
+            let mut chain = error.to_string();
             let mut link = error.source();
             while let Some(source) = link {
                 let text = source.to_string();
-                assert!(!told.contains(&text), "{told:?} has {text:?} already");
-                told += &format!(": {text}");
+                assert!(!chain.contains(&text), "{chain:?} has {text:?} already");
+                chain += &format!(": {text}");
                 link = source.source();
                 sources += 1;
             }
-            assert_eq!(ReconcileError::from(error).message(), told);
+            assert_eq!(ReconcileError::from(error).message(), chain);
         }
-        assert_eq!(sources, 1, "why a certificate is no root, rustls says");
+        assert_eq!(sources, 1, "only the invalid root certificate has a source, from rustls");
     }
 
     #[test]
-    fn an_error_is_a_sentence_for_debug_too() {
+    fn debug_equals_display() {
         for error in all() {
             assert_eq!(format!("{error:?}"), error.to_string());
         }

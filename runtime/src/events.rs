@@ -50,7 +50,7 @@ pub use stream::EventStream;
 use crate::guard::{self, Quiet};
 use crate::handler::{Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration};
 use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{Observer, tell};
+use crate::observe::{Observer, notify_observer};
 #[cfg(feature = "async")]
 use crate::sync::Place;
 use informer_core::listener::{Delivery, Notification};
@@ -108,7 +108,7 @@ impl<T: Send + Sync + 'static> Feed<T> {
         let on_synced = options.on_synced.clone().map(Quiet::new);
         let observer = informer.observer();
         let (registration, deliveries) = informer.channel(options);
-        deliveries.channel().take_by_hand();
+        deliveries.channel().mark_as_pulled();
         Feed {
             registration,
             deliveries,
@@ -133,7 +133,8 @@ impl<T> Feed<T> {
                     Some(filter) => guard::call(|| filter.apply(notification).map(Cow::into_owned)),
                 },
                 Next::Delivery(Lent::Synced) => {
-                    self.deliveries.synced(self.on_synced.take(), |panic| tell(self.observer.as_ref(), panic));
+                    self.deliveries
+                        .synced(self.on_synced.take(), |panic| notify_observer(self.observer.as_ref(), panic));
                     if let Some(event) = E::of(Delivery::Synced) {
                         return NextEvent::Event(event);
                     }
@@ -152,7 +153,7 @@ impl<T> Feed<T> {
     }
 
     fn panicked(&self, text: &str) {
-        self.deliveries.mark_panic(text, |panic| tell(self.observer.as_ref(), panic));
+        self.deliveries.mark_panic(text, |panic| notify_observer(self.observer.as_ref(), panic));
     }
 }
 

@@ -18,7 +18,7 @@ use crate::api::plan_log::PlanLog;
 use crate::clock::{Clock, random_seed, system_wall_clock};
 use crate::config::Config;
 use crate::error::{Error, Lagging};
-use crate::factory::registry::InformerRegistry;
+use crate::factory::registry::{Hold, InformerRegistry};
 use crate::guard;
 use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
@@ -51,7 +51,7 @@ pub struct FactoryCore {
     shared: Arc<Shared>,
     gate: Option<Gate>,
     registry: Arc<InformerRegistry>,
-    /// Those that run; their workers keep them.
+    /// The running controllers. Their workers hold the strong references.
     controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
     run_condition: RunCondition,
     /// Set if the factory belongs to a manager.
@@ -73,9 +73,9 @@ impl FactoryCore {
     /// Creates a factory without informers.
     pub fn new(config: Config, options: FactoryOptions) -> Self {
         let lives = Arc::new(Lives::default());
-        let of_tasks = options.async_runtime.is_some();
-        let helpers = options.decode_threads.unwrap_or_else(|| DecodePool::by_default(of_tasks));
-        let make = if of_tasks { DecodePool::of_tasks } else { DecodePool::new };
+        let is_async = options.async_runtime.is_some();
+        let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
+        let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
         let server = config.server.to_string().into();
         let core = FactoryCore {
             config,
@@ -92,7 +92,7 @@ impl FactoryCore {
                 fixed_seed: options.seed,
                 wall_clock: options.wall_clock.unwrap_or_else(|| Arc::new(system_wall_clock)),
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),
-                decode_pool: Arc::new(make(helpers, Arc::clone(&lives))),
+                decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&lives))),
                 discovery: Default::default(),
             }),
             gate: options.gate,
@@ -136,7 +136,7 @@ impl FactoryCore {
         guard::call(|| gate(request)).unwrap_or_else(|text| Err(io::Error::other(format!("the gate panicked: {text}"))))
     }
 
-    /// Wakes drivers when commands wait or the factory stops.
+    /// Wakes drivers when commands are pending or the factory stops.
     pub fn wake(&self) -> &Signal {
         &self.shared.wake
     }
@@ -174,7 +174,7 @@ impl FactoryCore {
     /// the factory [has no server](Config::offline).
     pub fn informer<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<InformerHandle<T>, Error> {
         self.refuse_offline(&spec)?;
-        self.registry.informer(spec, &self.shared, false)
+        self.registry.informer(spec, &self.shared, Hold::Pinned)
     }
 
     /// Like [`informer`](Self::informer), but the informer stops with its last lease unless it was also requested
@@ -185,7 +185,7 @@ impl FactoryCore {
     /// The same as [`informer`](Self::informer).
     pub fn lease<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Result<(InformerHandle<T>, Lease), Error> {
         self.refuse_offline(&spec)?;
-        let handle = self.registry.informer(spec, &self.shared, true)?;
+        let handle = self.registry.informer(spec, &self.shared, Hold::Leased)?;
         let lease = Lease::counted(&handle);
         Ok((handle, lease))
     }
@@ -292,19 +292,19 @@ impl FactoryCore {
         }
     }
 
-    /// Takes a controller along when the factory stops.
+    /// Registers a controller to be stopped with the factory.
     pub(crate) fn adopt(&self, controller: &Arc<dyn Stoppable>) {
         let mut controllers = self.controllers.lock();
         controllers.retain(|known| known.strong_count() > 0);
         controllers.push(Arc::downgrade(controller));
         drop(controllers);
-        // A stop raises its flag before it takes the list: it finds this one, or we see the flag.
+        // A stop sets its flag before it reads the list, so either it finds this controller or the flag is seen here.
         if self.is_stopping() {
             controller.stop();
         }
     }
 
-    /// Asks everything to stop, controllers too; does not wait.
+    /// Asks all informers and controllers to stop, without waiting.
     pub fn request_stop(&self) {
         self.registry.close();
         self.shared.decode_pool.close();

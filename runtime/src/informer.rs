@@ -47,18 +47,18 @@ mod tests {
     use informer_core::{DynamicObject, Resource};
 
     #[test]
-    fn handlers_that_come_and_go_before_the_driver_looks_leave_nothing_behind() {
+    fn removing_handler_cancels_pending_add() {
         let config = crate::Config::from_url("http://127.0.0.1:1").unwrap();
         let factory = FactoryCore::new(config, FactoryOptions::default());
         let pods = Resource::namespaced("", "v1", "pods", "Pod");
         let pods = factory.informer(InformerSpec::<DynamicObject>::of(pods)).unwrap();
-        let (stays, _deliveries) = pods.channel(HandlerOptions::default());
+        let (kept, _deliveries) = pods.channel(HandlerOptions::default());
         for _ in 0..100 {
             let (registration, _deliveries) = pods.channel(HandlerOptions::default());
             registration.remove();
         }
         assert_eq!(pods.0.mailbox.lock().len(), 1);
-        stays.remove();
+        kept.remove();
         assert!(pods.0.mailbox.lock().is_empty());
     }
 }

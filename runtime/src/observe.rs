@@ -18,12 +18,12 @@ use crate::sync::Arc;
 use informer_core::wire::Request;
 use std::io;
 
-/// Traces what happened and tells the observer, if there is one. Requests and notices are traced in their informer's
-/// span.
-pub(crate) fn tell(observer: Option<&Observer>, observed: &Observed<'_>) {
+/// Reports an event to `tracing` and to the observer, if there is one. Requests and notices are traced separately, in
+/// their informer's span.
+pub(crate) fn notify_observer(observer: Option<&Observer>, observed: &Observed<'_>) {
     crate::observe::tracing::observed(observed);
     if let Some(observer) = observer {
-        // A panic of it ends nothing but its own call; there is nobody left to tell of it, and the hook has printed it.
+        // The observer's own panic cannot be reported to it. The panic hook has already printed it.
         _ = guard::call(|| observer(observed));
     }
 }

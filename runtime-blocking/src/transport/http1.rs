@@ -66,7 +66,7 @@ impl Wire {
     }
 
     /// Sends a request and reads the response head.
-    pub(crate) fn ask(&mut self, outgoing: &Outgoing) -> Result<Head, Fault> {
+    pub(crate) fn send(&mut self, outgoing: &Outgoing) -> Result<Head, Fault> {
         self.exchange.begin(outgoing)?;
         self.stream.socket().set_io_timeout(Some(TURN))?;
         loop {
@@ -78,7 +78,7 @@ impl Wire {
     }
 
     /// Waits for body data and returns all that is buffered, or `None` at the end of the body.
-    pub(crate) fn part(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    pub(crate) fn chunk(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         loop {
             match self.exchange.part()? {
                 Part::Bytes(bytes) => return Ok(Some(bytes)),
@@ -163,9 +163,9 @@ mod tests {
     }
 
     fn round_trip(wire: &mut Wire, outgoing: &Outgoing) -> (u16, usize) {
-        let head = wire.ask(outgoing).unwrap_or_else(|fault| panic!("{fault}"));
+        let head = wire.send(outgoing).unwrap_or_else(|fault| panic!("{fault}"));
         let mut bytes = 0;
-        while let Some(part) = wire.part().unwrap_or_else(|fault| panic!("{fault}")) {
+        while let Some(part) = wire.chunk().unwrap_or_else(|fault| panic!("{fault}")) {
             bytes += part.len();
         }
         (head.status, bytes)

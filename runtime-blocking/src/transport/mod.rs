@@ -41,13 +41,13 @@ pub(crate) struct Limits {
     /// The deadline for establishing the connection.
     pub(crate) connect: Instant,
     /// The deadline for the whole response. `None` if the caller enforces it.
-    pub(crate) answer: Option<Instant>,
+    pub(crate) response: Option<Instant>,
     /// Ends the exchange before its deadlines.
     pub(crate) cancellation: Option<Cancellation>,
 }
 
 /// A response whose head has arrived.
-pub(crate) struct Answer {
+pub(crate) struct Incoming {
     pub(crate) wire: Wire,
     pub(crate) head: Head,
 }
@@ -76,7 +76,7 @@ impl Transport {
         outgoing: &Outgoing,
         limits: &Limits,
         watcher: &dyn Watcher,
-    ) -> Result<Answer, Fault> {
+    ) -> Result<Incoming, Fault> {
         if self.route.fetches_credentials() {
             // Like a dial, the wait for a plugin cannot be interrupted, so a stop must not wait for this thread.
             watcher.dialing()?;
@@ -92,12 +92,12 @@ impl Transport {
             let opened = idle.is_none();
             let mut wire = idle.map_or_else(|| self.connect(outgoing, limits, watcher), Ok)?;
             watcher.connected(&mut wire)?;
-            wire.set_deadline(limits.answer)?;
+            wire.set_deadline(limits.response)?;
             wire.set_cancellation(limits.cancellation.clone());
-            match wire.ask(outgoing) {
+            match wire.send(outgoing) {
                 Ok(head) => {
                     self.route.responded(outgoing, head.status);
-                    return Ok(Answer { wire, head });
+                    return Ok(Incoming { wire, head });
                 }
                 Err(_) if attempts.retry(wire.unanswered(opened), None) => {}
                 Err(fault) => return Err(fault),
@@ -106,10 +106,10 @@ impl Transport {
     }
 
     /// Returns a response's connection to the idle pool if it is reusable.
-    pub(crate) fn keep(&self, mut answer: Answer, outgoing: &Outgoing) {
-        answer.wire.set_cancellation(None);
-        if may_keep(outgoing.watch) && answer.wire.is_usable() {
-            self.idle.keep(answer.wire);
+    pub(crate) fn keep(&self, mut incoming: Incoming, outgoing: &Outgoing) {
+        incoming.wire.set_cancellation(None);
+        if may_keep(outgoing.watch) && incoming.wire.is_usable() {
+            self.idle.keep(incoming.wire);
         }
     }
 

@@ -14,8 +14,8 @@ use serde_json::{Map, Value};
 use std::fmt;
 use std::time::Duration;
 
-/// The longest grace period: the server adds it to the time of day in nanoseconds of 63 bits. One second more is answered with
-/// a mark that is due in the year 1734.
+/// The longest grace period. The server converts it to nanoseconds in an `i64`, so one second more overflows and gives a
+/// `deletionTimestamp` in the year 1734.
 const MAX_GRACE_SECONDS: u64 = i64::MAX.unsigned_abs() / 1_000_000_000;
 
 /// Conditions that the object must meet to be deleted. By default there are none.
@@ -130,9 +130,9 @@ impl DeleteOptions {
         self
     }
 
-    /// As it is sent, `None` if it says nothing; or why it cannot be.
+    /// Builds the request body, or `None` if no option is set. The error describes an invalid option.
     pub(super) fn body(&self, dry_run: bool) -> Result<Option<Value>, String> {
-        let mut said = Map::new();
+        let mut body = Map::new();
         let mut conditions = Map::new();
         let Preconditions { uid, resource_version } = &self.preconditions;
         for (name, value) in [("uid", uid), ("resourceVersion", resource_version)] {
@@ -140,46 +140,44 @@ impl DeleteOptions {
                 None => {}
                 Some("") => {
                     return Err(format!(
-                        "the precondition {name} is empty, which is true of no object: give the one that was seen, or None \
-                         for any"
+                        "the precondition {name} is empty and can never match; pass the object's value, or None \
+                         for no precondition"
                     ));
                 }
                 Some(value) => _ = conditions.insert(name.into(), value.into()),
             }
         }
         if !conditions.is_empty() {
-            said.insert("preconditions".into(), conditions.into());
+            body.insert("preconditions".into(), conditions.into());
         }
         if let Some(policy) = self.propagation_policy {
-            said.insert("propagationPolicy".into(), policy.as_str().into());
+            body.insert("propagationPolicy".into(), policy.as_str().into());
         }
         if let Some(period) = self.grace_period {
-            said.insert("gracePeriodSeconds".into(), whole_seconds(period)?.into());
+            body.insert("gracePeriodSeconds".into(), whole_seconds(period)?.into());
         }
         // The server ignores the query of a delete that has a body, so `?dryRun=All` would really delete.
         if dry_run {
-            said.insert("dryRun".into(), vec!["All"].into());
+            body.insert("dryRun".into(), vec!["All"].into());
         }
-        if said.is_empty() {
+        if body.is_empty() {
             return Ok(None);
         }
-        said.insert("kind".into(), "DeleteOptions".into());
-        said.insert("apiVersion".into(), "v1".into());
-        Ok(Some(said.into()))
+        body.insert("kind".into(), "DeleteOptions".into());
+        body.insert("apiVersion".into(), "v1".into());
+        Ok(Some(body.into()))
     }
 }
 
-/// Rounded down, half a second would kill a Pod at once; so nothing is rounded.
+/// Rejects a fraction of a second. Rounding half a second down would kill a Pod at once.
 fn whole_seconds(period: Duration) -> Result<u64, String> {
     let seconds = period.as_secs();
     if seconds > MAX_GRACE_SECONDS || seconds == MAX_GRACE_SECONDS && period.subsec_nanos() > 0 {
-        return Err(format!("a grace period is at most {MAX_GRACE_SECONDS}s, here {period:?}"));
+        return Err(format!("the grace period must be at most {MAX_GRACE_SECONDS}s, but is {period:?}"));
     }
     if period.subsec_nanos() > 0 {
         let up = seconds + 1;
-        return Err(format!(
-            "a grace period is in whole seconds, here {period:?}: {up}s is the next that is not shorter"
-        ));
+        return Err(format!("the grace period must be whole seconds, but is {period:?}; round it up to {up}s"));
     }
     Ok(seconds)
 }
@@ -222,13 +220,13 @@ mod tests {
     }
 
     #[test]
-    fn options_that_say_nothing_are_not_sent() {
+    fn default_options_send_no_body() {
         assert_eq!(sent(DeleteOptions::default()), None);
         assert_eq!(sent(Preconditions::default()), None);
     }
 
     #[test]
-    fn what_is_said_is_sent_in_the_words_of_the_api_and_nothing_else() {
+    fn body_has_only_the_set_options_under_their_api_names() {
         let with = |fields: Value| {
             let mut all = json!({"kind": "DeleteOptions", "apiVersion": "v1"});
             all.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
@@ -263,24 +261,27 @@ mod tests {
     }
 
     #[test]
-    fn a_grace_period_is_never_rounded_least_of_all_to_at_once() {
+    fn fractional_or_oversized_grace_period_is_rejected() {
         let of = |period| DeleteOptions::default().with_grace_period(period);
         assert_eq!(
             refused(&of(Duration::from_millis(500))),
-            "a grace period is in whole seconds, here 500ms: 1s is the next that is not shorter"
+            "the grace period must be whole seconds, but is 500ms; round it up to 1s"
         );
-        assert!(refused(&of(Duration::from_nanos(1_000_000_001))).contains("here 1.000000001s: 2s is"));
+        assert!(refused(&of(Duration::from_nanos(1_000_000_001))).contains("1.000000001s; round it up to 2s"));
         let most = Duration::from_secs(MAX_GRACE_SECONDS);
         assert_eq!(sent(of(most)).unwrap()["gracePeriodSeconds"], 9_223_372_036_u64);
         for more in [most + Duration::from_nanos(1), most + Duration::from_secs(1), Duration::MAX] {
-            assert!(refused(&of(more)).starts_with("a grace period is at most 9223372036s, here "), "{more:?}");
+            assert!(
+                refused(&of(more)).starts_with("the grace period must be at most 9223372036s, but is "),
+                "{more:?}"
+            );
         }
     }
 
     #[test]
-    fn an_empty_precondition_is_named_as_it_would_be_a_conflict_for_ever() {
+    fn empty_precondition_is_rejected_by_name() {
         let uid = refused(&DeleteOptions::default().with_uid(""));
-        assert!(uid.starts_with("the precondition uid is empty, which is true of no object"), "{uid}");
+        assert!(uid.starts_with("the precondition uid is empty and can never match"), "{uid}");
         let version = refused(&DeleteOptions::default().with_uid("u").with_resource_version(""));
         assert!(version.starts_with("the precondition resourceVersion is empty"), "{version}");
     }

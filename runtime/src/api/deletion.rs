@@ -1,12 +1,12 @@
 //! [`Deletion`]: the state of an object after a successful delete request.
 //!
 //! ```text
-//! the answer                                     the object
+//! the response                                   the object
 //! Status "Success", with the uid in its details  is gone
 //! the object, without a deletionTimestamp        is gone, and this was its last state
-//! the object, its grace period 0, no finalizer   is gone, and this was its last state
-//! the object, marked in any other way            is still there, and waits
-//! anything, with the code 202                    is still there, and waits
+//! the object, grace period 0 and no finalizer    is gone, and this was its last state
+//! the object, with any other deletionTimestamp   is terminating
+//! anything, with the code 202                    is terminating
 //! ```
 //!
 //! Most resources respond with a Status. Pods, Services, ServiceAccounts, volumes and their claims, Namespaces and
@@ -18,7 +18,7 @@ use serde::Deserialize;
 use std::fmt;
 use std::time::Duration;
 
-/// The code of an answer that promises what is not done yet.
+/// The status code for a deletion that is accepted but not complete.
 const ACCEPTED: u16 = 202;
 
 /// The state of an object after a successful delete request.
@@ -28,7 +28,7 @@ const ACCEPTED: u16 = 202;
 #[derive(Clone, PartialEq, Eq)]
 #[must_use = "an object that waits for its finalizers or a grace period is still there"]
 pub struct Deletion<T> {
-    waits: bool,
+    is_terminating: bool,
     dry_run: bool,
     finalizers: Vec<String>,
     grace_period: Option<Duration>,
@@ -38,44 +38,43 @@ pub struct Deletion<T> {
 }
 
 impl<T> Deletion<T> {
-    /// Reads the body of an answer with a code of 2xx; `decode` makes the object of it. `None` if it is neither an object nor
-    /// a Status.
+    /// Parses the body of a 2xx response, with `decode` for the object. Returns `None` if it is neither an object nor a Status.
     ///
-    /// An object that `decode` refuses is deleted all the same: everything but [`object`](Self::object) is known of it.
+    /// If `decode` fails, the deletion has still succeeded, and only [`object`](Self::object) is missing.
     pub(super) fn read<'a, E>(
         code: u16,
         body: &'a [u8],
         decode: impl FnOnce(&'a [u8]) -> Result<T, E>,
     ) -> Option<Result<Self, Status>> {
-        let answer: Answer = serde_json::from_slice(body).ok()?;
-        if answer.kind == "Status" && answer.api_version == "v1" {
-            if answer.status.as_str() == Some("Failure") {
+        let response: DeleteResponse = serde_json::from_slice(body).ok()?;
+        if response.kind == "Status" && response.api_version == "v1" {
+            if response.status.as_str() == Some("Failure") {
                 return Some(Err(Status::from_response(code, body)));
             }
-            let uid = answer.details.and_then(|details| details.uid).filter(|uid| !uid.is_empty());
+            let uid = response.details.and_then(|details| details.uid).filter(|uid| !uid.is_empty());
             let uid = uid.map(|uid| Uid::new(&uid));
-            let waits = code == ACCEPTED;
-            let (finalizers, grace_period) = (Vec::new(), None);
+            let is_terminating = code == ACCEPTED;
             return Some(Ok(Deletion {
-                waits,
+                is_terminating,
                 dry_run: false,
-                finalizers,
-                grace_period,
+                finalizers: Vec::new(),
+                grace_period: None,
                 uid,
                 version: None,
                 object: None,
             }));
         }
-        let meta = answer.metadata?;
+        let meta = response.metadata?;
         let finalizers = meta.finalizers.unwrap_or_default();
         let seconds = meta.deletion_grace_period_seconds;
         let held = !finalizers.is_empty() || seconds != Some(0);
-        let waits = code == ACCEPTED || meta.deletion_timestamp.is_some() && held;
-        let seconds = seconds.and_then(|seconds| u64::try_from(seconds).ok()).filter(|&seconds| waits && seconds > 0);
+        let is_terminating = code == ACCEPTED || meta.deletion_timestamp.is_some() && held;
+        let seconds =
+            seconds.and_then(|seconds| u64::try_from(seconds).ok()).filter(|&seconds| is_terminating && seconds > 0);
         Some(Ok(Deletion {
-            waits,
+            is_terminating,
             dry_run: false,
-            finalizers: if waits { finalizers } else { Vec::new() },
+            finalizers: if is_terminating { finalizers } else { Vec::new() },
             grace_period: seconds.map(Duration::from_secs),
             uid: Some(meta.uid).filter(|uid| !uid.is_empty()).map(|uid| Uid::new(&uid)),
             version: Some(meta.resource_version).filter(|version| !version.is_empty()).map(|v| Version::new(&v)),
@@ -85,7 +84,7 @@ impl<T> Deletion<T> {
 
     /// Drops what would make `OwnWrites` hide or replace an object that has not changed.
     pub(super) fn into_dry_run(self) -> Self {
-        Deletion { waits: true, dry_run: true, version: None, object: None, ..self }
+        Deletion { is_terminating: true, dry_run: true, version: None, object: None, ..self }
     }
 
     /// True if the object is gone. Otherwise it waits for a [finalizer](Self::finalizers), for a Pod to stop within its
@@ -93,7 +92,7 @@ impl<T> Deletion<T> {
     ///
     /// With [`Background`](super::PropagationPolicy::Background) propagation, its dependents outlive it for a while.
     pub fn is_gone(&self) -> bool {
-        !self.waits
+        !self.is_terminating
     }
 
     /// The finalizers that the object waits for, including the garbage collector's `foregroundDeletion` and `orphan`.
@@ -136,7 +135,7 @@ impl<T> fmt::Debug for Deletion<T> {
         if self.dry_run {
             return f.write_str("not deleted (dry run)");
         }
-        f.write_str(if self.waits { "marked for deletion, and still there" } else { "deleted" })?;
+        f.write_str(if self.is_terminating { "marked for deletion, and still there" } else { "deleted" })?;
         if let Some(period) = self.grace_period {
             write!(f, ", has {period:?} to stop")?;
         }
@@ -153,19 +152,19 @@ impl<T> fmt::Debug for Deletion<T> {
     }
 }
 
-/// An object or a Status, as far as it says what became of a deletion.
+/// The fields of an object or a Status that show the outcome of a deletion.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Answer {
+struct DeleteResponse {
     #[serde(default)]
     kind: String,
     #[serde(default)]
     api_version: String,
-    /// A word in a Status, anything in an object.
+    /// A string in a Status; any JSON in an object.
     #[serde(default)]
     status: serde_json::Value,
     details: Option<Details>,
-    metadata: Option<Marks>,
+    metadata: Option<DeletionMeta>,
 }
 
 #[derive(Deserialize)]
@@ -175,7 +174,7 @@ struct Details {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Marks {
+struct DeletionMeta {
     #[serde(default)]
     uid: String,
     #[serde(default)]
@@ -195,7 +194,7 @@ mod tests {
     }
 
     fn deleted(code: u16, body: &Value) -> Deletion<Value> {
-        read(code, body).expect("an answer").expect("a deletion")
+        read(code, body).expect("an object or a Status").expect("a deletion")
     }
 
     fn pod(metadata: &Value) -> Value {
@@ -203,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_says_which_incarnation_is_gone_and_no_version() {
+    fn status_response_gives_the_uid_but_no_version() {
         let body = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success",
             "details": {"name": "a", "kind": "configmaps", "uid": "u-1"}});
         let gone = deleted(200, &body);
@@ -216,28 +215,28 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_gone_unless_it_is_marked_and_something_holds_it() {
+    fn object_is_gone_unless_a_finalizer_or_grace_period_delays_it() {
         const NOW: &str = "2026-01-01T00:00:00Z";
         for (marks, gone, why) in [
-            (json!({}), true, "its resource knows no grace"),
-            (json!({"deletionTimestamp": NOW, "deletionGracePeriodSeconds": 0}), true, "its grace is over"),
+            (json!({}), true, "the resource has no graceful deletion"),
+            (json!({"deletionTimestamp": NOW, "deletionGracePeriodSeconds": 0}), true, "the grace period is over"),
             (json!({"deletionTimestamp": NOW, "deletionGracePeriodSeconds": 0, "finalizers": null}), true, "as above"),
             (json!({"deletionTimestamp": NOW, "deletionGracePeriodSeconds": 0, "finalizers": ["x/y"]}), false, "held"),
             (json!({"deletionTimestamp": NOW, "deletionGracePeriodSeconds": 30}), false, "a Pod has to stop"),
             (json!({"deletionTimestamp": NOW}), false, "a namespace is emptied first"),
-            (json!({"finalizers": ["x/y"]}), true, "who is not marked does not wait"),
+            (json!({"finalizers": ["x/y"]}), true, "no deletionTimestamp"),
         ] {
             let mut metadata = json!({"name": "a", "uid": "u", "resourceVersion": "9"});
             metadata.as_object_mut().unwrap().extend(marks.as_object().unwrap().clone());
-            let answer = deleted(200, &pod(&metadata));
-            assert_eq!(answer.is_gone(), gone, "{why}: {marks}");
-            assert_eq!((answer.uid(), answer.version()), (Some(&Uid::new("u")), Some(&Version::new("9"))));
-            assert_eq!(answer.into_object().unwrap()["metadata"], metadata);
+            let response = deleted(200, &pod(&metadata));
+            assert_eq!(response.is_gone(), gone, "{why}: {marks}");
+            assert_eq!((response.uid(), response.version()), (Some(&Uid::new("u")), Some(&Version::new("9"))));
+            assert_eq!(response.into_object().unwrap()["metadata"], metadata);
         }
     }
 
     #[test]
-    fn it_says_what_an_object_waits_for() {
+    fn terminating_object_reports_its_finalizers_and_grace_period() {
         let marked = |grace: Value, finalizers: Value| {
             deleted(
                 200,
@@ -245,9 +244,9 @@ mod tests {
                     "deletionGracePeriodSeconds": grace, "finalizers": finalizers})),
             )
         };
-        let says = |deletion: &Deletion<Value>| (deletion.finalizers().join(" "), deletion.grace_period());
+        let delays = |deletion: &Deletion<Value>| (deletion.finalizers().join(" "), deletion.grace_period());
         let within = |seconds| Some(Duration::from_secs(seconds));
-        for (grace, finalizers, said) in [
+        for (grace, finalizers, expected) in [
             (json!(30), json!(null), (String::new(), within(30))),
             (json!(0), json!(["foregroundDeletion"]), ("foregroundDeletion".into(), None)),
             (json!(0), json!(["orphan", "x/y"]), ("orphan x/y".into(), None)),
@@ -255,27 +254,31 @@ mod tests {
             (json!(null), json!(null), (String::new(), None)),
             (json!(-1), json!([]), (String::new(), None)),
         ] {
-            let waits = marked(grace, finalizers);
-            assert_eq!((waits.is_gone(), says(&waits)), (false, said));
+            let deletion = marked(grace, finalizers);
+            assert_eq!((deletion.is_gone(), delays(&deletion)), (false, expected));
         }
         assert_eq!(
             format!("{:?}", marked(json!(1), json!(["x/y", "orphan"]))),
             "marked for deletion, and still there, has 1s to stop, waits for x/y and orphan, uid u, version 9"
         );
         let gone = deleted(200, &pod(&json!({"uid": "u", "finalizers": ["x/y"], "deletionGracePeriodSeconds": 7})));
-        assert_eq!((gone.is_gone(), says(&gone)), (true, (String::new(), None)), "who is gone waits for nothing");
+        assert_eq!(
+            (gone.is_gone(), delays(&gone)),
+            (true, (String::new(), None)),
+            "a deleted object waits for nothing"
+        );
     }
 
     #[test]
-    fn an_object_that_does_not_fit_its_type_is_deleted_all_the_same() {
+    fn undecodable_object_still_counts_as_deleted() {
         let body = pod(&json!({"uid": "u", "resourceVersion": "9"})).to_string();
-        let answer = Deletion::<u8>::read(200, body.as_bytes(), serde_json::from_slice::<u8>).unwrap().unwrap();
-        assert!(answer.is_gone() && answer.object().is_none());
-        assert_eq!(answer.version(), Some(&Version::new("9")));
+        let response = Deletion::<u8>::read(200, body.as_bytes(), serde_json::from_slice::<u8>).unwrap().unwrap();
+        assert!(response.is_gone() && response.object().is_none());
+        assert_eq!(response.version(), Some(&Version::new("9")));
     }
 
     #[test]
-    fn what_says_nothing_of_a_deletion_is_none() {
+    fn body_that_is_neither_object_nor_status_is_rejected() {
         for body in [json!("ok"), json!([]), json!({}), json!({"metadata": 7}), json!({"kind": "Pod"})] {
             assert!(read(200, &body).is_none(), "{body}");
         }

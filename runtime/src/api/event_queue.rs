@@ -25,7 +25,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a write is tried, as in client-go.
 const MAX_TRIES: u32 = 12;
-/// How often a job that waits for a delayed write looks for new events.
+/// How often a job that waits for a delayed write checks for new events.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The events of one recorder.
@@ -67,14 +67,20 @@ impl Series {
 /// The right to write the events of a queue. There is at most one at a time.
 pub struct EventJob {
     queue: Arc<EventQueue>,
-    /// The slot and the count of the request in flight.
-    in_flight: Option<(Slot, i32)>,
+    in_flight: Option<InFlight>,
     ended: bool,
+}
+
+/// The write that a job has sent.
+struct InFlight {
+    slot: Slot,
+    /// The number of occurrences that it reports.
+    count: i32,
 }
 
 /// What the background job does next.
 pub enum EventStep {
-    /// Wait, then ask again.
+    /// Wait, then call [`EventJob::step`] again.
     Sleep(Duration),
     /// Execute the operation, and pass the result to [`EventJob::finish`].
     Write(Box<Operation<DynamicObject>>),
@@ -199,7 +205,8 @@ impl State {
             Series { seen, last_seen: now, next_write: now, is_pending: false, exists: false, failures: 0 }
         });
         series.seen.count = series.seen.count.saturating_add(1);
-        (series.seen.last, series.last_seen) = (unix, now);
+        series.seen.last = unix;
+        series.last_seen = now;
         if !std::mem::replace(&mut series.is_pending, true) {
             self.pending.insert((series.next_write.max(now), series.seen.id), Arc::clone(event));
         }
@@ -215,7 +222,8 @@ impl State {
         let may_retry = series.failures < MAX_TRIES;
         match error {
             None => {
-                (series.exists, series.is_pending) = (true, series.seen.count > count);
+                series.exists = true;
+                series.is_pending = series.seen.count > count;
                 // The second occurrence starts the series at once.
                 if count > 1 {
                     series.next_write += WRITE_INTERVAL;
@@ -229,7 +237,9 @@ impl State {
                 series.next_write += error.retry_after().unwrap_or_default().clamp(WRITE_INTERVAL, SERIES_TIMEOUT);
             }
             Some(_) => {
-                (series.is_pending, series.failures, series.next_write) = (false, 0, now + WRITE_INTERVAL);
+                series.is_pending = false;
+                series.failures = 0;
+                series.next_write = now + WRITE_INTERVAL;
                 self.dropped += 1;
                 return Some(event);
             }
@@ -250,7 +260,9 @@ impl EventJob {
     pub fn step(&mut self, now: Instant) -> Option<EventStep> {
         let mut state = self.queue.state.lock();
         if state.pending.is_empty() {
-            (state.has_job, state.flushing, self.ended) = (false, false, true);
+            state.has_job = false;
+            state.flushing = false;
+            self.ended = true;
             return None;
         }
         let mut candidates = state.pending.iter().take_while(|((due, _), _)| *due <= now || state.flushing);
@@ -260,9 +272,10 @@ impl EventJob {
             state.flushing = false;
             return Some(EventStep::Sleep(POLL_INTERVAL));
         };
-        let (event, &Series { seen, exists, .. }) = (Arc::clone(event), &state.series[event]);
+        let Series { seen, exists, .. } = state.series[event];
+        let event = Arc::clone(event);
         drop(state);
-        self.in_flight = Some((slot, seen.count));
+        self.in_flight = Some(InFlight { slot, count: seen.count });
         Some(match self.queue.reporter.write(&event, seen, exists) {
             Ok(operation) => EventStep::Write(Box::new(operation)),
             Err(error) => {
@@ -274,7 +287,7 @@ impl EventJob {
 
     /// Takes the result of a write: its error, if it failed.
     pub fn finish(&mut self, error: Option<Error>, now: Instant) {
-        let (slot, count) = self.in_flight.take().expect("finish follows EventStep::Write");
+        let InFlight { slot, count } = self.in_flight.take().expect("finish follows EventStep::Write");
         let dropped = self.queue.state.lock().finish(slot, count, error.as_ref(), now);
         if let Some((event, error)) = dropped.zip(error) {
             self.queue.report_dropped(&event, &error.to_string());

@@ -1,4 +1,4 @@
-//! [`Execution`]: decides, without IO, when an operation is sent, retried or given up.
+//! [`Execution`]: decides, without IO, when an operation is sent, retried or abandoned.
 //!
 //! ```text
 //! rate limit ─► write fence ─► send ─► result
@@ -41,7 +41,7 @@ const MAX_READ_DELAY: Duration = Duration::from_secs(1);
 /// How often a call that waits checks whether its scope has ended.
 pub const CANCEL_POLL: Duration = Duration::from_millis(200);
 
-/// Returns true once a call has to give up.
+/// Returns true once a call is cancelled.
 pub type Cancellation = std::sync::Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// One operation in progress.
@@ -54,12 +54,17 @@ pub struct Execution<R> {
     retry_delay: Option<Duration>,
     cancellation: AssertUnwindSafe<Option<Cancellation>>,
     has_token: bool,
-    /// The start and the gate of the attempt in flight.
-    attempt: Option<(Instant, Arc<SendGate>)>,
+    attempt: Option<InFlight>,
     /// An earlier attempt got a 5xx, and so may have been applied.
     maybe_applied: bool,
     tracked: Option<AssertUnwindSafe<TrackedWrite>>,
     mode: AssertUnwindSafe<Mode>,
+}
+
+/// The attempt that the adapter is sending.
+struct InFlight {
+    started: Instant,
+    gate: Arc<SendGate>,
 }
 
 /// Whether a call belongs to a plan.
@@ -72,7 +77,7 @@ enum Mode {
 
 /// What the adapter does next.
 pub enum Step {
-    /// Wait, then ask again.
+    /// Wait, then call [`Execution::step`] again.
     Sleep(Duration),
     /// Send the request, and pass the result to [`Execution::finish`].
     Send(Attempt),
@@ -82,7 +87,7 @@ pub enum Step {
 pub struct Attempt {
     call: Call,
     gate: Arc<SendGate>,
-    /// When to give up.
+    /// When the call times out.
     pub deadline: Instant,
     /// An adapter that cannot drop a call checks this at least every [`CANCEL_POLL`].
     #[doc(hidden)]
@@ -202,8 +207,10 @@ impl<R> Execution<R> {
         let gate = Arc::new(SendGate::new(fences));
         // The transport checks again once it has a connection.
         gate.check().map_err(|fault| self.not_sent(fault))?;
-        self.tracked.iter_mut().for_each(|tracked| tracked.sending(&gate));
-        self.attempt = Some((now, Arc::clone(&gate)));
+        if let Some(tracked) = &mut self.tracked {
+            tracked.sending(&gate);
+        }
+        self.attempt = Some(InFlight { started: now, gate: Arc::clone(&gate) });
         let cancellation = AssertUnwindSafe(self.cancellation.clone());
         Ok(Step::Send(Attempt { call: self.call.clone(), gate, deadline: self.deadline, cancellation }))
     }
@@ -219,7 +226,7 @@ impl<R> Execution<R> {
 
     /// Takes the result of an attempt. Returns `None` if the call continues with another [`step`](Self::step).
     pub fn finish(&mut self, result: Result<Response, Fault>, now: Instant) -> Result<Option<R>, Error> {
-        let (started, gate) = self.attempt.take().expect("finish follows Step::Send");
+        let InFlight { started, gate } = self.attempt.take().expect("finish follows Step::Send");
         let result = result.and_then(Response::complete).or_else(|fault| self.ignore_unneeded_body(fault));
         self.report(result.as_ref().ok(), gate.was_passed(), now.saturating_duration_since(started));
         let response = match result {
@@ -229,7 +236,8 @@ impl<R> Execution<R> {
             Err(fault) => return Err(self.not_sent(fault)),
         };
         debug_assert!(gate.was_passed(), "the transport must call Outgoing::before_send");
-        let (code, body) = (response.head.status, &response.body);
+        let code = response.head.status;
+        let body = &response.body;
         if self.call.retries_unauthorized(code) {
             return Ok(None);
         }
@@ -290,7 +298,8 @@ impl<R> Execution<R> {
         let delay = MAX_READ_DELAY.min(FIRST_READ_DELAY * (1 << self.retries));
         let may_retry = self.retries < MAX_RETRIES && delay < self.deadline.saturating_duration_since(now);
         if may_retry && self.call.request.is_repeatable() && fault.is_interruption() {
-            (self.retry_delay, self.retries) = (Some(delay), self.retries + 1);
+            self.retry_delay = Some(delay);
+            self.retries += 1;
         }
         self.retry_delay.is_some()
     }

@@ -19,7 +19,7 @@ use percent_encoding::percent_decode_str;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// A POST to these groups is a question, such as a SubjectAccessReview. It stores nothing, and webhooks ask it on standbys.
+/// A POST to these groups is a query, such as a SubjectAccessReview. It stores nothing, and webhooks send it on standbys.
 pub(super) const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
 
 const FENCED: &str =
@@ -132,7 +132,9 @@ impl PreparedRequest {
         let callbacks = scopes.iter().filter_map(|scope| scope.track_write());
         let mut tracked =
             request.written_resource().and_then(|_| TrackedWrite::start(&request, &settings.server, callbacks));
-        tracked.iter_mut().for_each(|tracked| tracked.sending(&gate));
+        if let Some(tracked) = &mut tracked {
+            tracked.sending(&gate);
+        }
         let (hooks, scopes) = if client.is_same_server { (settings.hooks.clone(), scopes) } else { Default::default() };
         ExternalRequest { request, method, gate, tracked, hooks, scopes, started: Instant::now() }
     }
@@ -165,8 +167,8 @@ impl ExternalRequest {
     /// True if the body of this response shows whether a write was applied, or which version a reconcile has to wait for.
     pub fn needs_body(&self, head: &response::Parts) -> bool {
         let is_wanted = self.tracked.is_some() || !self.scopes.is_empty();
-        let says_more = head.status.is_success() || head.status.is_server_error();
-        is_wanted && self.request.written_resource().is_some() && says_more
+        let is_informative = head.status.is_success() || head.status.is_server_error();
+        is_wanted && self.request.written_resource().is_some() && is_informative
     }
 
     /// Reports the response, or that none arrived. `body` is empty if it was not read.

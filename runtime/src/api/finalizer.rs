@@ -141,7 +141,8 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
             return Err(error);
         }
         self.finalizers = metadata.finalizers;
-        let (is_patched, version) = (self.next == Next::Patch, Version::new(&metadata.resource_version));
+        let is_patched = self.next == Next::Patch;
+        let version = Version::new(&metadata.resource_version);
         Ok(match self.goal {
             Goal::Add if is_patched || (self.is_present() && version == self.object.version()) => {
                 self.added = Some(Obj::new(self.object.key(), uid, version, object?));

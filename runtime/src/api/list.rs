@@ -82,7 +82,8 @@ impl ApiRequest {
     }
 
     fn decode_list<T: Object>(&self, body: &[u8]) -> Result<ObjectList<T>, DecodeError> {
-        let (mut decoder, mut batch) = (ListDecoder::new(Limits::default()), RawBatch::new());
+        let mut decoder = ListDecoder::new(Limits::default());
+        let mut batch = RawBatch::new();
         let end = decoder.feed(body, &mut batch).and_then(|()| decoder.finish()).map_err(DecodeError::new)?;
         let query = self.target.split_once('?').unwrap_or_default().1;
         if informer_core::wire::query_pairs(query).any(|(name, sent)| name == "continue" && sent == end.continue_token)

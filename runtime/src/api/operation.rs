@@ -49,7 +49,8 @@ impl Operation<Vec<u8>> {
 impl<R> Operation<R> {
     /// Sets the request body and its media type.
     pub fn with_body(mut self, content_type: &'static str, body: impl Into<Vec<u8>>) -> Self {
-        (self.request.content_type, self.request.body) = (content_type, body.into());
+        self.request.content_type = content_type;
+        self.request.body = body.into();
         self
     }
 

@@ -35,7 +35,9 @@ impl<T: Object> Pager<T> {
 
     /// Reads the page at `token`.
     pub fn one_page(options: &ListOptions, token: Option<&str>) -> Self {
-        let (options, limit, token) = (options.clone(), options.limit(), token.map(String::from));
+        let limit = options.limit();
+        let options = options.clone();
+        let token = token.map(String::from);
         Pager { options, limit, token, reads_all: false, was_too_large: false, restarts: 0, list: None }
     }
 
@@ -57,7 +59,9 @@ impl<T: Object> Pager<T> {
                 return Ok(self.list.take_if(|_| self.token.is_none()));
             }
             Err(error) if error.has_status(410) && self.list.is_some() && self.restarts < MAX_RESTARTS => {
-                (self.list, self.token, self.restarts) = (None, None, self.restarts + 1);
+                self.list = None;
+                self.token = None;
+                self.restarts += 1;
                 // As in client-go: one response cannot expire again.
                 if !self.was_too_large {
                     self.limit = 0;
@@ -86,7 +90,8 @@ mod tests {
 
     /// Each response is "large", "expired", "last" or a continue token. Returns the queries and the number of items.
     fn run(mut pager: Pager<DynamicObject>, responses: &[&str]) -> (String, Option<usize>) {
-        let (verbs, mut queries) = (Verbs::new("pods".parse().unwrap(), ""), Vec::new());
+        let verbs = Verbs::new("pods".parse().unwrap(), "");
+        let mut queries = Vec::new();
         let result = responses.iter().cycle().take(100).find_map(|response| {
             let request = pager.operation(&verbs, "").unwrap().request;
             queries.push(request.target.split_once("limit=").unwrap().1.replace("&continue=", ""));

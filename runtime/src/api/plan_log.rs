@@ -5,7 +5,7 @@ use crate::sync::{Arc, Mutex};
 use informer_core::__private::{Effect, ObjectName, Planner};
 use informer_core::controller::Plan;
 
-/// One plan in the making.
+/// A plan that is being made.
 pub(crate) struct PlanLog(Mutex<Option<Planner>>);
 
 impl PlanLog {

@@ -7,7 +7,7 @@
 //! let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
 //! let delete = ApiRequest::delete(&widgets, &Key::new("web", "a"), DeleteOptions::default())?;
 //! let error = ApiError::from_response(&delete, 404, b"404 page not found\n");
-//! assert!(!error.is_not_found(), "nobody knows whether there is such an object");
+//! assert!(!error.is_not_found(), "this 404 says nothing about the object");
 //! assert_eq!(
 //!     error.to_string(),
 //!     "DELETE /apis/example.com/v1/namespaces/web/widgets/a: the API server refused: 404 NotFound: 404 page not found; \
@@ -64,7 +64,8 @@ pub(super) fn secret_contents(request: &ApiRequest) -> Value {
 }
 
 fn not_found_advice(request: &ApiRequest, status: &Status) -> Option<String> {
-    let (plural, subresource) = (&request.resource.plural, &*request.subresource);
+    let plural = &request.resource.plural;
+    let subresource = &*request.subresource;
     if status.code != 404 || plural.is_empty() {
         return None;
     }
@@ -90,7 +91,7 @@ mod tests {
     const CONFIG_MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 
     #[test]
-    fn a_404_is_an_object_that_is_gone_only_if_the_server_names_it() {
+    fn is_not_found_needs_a_status_that_names_the_object() {
         let key = Key::new("web", "a");
         let status = |name: &str, kind: &str| {
             let details = json!({"name": name, "kind": kind});
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_that_is_not_apart_is_named() {
+    fn missing_status_subresource_is_named_in_the_error() {
         let update = ApiRequest::update_status(&CONFIG_MAPS, &Key::new("web", "a"), &json!({})).unwrap();
         let error = ApiError::from_response(&update, 404, b"404 page not found").to_string();
         assert!(error.ends_with("; not every resource has the subresource \"status\""), "{error}");

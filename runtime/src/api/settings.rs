@@ -48,16 +48,15 @@ impl ClientSettings {
 
 impl Default for ClientSettings {
     fn default() -> Self {
-        let (fences, hooks, server, scope, event_queues) = Default::default();
         ClientSettings {
             timeout: DEFAULT_TIMEOUT,
             field_manager: "".into(),
             rate_limit: None,
-            fences,
-            hooks,
-            server,
-            scope,
-            event_queues,
+            fences: Vec::new(),
+            hooks: Vec::new(),
+            server: Arc::default(),
+            scope: None,
+            event_queues: EventQueues::default(),
             plan: Arc::default(),
         }
     }

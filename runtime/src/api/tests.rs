@@ -18,7 +18,7 @@ fn a_create_carries_its_kind_and_a_patch_does_not() {
 }
 
 #[test]
-fn an_object_whose_kind_nobody_said_is_not_sent_and_the_error_says_how_to_give_it() {
+fn object_of_unknown_kind_is_not_sent_and_the_error_suggests_a_fix() {
     let unknown: Resource = "widgets.v1.example.com".parse().unwrap();
     let object = json!({"metadata": {"name": "a"}});
     let refused = ApiRequest::create(&unknown, "web", &object).unwrap_err().to_string();
@@ -31,12 +31,12 @@ fn an_object_whose_kind_nobody_said_is_not_sent_and_the_error_says_how_to_give_i
     assert!(ApiRequest::update(&unknown, &Key::new("web", "a"), &object).is_err());
     let mut known = unknown.clone();
     known.kind = "Widget".into();
-    let said = json!({"kind": "Widget", "metadata": {"name": "a"}});
-    let made = [ApiRequest::create(&known, "web", &object), ApiRequest::create(&unknown, "web", &said)];
+    let with_kind = json!({"kind": "Widget", "metadata": {"name": "a"}});
+    let made = [ApiRequest::create(&known, "web", &object), ApiRequest::create(&unknown, "web", &with_kind)];
     for made in made.map(Result::unwrap) {
         assert_eq!(serde_json::from_slice::<Value>(&made.body).unwrap()["kind"], "Widget");
     }
-    // A patch says what changes and no kind.
+    // A merge patch needs no kind.
     ApiRequest::merge_patch(&unknown, &Key::new("web", "a"), &json!({})).unwrap();
     let get = ApiRequest::get(&unknown, &Key::new("web", "a")).unwrap();
     let error = get.read_object::<informer_core::DynamicObject>(200, b"7").unwrap_err().to_string();
@@ -48,11 +48,11 @@ fn an_object_whose_kind_nobody_said_is_not_sent_and_the_error_says_how_to_give_i
 }
 
 #[test]
-fn a_deletion_carries_its_options_and_has_no_body_without() {
+fn delete_sends_its_options_and_no_body_by_default() {
     let delete = |options| ApiRequest::delete(&CONFIG_MAPS, &Key::new("web", "a"), options);
     assert!(delete(DeleteOptions::default()).unwrap().body.is_empty());
     let half = delete(DeleteOptions::default().with_grace_period(Duration::from_millis(500))).unwrap_err().to_string();
-    let place = "DELETE /api/v1/namespaces/web/configmaps/a: nothing was sent: a grace period is in whole seconds";
+    let place = "DELETE /api/v1/namespaces/web/configmaps/a: nothing was sent: the grace period must be whole seconds";
     assert!(half.starts_with(place), "{half}");
     let empty = delete(DeleteOptions::default().with_uid("")).unwrap_err();
     assert!(!empty.is_conflict() && empty.to_string().contains("the precondition uid is empty"), "{empty}");
@@ -68,13 +68,16 @@ fn a_deletion_carries_its_options_and_has_no_body_without() {
     assert!(delete.read(409, b"{}").unwrap_err().is_conflict());
     let missing = json!({"kind": "Status", "reason": "NotFound", "details": {"name": "a"}, "code": 404}).to_string();
     assert!(delete.read(404, missing.as_bytes()).unwrap_err().is_not_found());
-    assert!(!delete.read(404, b"gone").unwrap_err().is_not_found(), "whoever says so is no API server");
+    assert!(
+        !delete.read(404, b"gone").unwrap_err().is_not_found(),
+        "a 404 without a Status is not from the API server"
+    );
     let odd = delete.read_deletion::<informer_core::DynamicObject>(200, b"<html>").unwrap_err().to_string();
     assert!(odd.starts_with("DELETE /api/v1/namespaces/web/configmaps/a: the response is neither"), "{odd}");
 }
 
 #[test]
-fn refused_credentials_are_read_anew_once() {
+fn credentials_are_refreshed_once_after_a_401() {
     let config = Config::from_url("https://a").unwrap().with_client_certificate("cert", "key");
     let mut call = Call::new(ApiRequest::get(&CONFIG_MAPS, &Key::new("web", "a")).unwrap());
     let fresh = |call: &Call| call.outgoing(&config).unwrap().fresh;
@@ -88,7 +91,7 @@ fn refused_credentials_are_read_anew_once() {
 }
 
 #[test]
-fn an_answer_has_a_bound() {
+fn response_size_is_limited() {
     let mut call = Call::new(ApiRequest::get(&CONFIG_MAPS, &Key::new("web", "a")).unwrap());
     let megabyte = vec![b'x'; 1 << 20];
     for _ in 0..MAX_ANSWER / megabyte.len() {
@@ -100,7 +103,8 @@ fn an_answer_has_a_bound() {
 }
 
 #[test]
-fn a_call_that_is_wrong_about_the_scope_is_not_sent_for_its_404_would_look_like_an_object_that_is_gone() {
+fn request_with_the_wrong_scope_is_not_sent() {
+    // Its 404 would look like a deleted object.
     let nodes = Resource::cluster("", "v1", "nodes", "Node");
     let object = json!({"metadata": {"name": "a"}});
     let calls = |resource: &Resource, namespace: &str| {
@@ -126,14 +130,14 @@ fn a_call_that_is_wrong_about_the_scope_is_not_sent_for_its_404_would_look_like_
         let right = if namespace.is_empty() { "web" } else { "" };
         assert!(calls(resource, right).iter().all(Result::is_ok));
     }
-    // The scope of a resource of which only the name is known was assumed.
+    // A resource that is known only by name is assumed to be namespaced.
     let named: Resource = "widgets.v1.example.com".parse().unwrap();
     let error = ApiRequest::get(&named, &Key::new("", "a")).unwrap_err().to_string();
     assert!(error.contains("widgets.example.com are namespaced") && error.contains("set `namespaced`"), "{error}");
 }
 
 #[test]
-fn a_name_never_reaches_beyond_its_place_in_the_path() {
+fn name_cannot_escape_its_path_segment() {
     for key in [("web", ""), ("web", "."), ("web", ".."), ("web", "a/b"), ("web", "a%2fb"), ("..", "a")] {
         let key = Key::new(key.0, key.1);
         let refused = ApiRequest::delete(&CONFIG_MAPS, &key, DeleteOptions::default()).unwrap_err().to_string();
@@ -156,7 +160,8 @@ fn numbers_are_encoded_as_the_server_writes_them() {
 #[test]
 fn requests_that_could_address_something_else_are_not_sent() {
     use informer_core::{DynamicObject, selector::LabelSelector, wire::Verb};
-    let (verbs, key) = (verbs::Verbs::new(CONFIG_MAPS, "a&force=true"), Key::new("web", "a"));
+    let verbs = verbs::Verbs::new(CONFIG_MAPS, "a&force=true");
+    let key = Key::new("web", "a");
     let nothing = ListOptions::default().labels(LabelSelector::nothing());
     for error in [
         verbs.delete_collection("", &ListOptions::default(), &DeleteOptions::default()).unwrap_err(),
@@ -203,7 +208,8 @@ fn metadata_only_update_is_refused_whatever_kind_the_body_states() {
     #[derive(serde::Serialize)]
     struct PartialObjectMeta<K>(K);
 
-    let (verbs, key) = (verbs::Verbs::new(CONFIG_MAPS, ""), Key::new("web", "a"));
+    let verbs = verbs::Verbs::new(CONFIG_MAPS, "");
+    let key = Key::new("web", "a");
     let bare = json!({"kind": "ConfigMap", "metadata": {"name": "a", "resourceVersion": "1"}});
     let cached = Obj::of(serde_json::from_value::<Labels>(bare.clone()).unwrap()).unwrap();
     for subresource in [None, Some("status"), Some("finalize")] {

@@ -16,7 +16,7 @@ pub struct WriteTarget {
     pub(crate) namespace: String,
 }
 
-/// What became of a write.
+/// The outcome of a write.
 pub enum WriteOutcome {
     /// It was not sent, or was rejected.
     NotApplied,

@@ -28,7 +28,7 @@
 //! ```
 
 use crate::guard::{self, Quiet, drop_each, drop_quietly};
-use crate::observe::{Observed, Observer, tell};
+use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::Arc;
 use informer_core::listener::Notification;
 use informer_core::store::{Commit, Snapshot};
@@ -285,7 +285,7 @@ impl<T> Detector<T> {
     fn compare(&self, tracked: &Tracked<T>, subject: &str, observer: Option<&Observer>) -> Option<u64> {
         let hash = self.hash(&tracked.object).filter(|hash| *hash != tracked.hash)?;
         let object = &tracked.object;
-        tell(observer, &Observed::Mutated { subject, key: object.key(), version: object.version() });
+        notify_observer(observer, &Observed::Mutated { subject, key: object.key(), version: object.version() });
         assert!(!self.check.panics, "{}", Observed::Mutated { subject, key: object.key(), version: object.version() });
         Some(hash)
     }

@@ -30,9 +30,9 @@ use std::fmt;
 /// let informer = factory.informer(InformerSpec::<DynamicObject>::of(pods.clone()))?;
 /// let own = informer.own_writes();
 ///
-/// // What the server answered to a create.
-/// let answer = br#"{"metadata": {"namespace": "web", "name": "a", "uid": "u", "resourceVersion": "7"}}"#;
-/// let created = Obj::of(DynamicObject::decode(answer, &pods).unwrap()).unwrap();
+/// // The server's response to a create.
+/// let response = br#"{"metadata": {"namespace": "web", "name": "a", "uid": "u", "resourceVersion": "7"}}"#;
+/// let created = Obj::of(DynamicObject::decode(response, &pods).unwrap()).unwrap();
 /// let key = created.key().to_key();
 /// own.put(created).unwrap();
 /// assert!(own.get(&key).is_some() && informer.lister().get(&key).is_none());
@@ -44,7 +44,7 @@ pub struct OwnWrites<T> {
     store: Arc<SharedStore<T>>,
 }
 
-/// What clones share.
+/// The overlay that clones share.
 struct Own<T>(Mutex<Overlay<T>>);
 
 impl<T> Drop for Own<T> {
@@ -96,7 +96,7 @@ impl<T> OwnWrites<T> {
         let written = self.store.read(|store| write(&mut overlay, store));
         let passed = overlay.take_passed();
         drop(overlay);
-        // User code perhaps, so under no lock.
+        // Dropping an object may run user code, so it happens outside the lock.
         before.into_iter().chain(passed).for_each(drop_quietly);
         written
     }
@@ -110,7 +110,7 @@ impl<T> OwnWrites<T> {
 
     /// An unordered snapshot of all objects.
     pub fn list(&self) -> Vec<Obj<T>> {
-        let (objects, own) = self.at_one_instant(|store| Lister::new(store).select_namespace("").detach());
+        let (objects, own) = self.read_atomically(|store| Lister::new(store).select_namespace("").detach());
         own.over(objects.into_objects(), |_| true)
     }
 
@@ -121,8 +121,8 @@ impl<T> OwnWrites<T> {
         self.store.read(|store| overlay.settle(store))
     }
 
-    /// Both under the locks, which are held for the look-up alone: what runs code of the user's type comes after.
-    fn at_one_instant<'a>(&self, select: impl FnOnce(&Store<T>) -> Detached<'a, T>) -> (Detached<'a, T>, Standing<T>) {
+    /// Reads the cache and the overlay atomically. The locks are held only for the lookup; user code runs afterwards.
+    fn read_atomically<'a>(&self, select: impl FnOnce(&Store<T>) -> Detached<'a, T>) -> (Detached<'a, T>, Standing<T>) {
         let overlay = self.own.0.lock();
         self.store.read(|store| (select(store), overlay.standing(store)))
     }
@@ -153,7 +153,7 @@ impl<T: Object> OwnWrites<T> {
             return self.deleted(seen.key().to_key(), uid, version);
         }
         match deletion.into_object().and_then(Obj::of) {
-            Some(waits) => self.put(waits),
+            Some(terminating) => self.put(terminating),
             None => Ok(false),
         }
     }
@@ -161,7 +161,7 @@ impl<T: Object> OwnWrites<T> {
     /// An unordered snapshot of the objects in a namespace (`""` for all) that match `selector`.
     pub fn matching(&self, namespace: &str, selector: &LabelSelector) -> Vec<Obj<T>> {
         let namespace = self.store.namespace(namespace);
-        let (objects, own) = self.at_one_instant(|store| Lister::new(store).select(namespace, selector).detach());
+        let (objects, own) = self.read_atomically(|store| Lister::new(store).select(namespace, selector).detach());
         own.matching(objects.into_objects(), namespace, selector)
     }
 }

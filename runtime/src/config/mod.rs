@@ -250,7 +250,8 @@ impl Config {
         Err(ConfigError::new(ConfigErrorKind::Unsupported, message).at(&self.origin))
     }
 
-    /// Kills an exec plugin that runs for longer than `timeout`. The default is 60 s, or 5 minutes at a terminal.
+    /// Kills an exec plugin that runs for longer than `timeout`. The default is 60 s. It is 5 minutes at a terminal, and
+    /// also once the plugin has written to stderr, as one does that prompts for a login.
     #[must_use]
     pub fn with_exec_timeout(mut self, timeout: Duration) -> Self {
         self.exec_timeout = Some(timeout);

@@ -79,7 +79,9 @@ impl ControllerCore {
         attach: impl FnOnce(Sink) -> Attached,
     ) -> Added {
         static NEXT_ID: StaticU64 = StaticU64::new(0);
-        let (id, lease, status) = (NEXT_ID.fetch_add(1, Ordering::Relaxed), Lease::new(informer), &informer.0.status);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        let lease = Lease::new(informer);
+        let status = &informer.0.status;
         let refused =
             |why: &str| Error::InvalidSpec(format!("cannot add {} to controller {}: {why}", status.subject, self.name));
         if status.leaving.load(Ordering::Acquire) || informer.is_stopped() {
@@ -87,7 +89,7 @@ impl ControllerCore {
         }
         let (registration, handler) =
             attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id), waiting: None });
-        registration.tell_also(Arc::clone(&self.signal));
+        registration.add_listener(Arc::clone(&self.signal));
         let source = Source::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };
         let mut gate = self.gate.lock();

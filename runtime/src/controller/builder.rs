@@ -322,7 +322,7 @@ impl<T: Object> ControllerBuilder<T> {
         let (sources, loops): (Vec<_>, Vec<_>) =
             attach.into_iter().zip(sinks).map(|(attach, sink)| attach(sink)).unzip();
         for source in &sources {
-            source.registration().tell_also(Arc::clone(&core.signal));
+            source.registration().add_listener(Arc::clone(&core.signal));
         }
         *core.gate.lock() = Gate::new(sources);
         factory.adopt(&(Arc::clone(&core) as Arc<dyn Stoppable>));

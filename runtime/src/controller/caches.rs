@@ -27,8 +27,15 @@ impl SourceCaches {
     pub(super) fn new(all: Vec<Arc<dyn AnyCache>>, reconcile_undecodable: bool, workers: &Arc<Signal>) -> Self {
         let namespaces: Vec<_> = all.iter().filter_map(|cache| cache.namespaces().cloned()).collect();
         namespaces.iter().for_each(|set| set.subscribe(workers));
-        let (listener, (guards, reported)) = (ChangeListener::new(Arc::clone(workers)), Default::default());
-        SourceCaches { all, namespaces, generation: 0, guards, reported, reconcile_undecodable, listener }
+        SourceCaches {
+            all,
+            namespaces,
+            generation: 0,
+            guards: Vec::new(),
+            reported: BTreeSet::new(),
+            reconcile_undecodable,
+            listener: ChangeListener::new(Arc::clone(workers)),
+        }
     }
 
     /// Reports the changes since the last call. Returns true if namespaces have changed.

@@ -7,7 +7,7 @@ use super::own_writes::ExpectedWrite;
 use super::plan::PlanProgress;
 use super::scope::ControllerScope;
 use super::source::Selection;
-use super::startup::{Ended, Gate, Look};
+use super::startup::{Ended, Gate, GateCheck};
 use super::watchdog::SLOW_RECONCILE;
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
@@ -18,7 +18,7 @@ use crate::handler::Registration;
 use crate::informer::AnyCache;
 use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::panics::{PanicLog, PanicSite};
-use crate::observe::{Observed, Observer, tell};
+use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
@@ -44,7 +44,7 @@ pub(super) const ADDED: u16 = u16::MAX;
 /// A running controller, without its workers.
 pub struct ControllerCore {
     pub(super) state: Mutex<State>,
-    /// What it reconciles has no namespace.
+    /// The primary resource is cluster-scoped.
     pub(super) cluster_scoped: bool,
     pub(crate) shard: Option<Shard>,
     pub(super) signal: Arc<Signal>,
@@ -68,12 +68,12 @@ pub struct ControllerCore {
     pub(super) gate: Mutex<Gate>,
     /// It was asked to stop, or a source has ended.
     pub(super) ending: AtomicBool,
-    /// Of its factory.
+    /// The registry of the controller's factory.
     pub(super) registry: Weak<InformerRegistry>,
     pub(super) lives: Arc<Lives>,
     pub(super) workers: usize,
     pub(super) deadline: Option<Duration>,
-    /// Told when the controller ends.
+    /// Wakes the watchdog when the controller stops.
     pub(super) watch: Signal,
     pub(super) has_children: bool,
     pub(super) supports_plan: bool,
@@ -122,15 +122,14 @@ impl State {
         caches: SourceCaches,
         declarative: Option<Arc<Declarative>>,
     ) -> Self {
-        let (failing, early_runs, running) = Default::default();
         State {
             machine,
             admission,
             caches,
             declarative,
-            failing,
-            early_runs,
-            running,
+            failing: Failures::default(),
+            early_runs: EarlyRuns::default(),
+            running: Vec::new(),
             started: false,
             extra_workers: 0,
             parked: false,
@@ -178,13 +177,13 @@ impl State {
     }
 }
 
-/// What a worker is to do.
+/// A worker's next step.
 pub enum Work {
     /// Reconcile, then report with [`ControllerCore::finished`].
     Run(Run),
     /// Wait past this generation of the signal, or until the instant.
     Wait(u64, Option<Instant>),
-    /// End.
+    /// End the worker.
     Stop,
 }
 
@@ -214,7 +213,7 @@ impl ControllerCore {
     }
 
     pub(super) fn observe(&self, observed: &Observed<'_>) {
-        tell(self.observer.as_ref(), observed);
+        notify_observer(self.observer.as_ref(), observed);
     }
 
     /// Enqueues a key from outside.
@@ -305,9 +304,10 @@ impl ControllerCore {
         let seen = self.signal.generation();
         self.report_overdue();
         let now = self.clock.now();
-        let look_again = self.look_at_sources(now, Gate::look);
+        let next_check = self.check_sources(now, Gate::check);
         let leading = !self.scope.is_cancelled();
-        let (mut work, mut reports) = (Work::Stop, Vec::new());
+        let mut work = Work::Stop;
+        let mut reports = Vec::new();
         self.update(|state| {
             if state.machine.is_stopped() {
                 return false;
@@ -324,7 +324,7 @@ impl ControllerCore {
             };
             state.parked = true;
             work =
-                Work::Wait(seen, timers.into_iter().flatten().chain(look_again).min().and_then(|at| self.clock.at(at)));
+                Work::Wait(seen, timers.into_iter().flatten().chain(next_check).min().and_then(|at| self.clock.at(at)));
             false
         });
         for report in &reports {
@@ -339,67 +339,69 @@ impl ControllerCore {
         work
     }
 
-    /// For an adapter whose workers wait until the factory is started, which may never be: looks at the sources in their
-    /// place, and tells what the controller waits for. To be called again past this generation of the [signal](Self::signal),
-    /// or at the instant; no more if it is `None`, for the factory was started, or that was told.
+    /// Checks the sources and reports what the controller waits for, on behalf of workers that wait for the factory's start,
+    /// which may never come. Call it again past this generation of the [signal](Self::signal), or at the instant. Returns
+    /// `None` once the factory has started, the wait was reported, or the controller has stopped.
     pub fn before_start(&self) -> Option<(u64, Instant)> {
-        // Under a life: a stop waits for an observer that is being told, and for nobody who waits to look again.
+        // A stop waits for the observer call below, but not for the caller's sleep between checks.
         let _life = self.lives.enter();
         let seen = self.signal.generation();
-        let again = self.look_at_sources(self.clock.now(), Gate::look_before_start)?;
+        let again = self.check_sources(self.clock.now(), Gate::check_before_start)?;
         Some((seen, self.clock.at(again)?))
     }
 
-    /// Opens the controller when its sources are ready, and ends it when one of them has ended. When to look again if nothing
-    /// happens.
-    fn look_at_sources(&self, now: Time, look: impl FnOnce(&mut Gate, Time) -> Look) -> Option<Time> {
+    /// Opens the controller when its sources are ready, and stops it when one of them has ended. Returns when to check again.
+    fn check_sources(&self, now: Time, check: impl FnOnce(&mut Gate, Time) -> GateCheck) -> Option<Time> {
         if self.ending.load(Ordering::Acquire) {
             return None;
         }
-        let look = look(&mut self.gate.lock(), now);
-        match look {
-            Look::Nothing(again) => return again,
-            Look::Opens => {
+        let state = check(&mut self.gate.lock(), now);
+        match state {
+            GateCheck::Unchanged(again) => return again,
+            GateCheck::Opened => {
                 self.state.lock().started = true;
                 self.signal.notify();
             }
-            Look::Waits(sources) => {
+            GateCheck::Stalled(sources) => {
                 let controller = &self.name;
                 self.observe(&Observed::ControllerWaits { controller, sources: &sources });
             }
-            Look::Late(source) => {
+            GateCheck::Late(source) => {
                 self.observe(&Observed::Ignored(&format!(
                     "controller {} runs without an added source: {source}",
                     self.name
                 )));
                 return Some(now);
             }
-            Look::Ended(source) => self.lose(&source),
+            GateCheck::Ended(source) => self.stop_for_ended_source(&source),
         }
         None
     }
 
-    /// Ends the controller with its source, once, and tells why unless it was to end anyway: a stop of it or of its factory
-    /// ends the sources, too, and is seen before they are seen to have ended.
-    fn lose(&self, source: &Ended) {
+    /// Stops the controller because a source has ended, and reports that once. A stop of the controller or its factory also
+    /// ends the sources, but sets its flag first and is not reported.
+    fn stop_for_ended_source(&self, source: &Ended) {
         if self.ending.swap(true, Ordering::AcqRel) {
             return;
         }
-        let was_to_end = self.registry.upgrade().is_none_or(|registry| registry.is_stopping());
+        let factory_is_stopping = self.registry.upgrade().is_none_or(|registry| registry.is_stopping());
         self.stop();
-        if !was_to_end {
-            let (controller, source, died) = (&*self.name, &*source.subject, source.died);
-            self.observe(&Observed::ControllerStopped { controller, source, died });
+        if !factory_is_stopping {
+            self.observe(&Observed::ControllerStopped {
+                controller: &self.name,
+                source: &source.subject,
+                died: source.died,
+            });
         }
     }
 
-    /// Takes the outcome of a run and tells the observer.
+    /// Records the outcome of a run and reports it to the observer.
     pub fn finished(&self, run: Run, verdict: Verdict) -> Finished {
         self.end(run, verdict, None)
     }
 
-    /// A run is at its [deadline](Self::until), and what ran for it was dropped before this is called: its key may run
-    /// again. Tells the observer.
+    /// Records that a run was cancelled at its [deadline](Self::until), and reports it to the observer. Drop the reconcile's
+    /// future first, because the key may run again after this call.
     ///
     /// # Panics
     ///
@@ -409,7 +411,7 @@ impl ControllerCore {
     }
 
     pub(super) fn timed_out(&self) -> Verdict {
-        Verdict::CutShort(self.deadline.expect("only a controller with a deadline cuts its runs short"))
+        Verdict::CutShort(self.deadline.expect("only a controller with a deadline cancels runs on timeout"))
     }
 
     pub(super) fn end(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
@@ -425,7 +427,8 @@ impl ControllerCore {
             run.delay_retry(backoff.unwrap_or_else(|_| Limiter::default().backoff(failures)));
             run.delay_retry(retry_after.unwrap_or_default().min(Limiter::CAP));
         }
-        let (now, trigger) = (self.clock.now(), run.source());
+        let now = self.clock.now();
+        let trigger = run.source();
         let declarative = self.scope.declarative.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
         let mut state = self.state.lock();
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
@@ -455,12 +458,12 @@ impl ControllerCore {
         finished
     }
 
-    /// When a run is to be cut short, where that can be done.
+    /// When the run times out, if it has a deadline.
     pub fn until(&self, run: &Run) -> Option<Instant> {
         run.deadline().and_then(|deadline| self.clock.at(deadline))
     }
 
-    /// No new run starts; those that run complete.
+    /// Stops starting runs. Those in progress complete.
     pub fn stop(&self) {
         self.ending.store(true, Ordering::Release);
         let mut state = self.state.lock();
@@ -469,7 +472,7 @@ impl ControllerCore {
         let declarative = if state.machine.is_stopped() { state.declarative.take() } else { None };
         drop(state);
         drop_quietly((caches, declarative)); // may have the last handle of a cache
-        // A removal drops what waits, which may be code of the user's: under no lock.
+        // Removing a handler drops its pending objects, which may run user code, so no lock is held.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);
         let added = std::mem::take(&mut self.gate.lock().added);
@@ -489,7 +492,7 @@ impl ControllerCore {
         self.ending.load(Ordering::Acquire)
     }
 
-    /// True once it was stopped and nothing runs: a worker would find nothing to do any more.
+    /// True once the controller was stopped and its last reconcile has ended.
     pub fn is_stopped(&self) -> bool {
         self.state.lock().machine.is_stopped()
     }
@@ -499,9 +502,8 @@ impl ControllerCore {
         self.state.lock().machine.counts()
     }
 
-    /// True once the controller has begun and nothing runs and nothing waits to run now; keys may wait for their time. It has
-    /// begun when all informers that feed it are synced and what they had then has called for its keys. After a stop: true
-    /// if nothing runs.
+    /// True if the controller has started and no key is running or ready to run; delayed keys may exist. It has started once
+    /// all sources have synced and enqueued the keys of their initial state. After a stop, true if no key is running.
     pub fn is_idle(&self) -> bool {
         let state = self.state.lock();
         state.machine.is_idle() && (self.is_stopping() || !state.awaits_writes())

@@ -1,4 +1,4 @@
-//! [`ControllerCore`]: a key is with one worker at a time, its last change is seen, and every worker ends with the factory.
+//! [`ControllerCore`]: a key runs on one worker at a time, its last change is seen, and every worker ends with the factory.
 
 use super::{ControllerBuilder, ControllerCore, Work};
 use crate::factory::FactoryCore;
@@ -29,12 +29,12 @@ fn fed() -> (Arc<FactoryCore>, InformerHandle<DynamicObject>, Feeder<DynamicObje
     (Arc::new(factory), informer, feeder)
 }
 
-/// Threads for the sources, as every adapter has them.
+/// Runs each source on a thread, as an adapter does.
 fn run(sources: Vec<Box<dyn HandlerLoop>>) -> Vec<JoinHandle<()>> {
     sources.into_iter().map(|mut source| spawn(move || source.run())).collect()
 }
 
-/// A worker as every adapter has them; it ends with the controller.
+/// An adapter's worker loop, which ends with the controller.
 fn work(core: &ControllerCore, mut reconcile: impl FnMut(&Key)) {
     loop {
         match core.next() {
@@ -49,18 +49,20 @@ fn work(core: &ControllerCore, mut reconcile: impl FnMut(&Key)) {
 }
 
 #[test]
-fn workers_beside_a_writer_have_a_key_one_at_a_time_and_see_its_last_change() {
+fn key_runs_on_one_worker_at_a_time_and_sees_its_last_change() {
     seldom(|| {
         let (factory, informer, feeder) = fed();
         let (core, sources) = ControllerBuilder::new(informer.clone()).workers(2).build(&factory);
         let sources = run(sources);
         let is_busy = Arc::new(AtomicBool::new(false));
         let workers = [(), ()].map(|()| {
-            let (core, nodes, factory) = (Arc::clone(&core), informer.lister(), Arc::clone(&factory));
+            let core = Arc::clone(&core);
+            let nodes = informer.lister();
+            let factory = Arc::clone(&factory);
             let is_busy = Arc::clone(&is_busy);
             spawn(move || {
                 work(&core, |key| {
-                    assert!(!is_busy.swap(true, Ordering::AcqRel), "{key} is with two at once");
+                    assert!(!is_busy.swap(true, Ordering::AcqRel), "{key} runs on two workers");
                     let is_last = nodes.get(key).unwrap().version() == *"3";
                     is_busy.store(false, Ordering::Release);
                     if is_last {
@@ -70,7 +72,7 @@ fn workers_beside_a_writer_have_a_key_one_at_a_time_and_see_its_last_change() {
             })
         });
         for version in [2, 3] {
-            // The last change is seen before it is known here that it was applied.
+            // A worker may see the last change and stop the factory before `apply` returns.
             let _applied = feeder.apply(Change::Applied(node(version)));
         }
         workers.into_iter().chain(sources).for_each(|thread| thread.join().unwrap());
@@ -78,7 +80,7 @@ fn workers_beside_a_writer_have_a_key_one_at_a_time_and_see_its_last_change() {
 }
 
 #[test]
-fn a_controller_that_is_made_beside_a_stop_ends() {
+fn controller_built_during_stop_ends() {
     seldom(|| {
         let (factory, informer, _feeder) = fed();
         let stops = Arc::clone(&factory);
@@ -91,12 +93,12 @@ fn a_controller_that_is_made_beside_a_stop_ends() {
     });
 }
 
-/// A worker that ends when it has the key for which `call` calls beside it.
-fn called_for(call: fn(&ControllerCore, Key)) {
+/// Races `enqueue` with a worker that stops once it has received the key.
+fn race_enqueue_with_worker(enqueue: fn(&ControllerCore, Key)) {
     let (factory, informer, feeder) = fed();
     let (core, sources) = ControllerBuilder::new(informer).build(&factory);
     let sources = run(sources);
-    // With it the sources are attached, as by an adapter.
+    // This runs the driver, which attaches the sources.
     feeder.apply(Change::Applied(node(2))).unwrap();
     let worker = Arc::clone(&core);
     let worker = spawn(move || {
@@ -106,20 +108,20 @@ fn called_for(call: fn(&ControllerCore, Key)) {
             }
         });
     });
-    call(&core, Key::new("", "late"));
+    enqueue(&core, Key::new("", "late"));
     worker.join().unwrap();
     sources.into_iter().for_each(|source| source.join().unwrap());
 }
 
 #[test]
-fn a_key_that_is_called_for_wakes_a_worker_that_is_about_to_sleep() {
-    seldom(|| called_for(ControllerCore::enqueue));
+fn enqueue_wakes_a_worker_that_is_about_to_sleep() {
+    seldom(|| race_enqueue_with_worker(ControllerCore::enqueue));
 }
 
 #[test]
-fn a_key_that_is_told_of_before_it_is_called_for_leaves_a_worker_asleep() {
+fn detects_notify_before_enqueue() {
     finds(|| {
-        called_for(|core, key| {
+        race_enqueue_with_worker(|core, key| {
             core.signal.notify();
             _ = core.state.lock().machine.enqueue(core.clock.now(), key);
         });

@@ -1,9 +1,9 @@
-//! [`Gate`]: a controller begins when all of its sources have delivered what they began with (B162); what it waits for until
-//! then, and which of them has ended.
+//! [`Gate`]: the startup barrier that holds a controller until every source has delivered its initial state, so that a
+//! reconciler does not mistake an unsynced cache for missing objects. It also detects a source that has ended.
 //!
 //! ```text
 //! closed ── all sources delivered ──► open
-//!   └── one is ready, or none can get so, for PATIENCE ──► told once, with what is awaited
+//!   └── stalled for GATE_PATIENCE ──► reported once, with the pending sources
 //! either ── a source has ended ──► ended
 //! ```
 
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 /// while the source is not started or fed.
 pub const GATE_PATIENCE: Duration = Duration::from_secs(10);
 
-/// One informer's handler that calls for keys.
+/// The handler on one informer that enqueues keys for the controller.
 pub(super) struct Source {
     registration: Registration,
     status: Arc<Status>,
@@ -31,21 +31,21 @@ pub(super) struct Source {
 /// A source that has ended.
 pub(super) struct Ended {
     pub(super) subject: Arc<str>,
-    /// Nobody asked for it.
+    /// Neither the informer nor its factory was asked to stop.
     pub(super) died: bool,
 }
 
-/// What a [look](Gate::look) found.
-pub(super) enum Look {
-    /// Nothing to do, until somebody looks again: at this time if nothing wakes them before.
-    Nothing(Option<Time>),
-    /// All sources are ready. Found once.
-    Opens,
-    /// These are not, and it takes too long. Found once.
-    Waits(Vec<Awaited>),
-    /// This added source is not ready, and it takes too long. Found once for each.
+/// The result of [`Gate::check`].
+pub(super) enum GateCheck {
+    /// Nothing to do. Check again when woken, or at this time.
+    Unchanged(Option<Time>),
+    /// All sources are ready. Returned once.
+    Opened,
+    /// Startup has stalled on these sources. Returned once.
+    Stalled(Vec<Awaited>),
+    /// This added source has not synced in time. Returned once per source.
     Late(Awaited),
-    /// A source has ended. Found each time.
+    /// A source has ended. Returned on every check from then on.
     Ended(Ended),
 }
 
@@ -53,12 +53,12 @@ pub(super) enum Look {
 #[derive(Default)]
 pub(super) struct Gate {
     sources: Vec<Source>,
-    /// They do not delay the start.
+    /// Sources that were added to the running controller. They do not delay the start.
     pub(super) added: BTreeMap<u64, AddedSource>,
     opened: bool,
-    told: bool,
-    /// Since when it [is held up](Gate::is_held_up), as far as was seen.
-    held_up_since: Option<Time>,
+    reported: bool,
+    /// When a check first found it [stalled](Gate::is_stalled).
+    stalled_since: Option<Time>,
 }
 
 impl Source {
@@ -78,16 +78,16 @@ impl Source {
     }
 
     fn ended(&self) -> Ended {
-        let asked = self.status.leaving.load(Ordering::Acquire) || (self.factory_is_stopping)();
-        // Nothing else ends a handler that is neither removed nor too slow.
-        Ended { subject: Arc::clone(&self.status.subject), died: !asked }
+        let stop_requested = self.status.leaving.load(Ordering::Acquire) || (self.factory_is_stopping)();
+        // A source is never disconnected for being slow, so the only other cause is the death of its driver.
+        Ended { subject: Arc::clone(&self.status.subject), died: !stop_requested }
     }
 
     fn awaited(&self) -> Option<Awaited> {
         if self.registration.has_synced() {
             return None;
         }
-        // One that is dead has ended, which is found first.
+        // The informer is not dead, because ended sources are detected before this is called.
         let lagging = self.status.lagging(false).map(Awaited::Informer);
         Some(lagging.unwrap_or_else(|| Awaited::Delivery(self.status.subject.to_string())))
     }
@@ -106,79 +106,80 @@ impl Gate {
         self.added.values().filter_map(|added| added.source.cache.upgrade()).collect()
     }
 
-    pub(super) fn look(&mut self, now: Time) -> Look {
+    pub(super) fn check(&mut self, now: Time) -> GateCheck {
         if let Some(ended) = self.ended() {
-            return Look::Ended(ended);
+            return GateCheck::Ended(ended);
         }
         if self.opened {
-            return self.look_at_added(now);
+            return self.check_added(now);
         }
         let awaited: Vec<_> = self.sources.iter().filter_map(Source::awaited).collect();
         if awaited.is_empty() {
             self.opened = true;
-            return Look::Opens;
+            return GateCheck::Opened;
         }
         self.wait(now, awaited)
     }
 
-    fn look_at_added(&mut self, now: Time) -> Look {
+    fn check_added(&mut self, now: Time) -> GateCheck {
         for added in self.added.values_mut() {
             let is_over = |since: &mut Time| added.source.registration.has_synced() || now >= *since + GATE_PATIENCE;
             if let Some(awaited) = added.waiting_since.take_if(is_over).and_then(|_| added.source.awaited()) {
-                return Look::Late(awaited);
+                return GateCheck::Late(awaited);
             }
         }
-        Look::Nothing(
+        GateCheck::Unchanged(
             self.added.values().filter_map(|added| added.waiting_since).min().map(|since| since + GATE_PATIENCE),
         )
     }
 
-    /// The same while nothing of the controller runs before its factory is started: nothing more to do once that was done.
-    pub(super) fn look_before_start(&mut self, now: Time) -> Look {
+    /// Like [`check`](Self::check), for a controller whose tasks wait for the factory's start. After the start, it only detects
+    /// ended sources.
+    pub(super) fn check_before_start(&mut self, now: Time) -> GateCheck {
         if let Some(ended) = self.ended() {
-            return Look::Ended(ended);
+            return GateCheck::Ended(ended);
         }
         let Some(own) = self.sources.first().filter(|own| !own.status.started.load(Ordering::Acquire)) else {
-            return Look::Nothing(None);
+            return GateCheck::Unchanged(None);
         };
-        // Nobody delivers yet: that is no reason of its own.
+        // No handler runs before the start, so an undelivered initial state is not reported as a reason.
         let lagging = self.sources.iter().filter_map(|source| source.status.lagging(false).map(Awaited::Informer));
         let awaited = lagging.chain(own.status.fed.then_some(Awaited::Start)).collect();
         self.wait(now, awaited)
     }
 
-    /// One that was stopped alone leaves a cache that stands still: nobody must act on it.
+    /// Finds a source that has ended. Its cache is stale from then on, so the controller must not continue.
     fn ended(&self) -> Option<Ended> {
         let added = self.added.values().map(|added| &added.source);
         self.sources.iter().chain(added).find(|source| source.has_ended()).map(Source::ended)
     }
 
-    fn wait(&mut self, now: Time, awaited: Vec<Awaited>) -> Look {
-        if self.told {
-            return Look::Nothing(None);
+    fn wait(&mut self, now: Time, awaited: Vec<Awaited>) -> GateCheck {
+        if self.reported {
+            return GateCheck::Unchanged(None);
         }
-        if !self.is_held_up(&awaited) {
-            // All of them read: that may take its time, and what fails is told by itself.
-            self.held_up_since = None;
-            return Look::Nothing(Some(now + GATE_PATIENCE));
+        if !self.is_stalled(&awaited) {
+            // All sources are listing. That may take long, and the informers report their own failures.
+            self.stalled_since = None;
+            return GateCheck::Unchanged(Some(now + GATE_PATIENCE));
         }
-        let due = *self.held_up_since.get_or_insert(now) + GATE_PATIENCE;
+        let due = *self.stalled_since.get_or_insert(now) + GATE_PATIENCE;
         if now < due {
-            return Look::Nothing(Some(due));
+            return GateCheck::Unchanged(Some(due));
         }
-        self.told = true;
-        Look::Waits(awaited)
+        self.reported = true;
+        GateCheck::Stalled(awaited)
     }
 
-    /// True if a source is ready and others are not, or if one does not get so by itself.
-    fn is_held_up(&self, awaited: &[Awaited]) -> bool {
-        let cannot = |one: &Awaited| match one {
+    /// True if one source has synced while the controller still waits, or if a source cannot sync without the program's help.
+    fn is_stalled(&self, awaited: &[Awaited]) -> bool {
+        let needs_help = |one: &Awaited| match one {
             Awaited::Start => true,
             Awaited::Informer(lagging) => !lagging.started || lagging.fed,
             Awaited::Delivery(_) => false,
         };
         let is_ready = |source: &Source| source.status.synced.load(Ordering::Acquire);
-        awaited.iter().any(cannot) || self.sources.iter().any(is_ready)
+        awaited.iter().any(needs_help) || self.sources.iter().any(is_ready)
     }
 }
 
@@ -191,7 +192,7 @@ mod tests {
     use informer_core::{DynamicObject, Resource};
 
     #[test]
-    fn time_in_which_all_sources_read_does_not_count_against_the_one_that_is_last() {
+    fn stall_timer_does_not_run_while_all_sources_are_listing() {
         let config = crate::Config::from_url("http://127.0.0.1:1").unwrap();
         let factory = FactoryCore::new(config, FactoryOptions::default());
         let informers = ["pods", "nodes"].map(|name| {
@@ -206,24 +207,28 @@ mod tests {
             .unzip();
         let mut gate = Gate::new(sources);
         let seconds = |seconds| Time::ZERO + Duration::from_secs(seconds);
-        let again = |look| match look {
-            Look::Nothing(Some(at)) => at,
-            Look::Nothing(None) | Look::Opens | Look::Waits(_) | Look::Late(_) | Look::Ended(_) => {
-                panic!("it is to look again")
+        let next_check = |state| match state {
+            GateCheck::Unchanged(Some(at)) => at,
+            GateCheck::Unchanged(None)
+            | GateCheck::Opened
+            | GateCheck::Stalled(_)
+            | GateCheck::Late(_)
+            | GateCheck::Ended(_) => {
+                panic!("expected a time for the next check")
             }
         };
-        assert_eq!(again(gate.look(Time::ZERO)), seconds(10), "not started");
+        assert_eq!(next_check(gate.check(Time::ZERO)), seconds(10), "not started");
         let _drives = factory.take_unstarted();
-        assert_eq!(again(gate.look(seconds(9))), seconds(19), "both read");
+        assert_eq!(next_check(gate.check(seconds(9))), seconds(19), "both are listing");
         informers[0].0.status.synced.store(true, Ordering::Release);
-        assert_eq!(again(gate.look(seconds(18))), seconds(28), "one is ready");
-        assert_eq!(again(gate.look(seconds(27))), seconds(28));
-        let Look::Waits(sources) = gate.look(seconds(28)) else { panic!("patience is over") };
+        assert_eq!(next_check(gate.check(seconds(18))), seconds(28), "one is ready");
+        assert_eq!(next_check(gate.check(seconds(27))), seconds(28));
+        let GateCheck::Stalled(sources) = gate.check(seconds(28)) else { panic!("expected a report") };
         let lines: Vec<_> = sources.iter().map(Awaited::to_string).collect();
         assert_eq!(
             lines,
-            ["pods: a predicate or mapper has not come to the end of its initial state", "nodes: no response yet"]
+            ["pods: a predicate or mapper has not finished processing its initial state", "nodes: no response yet"]
         );
-        assert!(matches!(gate.look(seconds(1_000)), Look::Nothing(None)), "that was told");
+        assert!(matches!(gate.check(seconds(1_000)), GateCheck::Unchanged(None)), "reported only once");
     }
 }

@@ -63,7 +63,8 @@ impl ControllerCore {
     pub fn status(&self) -> ControllerStatus {
         let leading = !self.scope.is_cancelled();
         let unsynced_sources = self.unsynced_sources().into_iter().map(|source| source.subject).collect();
-        let (state, now) = (self.state.lock(), self.clock.now());
+        let state = self.state.lock();
+        let now = self.clock.now();
         let queue = state.machine.queue();
         let running = || state.running.iter().map(|run| now.since(run.since));
         let reasons = [HoldReason::Namespace, HoldReason::OwnWrites, HoldReason::Undecodable];
@@ -93,7 +94,8 @@ impl ControllerCore {
     /// Up to `limit` keys that are undecodable, failing, rewriting a child, or held, in that order.
     pub fn problems(&self, limit: usize) -> Vec<KeyProblem> {
         let rewriting = self.rewriting_keys(limit);
-        let (state, now) = (self.state.lock(), self.clock.now());
+        let state = self.state.lock();
+        let now = self.clock.now();
         let problem = |key: &Key, trigger, attempts, message: &str, retry_in| KeyProblem {
             key: key.clone(),
             trigger: self.trigger(trigger).to_string(),

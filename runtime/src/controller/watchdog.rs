@@ -56,7 +56,8 @@ impl ControllerCore {
     }
 
     fn report_slow(&self) {
-        let (now, mut slow) = (self.clock.now(), Vec::new());
+        let now = self.clock.now();
+        let mut slow = Vec::new();
         for run in self.state.lock().running.iter_mut().filter(|run| run.report_at <= now) {
             run.report_at = now + now.since(run.since);
             slow.push((run.key.clone(), now.since(run.since)));

@@ -13,7 +13,7 @@ pub struct ApiError {
     pub request: String,
     /// The server's response.
     pub status: Status,
-    /// The object that was asked for; empty if it was to be made.
+    /// The name of the requested object; empty for a create.
     pub(crate) name: String,
     pub(crate) advice: Option<String>,
     /// The validation errors of a 422.

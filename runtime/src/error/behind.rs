@@ -29,7 +29,7 @@ pub struct Behind {
 /// What was waited for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// The object, if it was one.
+    /// The object's key; `None` in a wait for the whole cache.
     pub key: Option<Key>,
     /// The version.
     pub version: Version,
@@ -43,7 +43,7 @@ pub enum Why {
     Late,
     /// The informer has not been started.
     NotStarted,
-    /// The informer was stopped, or its factory.
+    /// The informer or its factory was stopped.
     Stopped,
     /// The versions cannot be compared, or the server was rolled back.
     Unreachable(Unreachable),
@@ -64,7 +64,7 @@ impl fmt::Display for Behind {
             write!(f, "the cache of {} has not reached {}: ", self.subject, self.wanted)?;
             match &self.why {
                 Why::Late => f.write_str("timed out")?,
-                Why::NotStarted => f.write_str("it is not started; call start() after asking for an informer")?,
+                Why::NotStarted => f.write_str("it is not started; call start() after requesting an informer")?,
                 Why::Stopped => f.write_str("it was stopped")?,
                 Why::Unreachable(why) => why.fmt(f)?,
             }

@@ -39,14 +39,13 @@ impl ConfigError {
         ConfigError { kind, message: message.into(), source: None }
     }
 
-    /// `source` is shown to users by error reporters, behind the message: only what cannot carry a secret may go in, and
-    /// nothing that the message says.
+    /// Error reporters print `source` after the message, so it must neither contain a secret nor repeat the message.
     pub(crate) fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
         self.source = Some(Arc::new(source));
         self
     }
 
-    /// Puts the place in front: `kubeconfig "a": user "b"`.
+    /// Prefixes the message with a location, such as `kubeconfig "a": user "b"`.
     pub(crate) fn at(mut self, place: impl fmt::Display) -> Self {
         self.message = format!("{place}: {}", self.message);
         self

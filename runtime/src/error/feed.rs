@@ -19,7 +19,7 @@ pub enum Refusal {
     /// The call came from an observer, an index function or other code that any informer or cache runs while it
     /// changes, so it could deadlock. Handlers may feed.
     Inside {
-        /// Where, with the name of what calls it.
+        /// A description of the calling code, with the name of the informer or cache that runs it.
         place: String,
     },
 }

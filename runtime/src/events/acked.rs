@@ -36,7 +36,7 @@ use crate::guard::{drop_each, drop_quietly};
 use crate::handler::{Channel, Deliveries, HandlerOptions, Lent, Next, OnSynced, Passed, Registration};
 use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
-use crate::observe::{HandlerCall, Observed, Observer, tell};
+use crate::observe::{HandlerCall, Observed, Observer, notify_observer};
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
 use informer_core::controller::acked::{Acknowledged, Given};
 use informer_core::controller::{Counts, Verdict};
@@ -151,7 +151,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         let ItemOptions { handler, limiter } = options;
         let on_synced = handler.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = informer.channel(handler);
-        deliveries.channel().take_by_hand();
+        deliveries.channel().mark_as_pulled();
         ItemSource(Arc::new(Owner(Arc::new(Shared {
             machine: Mutex::new(Acknowledged::new(QueueConfig::new(random_seed()).limiter(limiter))),
             filter,
@@ -208,7 +208,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             }
             drop(deliveries);
             // Count the item before taking it, so that `wait_finished` also waits for it.
-            if !shared.channel.hand_out() {
+            if !shared.channel.begin_item() {
                 machine.stop();
                 return NextItem::Closed;
             }
@@ -300,7 +300,7 @@ impl<T> Shared<T> {
             }),
             Err(text) => {
                 let call = HandlerCall::of(notification);
-                self.channel.mark_panic(call, &text, |panic| tell(self.observer.as_ref(), panic));
+                self.channel.mark_panic(call, &text, |panic| notify_observer(self.observer.as_ref(), panic));
                 None
             }
         }
@@ -319,7 +319,7 @@ impl<T> Shared<T> {
             // Another consumer can take a key, or must shorten its timeout.
             self.channel.signal().notify();
         }
-        tell(self.observer.as_ref(), &Observed::Reconcile(&finished));
+        notify_observer(self.observer.as_ref(), &Observed::Reconcile(&finished));
         if synced {
             self.report_synced();
         }
@@ -328,7 +328,7 @@ impl<T> Shared<T> {
 
     fn report_synced(&self) {
         let on_synced = self.on_synced.lock().take();
-        self.channel.synced(on_synced, |panic| tell(self.observer.as_ref(), panic));
+        self.channel.synced(on_synced, |panic| notify_observer(self.observer.as_ref(), panic));
     }
 }
 

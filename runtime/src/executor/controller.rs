@@ -81,12 +81,13 @@ impl Workers {
     /// Stops starting reconciles, without waiting for those that are running.
     pub fn stop(&self) {
         self.core.stop();
-        self.factory.forget_over();
+        self.factory.discard_obsolete();
     }
 
     /// Spawns a task that enqueues the keys of a stream until the stream ends or the controller stops.
     pub fn enqueue_from(&self, keys: impl Stream<Item = Key> + Send + 'static) {
-        let (core, stopped) = (Arc::clone(&self.core), Arc::clone(&self.core));
+        let core = Arc::clone(&self.core);
+        let stopped = Arc::clone(&self.core);
         let forward = guard::guarded(forward(self.factory.executor, core, keys));
         self.factory.spawn(Some(self.lives.enter()), move || stopped.is_stopped(), async { _ = forward.await });
     }
@@ -182,7 +183,8 @@ async fn report_overdue(executor: &'static dyn Executor, core: Arc<ControllerCor
 }
 
 async fn forward(executor: &'static dyn Executor, core: Arc<ControllerCore>, keys: impl Stream<Item = Key>) {
-    let (mut keys, mut stopping) = (pin!(keys), pin!(core.watch_signal().past(0)));
+    let mut keys = pin!(keys);
+    let mut stopping = pin!(core.watch_signal().past(0));
     loop {
         for _ in 0..BURST {
             let next = poll_fn(|cx| match stopping.as_mut().poll(cx) {

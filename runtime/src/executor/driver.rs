@@ -33,7 +33,8 @@ const LINGER: Duration = Duration::from_millis(2);
 
 /// Runs an informer until it stops.
 pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Drive>) {
-    let (core, executor) = (&factory.core, factory.executor);
+    let core = &factory.core;
+    let executor = factory.executor;
     let clock = core.clock();
     let mut inbox = Inbox::default();
     let mut requests: BTreeMap<RequestId, InFlight> = BTreeMap::new();

@@ -26,7 +26,8 @@ impl AsyncFactory {
     /// Implements `Factory::synced`.
     pub async fn synced(&self, timeout: Duration) -> Result<(), Error> {
         guard::refuse_inside("synced()")?;
-        let (core, deadline) = (&self.core, self.executor.deadline(timeout));
+        let core = &self.core;
+        let deadline = self.executor.deadline(timeout);
         loop {
             let Some(seen) = core.check_synced()? else { return Ok(()) };
             if self.executor.timeout_at(deadline, core.changed().past(seen)).await.is_none() {
@@ -53,7 +54,7 @@ impl AsyncFactory {
     ) -> Result<(), Error> {
         guard::refuse_inside("stop()")?;
         informer.request_stop();
-        self.forget_over();
+        self.discard_obsolete();
         self.executor.wait_none(informer.lives(), timeout).await
     }
 }

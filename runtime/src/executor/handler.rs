@@ -56,7 +56,9 @@ impl AsyncFactory {
         let handler = registration.clone();
         self.spawn(Some(life), move || handler.is_closed(), async move {
             // A task that never runs drops its captures in this order.
-            let (mut function, mut on_synced, mut deliveries) = (function, on_synced, deliveries);
+            let mut function = function;
+            let mut on_synced = on_synced;
+            let mut deliveries = deliveries;
             let mut delivered = 0;
             while let Some(delivery) = deliveries.next().await {
                 if let Lent::Notification(notification) = delivery {

@@ -19,7 +19,7 @@ pub trait Transport: Send + Sync {
     /// Stops reusing the open connections and closes the idle ones.
     fn close_idle(&self);
 
-    /// Waits until the connections given up by `close_idle` are closed, except those still in use.
+    /// Waits until the connections retired by `close_idle` are closed, except those still in use.
     fn wait_closed(&self) -> BoxFuture<'_>;
 }
 
@@ -76,7 +76,7 @@ impl AsyncFactory {
         is_over: impl Fn() -> bool + Send + 'static,
         work: impl Future<Output = ()> + Send + 'static,
     ) {
-        self.forget_over();
+        self.discard_obsolete();
         let task = Deferred { work: Box::pin(work), life, is_over: Box::new(is_over) };
         if let Some((spawner, task, counted)) = self.tasks.run(task, self.core.lives()) {
             task.spawn(&spawner, counted);
@@ -84,7 +84,7 @@ impl AsyncFactory {
     }
 
     /// Discards queued tasks that have nothing left to do, so that waiting for them does not require a start.
-    pub(super) fn forget_over(&self) {
+    pub(super) fn discard_obsolete(&self) {
         self.tasks.forget(|task| (task.is_over)());
     }
 

@@ -53,7 +53,8 @@ impl dyn Executor {
 
     /// Runs `future` until `deadline`. Returns `None`, after dropping it, if it has not completed by then.
     pub async fn timeout_at<F: Future>(&self, deadline: Instant, future: F) -> Option<F::Output> {
-        let (mut future, mut timer) = (pin!(future), None);
+        let mut future = pin!(future);
+        let mut timer = None;
         poll_fn(|cx| match future.as_mut().poll(cx) {
             Poll::Ready(output) => Poll::Ready(Some(output)),
             Poll::Pending => timer.get_or_insert_with(|| self.sleep_until(deadline)).as_mut().poll(cx).map(|()| None),

@@ -30,7 +30,7 @@ use std::any::Any;
 pub(crate) struct InformerRegistry {
     members: Mutex<Members>,
     stopping: AtomicBool,
-    /// Feeders that were asked for: no two are one.
+    /// Numbers the feeders and custom sources, so that no two have the same fingerprint.
     feeders: AtomicU64,
     namespace_sets: AtomicU64,
     /// For a shard: the informers of its manager.
@@ -48,9 +48,18 @@ struct Member {
     handle: Box<dyn Any + Send>,
     cache: Arc<dyn AnyCache>,
     status: Arc<Status>,
-    /// Somebody asked for it without a lease: it stays until it is stopped by name.
+    /// It was requested without a lease, so it stays until it is stopped explicitly.
     pinned: bool,
     leases: usize,
+}
+
+/// How a request holds its informer.
+#[derive(Clone, Copy)]
+pub(crate) enum Hold {
+    /// Until the informer or its factory is stopped.
+    Pinned,
+    /// Until the caller's lease is dropped.
+    Leased,
 }
 
 struct Unstarted {
@@ -70,20 +79,20 @@ impl InformerRegistry {
         }
     }
 
-    /// The informer that is there, or a new one. A lease counts from here on; without one it is pinned.
+    /// Returns the existing informer or creates one, and pins it or counts a lease.
     pub(crate) fn informer<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         spec: InformerSpec<T>,
         shared: &Arc<Shared>,
-        lease: bool,
+        hold: Hold,
     ) -> Result<InformerHandle<T>, Error> {
         let mut spec = shared.defaults.apply(spec);
         spec.config.accept = spec.codec.accept();
         let options = options(&spec);
-        self.get_or_make(spec, options, shared, lease, |driver, _| Box::new(driver))
+        self.get_or_create(spec, options, shared, hold, |driver, _| Box::new(driver))
     }
 
-    /// A new informer that is fed. None is there before, nor is it shared: whoever asks for the same has a conflict.
+    /// Creates a manually populated informer. It is never shared: another request for its type and scope is a conflict.
     pub(crate) fn fed<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         spec: FedSpec<T>,
@@ -92,13 +101,13 @@ impl InformerRegistry {
         let spec = shared.defaults.apply_resync(spec.into_spec());
         let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
         let options = options(&spec).with("source", format_args!("feeder {number}"));
-        let mut made = None;
-        let informer = self.get_or_make(spec, options, shared, false, |driver, inner| {
+        let mut created = None;
+        let informer = self.get_or_create(spec, options, shared, Hold::Pinned, |driver, inner| {
             let (feeder, drive) = Feeder::new(driver, inner, shared);
-            made = Some(feeder);
+            created = Some(feeder);
             Box::new(drive)
         })?;
-        Ok((informer, made.expect("nobody else asks for this feeder")))
+        Ok((informer, created.expect("a feeder's fingerprint is unique, so its informer is new")))
     }
 
     /// A new informer that reads from a custom source. Like a fed informer, it is never shared.
@@ -111,18 +120,18 @@ impl InformerRegistry {
         let spec = shared.defaults.apply_resync(spec.for_custom_source()?);
         let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
         let options = options(&spec).with("source", format_args!("custom source {number}"));
-        self.get_or_make(spec, options, shared, false, |mut driver, _| {
+        self.get_or_create(spec, options, shared, Hold::Pinned, |mut driver, _| {
             driver.source = Some(source.clone());
             Box::new(driver)
         })
     }
 
-    fn get_or_make<T: Send + Sync + 'static>(
+    fn get_or_create<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         mut spec: InformerSpec<T>,
         options: Fingerprint,
         shared: &Arc<Shared>,
-        lease: bool,
+        hold: Hold,
         drive: impl FnOnce(InformerDriver<T>, Arc<Inner<T>>) -> Box<dyn Drive>,
     ) -> Result<InformerHandle<T>, Error> {
         let (scope, subject) = self.identify(&spec);
@@ -130,27 +139,29 @@ impl InformerRegistry {
             saved.check_for(&scope.origin(), spec.saved_as())?;
         }
         let ignored = spec.take_ignored();
-        // Dropped behind the lock if nobody needs it: it holds what users gave us, perhaps a lease of another informer.
-        let (mut asked, mut twice) = (Some(spec), Vec::new());
+        // An unused spec must be dropped after the lock is released: it holds user values, which may include a lease.
+        let mut unused_spec = Some(spec);
+        let mut duplicates = Vec::new();
         let mut members = self.members.lock();
         let Members { informers, unstarted } = &mut *members;
-        // A stop raises its flag before it takes what is not started, under this lock: it finds ours, or we see the flag.
+        // A stop sets its flag before it takes `unstarted` under this lock, so either it finds this informer or the flag is
+        // seen here.
         if self.is_stopping() {
             return Err(Error::Stopped);
         }
-        // Whose driver died keeps nothing up to date. Who holds it sees that it has stopped, and its leases count no more.
+        // Replace an informer whose driver died. Its handles report that it has stopped, and its leases no longer count.
         let dead = |member: &&mut Member| member.status.stopped.load(Ordering::Acquire);
         let dead = informers.get_mut::<T>(&scope).filter(dead).is_some().then(|| informers.remove::<T>(&scope));
         let known_as = scope.clone();
         let member = informers.get_or_insert::<T>(scope, options, || {
-            let mut spec = asked.take().expect("it is made once");
+            let mut spec = unused_spec.take().expect("the closure runs at most once");
             let status = Arc::new(Status::new(&subject, spec.config.fed));
             let inner =
                 Arc::new(Inner::new(&spec, known_as, Arc::clone(&status), shared, Arc::<Self>::downgrade(self)));
             let saved = spec.saved.take();
             spec.config.preloaded = saved.as_ref().map(|saved| saved.version().clone());
             if let Some(saved) = saved {
-                twice = inner.store.preload(saved);
+                duplicates = inner.store.preload(saved);
             }
             let handle = Box::new(InformerHandle(Arc::clone(&inner)));
             let cache = Arc::clone(&inner);
@@ -158,13 +169,15 @@ impl InformerRegistry {
             unstarted.push(Unstarted { status: Arc::clone(&status), drive: drive(driver, inner) });
             Member { handle, cache, status, pinned: false, leases: 0 }
         })?;
-        member.pinned |= !lease;
-        member.leases += usize::from(lease);
+        match hold {
+            Hold::Pinned => member.pinned = true,
+            Hold::Leased => member.leases += 1,
+        }
         let handle = member.handle.downcast_ref::<InformerHandle<T>>().expect("the registry keeps types apart").clone();
         drop(members);
         drop(dead);
-        twice.into_iter().for_each(drop_quietly);
-        for setting in ignored.into_iter().chain(asked.iter().flat_map(InformerSpec::ignored_if_shared)) {
+        duplicates.into_iter().for_each(drop_quietly);
+        for setting in ignored.into_iter().chain(unused_spec.iter().flat_map(InformerSpec::ignored_if_shared)) {
             shared.observe(&Observed::Ignored(&format!("{}: {setting}", handle.0.status.subject)));
         }
         Ok(handle)
@@ -173,7 +186,7 @@ impl InformerRegistry {
     /// The informer's key in the registry, and its name in reports.
     ///
     /// A multi-namespace informer is never shared, because one user could remove a namespace that another needs. Its key has
-    /// a unique text that is not a valid namespace, and it is called `pods in namespace set 1`.
+    /// a unique string that is not a valid namespace, and it is called `pods in namespace set 1`.
     fn identify<T>(&self, spec: &InformerSpec<T>) -> (Scope, String) {
         let mut scope = Scope::of(&spec.config.reflector);
         let mut subject = scope.to_string();
@@ -192,23 +205,25 @@ impl InformerRegistry {
         !self.members.lock().unstarted.is_empty()
     }
 
-    /// The informers that were asked for since the last start, for whoever drives them; none after a stop.
+    /// Takes the drivers of the informers requested since the last start. Empty after a stop.
     pub(crate) fn take_unstarted(&self) -> Vec<Box<dyn Drive>> {
         if self.is_stopping() {
             return Vec::new();
         }
         let mut members = self.members.lock();
-        // Said under the lock: who starts beside this finds nothing left to take, and must not hear that it was never started.
+        // Set under the lock: a concurrent start finds nothing to take, and its caller must not see them as unstarted.
         members.unstarted.iter().for_each(|one| one.status.started.store(true, Ordering::Release));
         let unstarted = std::mem::take(&mut members.unstarted);
         drop(members);
         if self.consistent_first_lists {
-            unstarted.iter().for_each(|one| _ = one.status.freshness.request(Round::now()));
+            for one in &unstarted {
+                one.status.freshness.request(Round::now());
+            }
         }
         unstarted.into_iter().map(|one| one.drive).collect()
     }
 
-    /// The informers that are there, in the order of their scopes.
+    /// The statuses of the registered informers, ordered by scope.
     pub(crate) fn statuses(&self) -> Vec<Arc<Status>> {
         self.members.lock().informers.iter().map(|(_, member)| Arc::clone(&member.status)).collect()
     }
@@ -224,25 +239,25 @@ impl InformerRegistry {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// No informer comes any more. False if that was said before.
+    /// Refuses further informers and drops the unstarted ones. Returns false if it was already closed.
     pub(crate) fn close(&self) -> bool {
         if self.stopping.swap(true, Ordering::AcqRel) {
             return false;
         }
-        // Informers that never started have no driver to close their handlers: dropping theirs does.
+        // An unstarted informer's driver never runs, so only dropping it closes the handlers.
         let unstarted = std::mem::take(&mut self.members.lock().unstarted);
-        drop(unstarted); // not under the lock: it drops what users gave us
+        drop(unstarted); // outside the lock, because it drops user values
         true
     }
 
-    /// Takes one informer out, if `leave` says so of what is there under its scope, and it is that informer.
-    fn remove<T: Send + Sync + 'static>(&self, inner: &Arc<Inner<T>>, leave: impl FnOnce(&mut Member) -> bool) {
+    /// Removes and stops the informer if `should_remove` returns true. Does nothing if another informer has replaced it.
+    fn remove<T: Send + Sync + 'static>(&self, inner: &Arc<Inner<T>>, should_remove: impl FnOnce(&mut Member) -> bool) {
         let mut members = self.members.lock();
-        let is_it = |member: &Member| {
+        let is_same = |member: &Member| {
             member.handle.downcast_ref::<InformerHandle<T>>().is_some_and(|handle| Arc::ptr_eq(&handle.0, inner))
         };
-        let member = members.informers.get_mut::<T>(&inner.scope).filter(|member| is_it(member));
-        if !member.is_some_and(leave) {
+        let member = members.informers.get_mut::<T>(&inner.scope).filter(|member| is_same(member));
+        if !member.is_some_and(should_remove) {
             return;
         }
         let member = members.informers.remove::<T>(&inner.scope);
@@ -250,7 +265,7 @@ impl InformerRegistry {
         let unstarted = at.map(|at| members.unstarted.remove(at));
         drop(members);
         inner.leave();
-        drop((member, unstarted)); // what users gave us, under no lock
+        drop((member, unstarted)); // outside the lock, because they hold user values
     }
 }
 
@@ -278,7 +293,7 @@ impl<T: Send + Sync + 'static> Owner<T> for InformerRegistry {
     }
 }
 
-/// What must agree where two ask for one informer.
+/// The settings that must be equal for two requests to share an informer.
 fn options<T: 'static>(spec: &InformerSpec<T>) -> Fingerprint {
     Fingerprint::of(&spec.config)
         .with("resync", format_args!("{:?}", spec.resync))

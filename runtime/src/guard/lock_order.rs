@@ -48,7 +48,7 @@ pub(crate) enum Held {
     /// Part of a decode batch that a driver waits for.
     Decoding,
     /// The driver of this manually populated informer.
-    Seat(Arc<str>),
+    ManualDriver(Arc<str>),
     /// The writer lock of the cache named `of`. `doing` describes the operation.
     Writer { of: Arc<str>, doing: &'static str },
     /// The read lock of this informer's store.
@@ -62,7 +62,7 @@ impl Held {
         match self {
             Held::Filter => Level::Taking,
             Held::Driver(_) | Held::Decoding => Level::Driven,
-            Held::Seat(_) => Level::Fed,
+            Held::ManualDriver(_) => Level::Fed,
             Held::Writer { .. } | Held::Store(_) | Held::IndexFunction => Level::Changing,
         }
     }
@@ -74,7 +74,9 @@ impl fmt::Display for Held {
             Held::Filter => f.write_str("the filter of a stream of items"),
             Held::Driver(of) => write!(f, "an observer or other code that the informer of {of} waits for"),
             Held::Decoding => f.write_str("a decoder, a transform or other code that an informer waits for"),
-            Held::Seat(of) => write!(f, "an observer or other code that the informer of {of} calls while it is fed"),
+            Held::ManualDriver(of) => {
+                write!(f, "an observer or other code that the informer of {of} calls while a feeder updates it")
+            }
             Held::Writer { of, doing } => {
                 write!(f, "an index function or other code that the cache of {of} calls while {doing}")
             }
@@ -129,7 +131,7 @@ mod tests {
         let driver = enter(Held::Driver("pods".into()));
         assert_eq!(levels(), [true, true, false, false]);
         {
-            let _seat = enter(Held::Seat("lights".into()));
+            let _feeding = enter(Held::ManualDriver("lights".into()));
             assert_eq!(levels(), [true, true, true, false]);
             let _writer = enter(Held::Writer { of: "lights".into(), doing: "an index is filled" });
             assert_eq!(levels(), [true; 4]);
@@ -149,7 +151,7 @@ mod tests {
     #[test]
     fn a_panic_leaves_every_section() {
         let unwound = std::panic::catch_unwind(|| {
-            let _seat = enter(Held::Seat("lights".into()));
+            let _feeding = enter(Held::ManualDriver("lights".into()));
             let _writer = enter(Held::Writer { of: "lights".into(), doing: "a change is committed" });
             std::panic::resume_unwind(Box::new("on purpose")); // without a line on stderr
         });

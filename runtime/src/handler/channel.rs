@@ -76,7 +76,7 @@ pub(crate) enum Pushed {
     /// The batch was buffered, and the buffer exceeds the limit of [`Overflow::Pause`].
     Full,
     /// The handler fell behind under [`Overflow::Disconnect`].
-    Fallen,
+    Overflowed,
 }
 
 pub(super) struct Shared {
@@ -170,7 +170,7 @@ impl<T> Channel<T> {
             }
             ring.push_batch(batch);
             let pushed = match (ring.is_disconnected(), ring.is_full()) {
-                (true, _) => Pushed::Fallen,
+                (true, _) => Pushed::Overflowed,
                 (false, true) => Pushed::Full,
                 (false, false) => Pushed::Kept,
             };
@@ -252,16 +252,16 @@ impl<T> Channel<T> {
     }
 
     /// See [`Deliveries::synced`].
-    pub(crate) fn synced(&self, on_synced: Option<OnSynced>, tell: impl FnOnce(&Observed<'_>)) {
+    pub(crate) fn synced(&self, on_synced: Option<OnSynced>, report: impl FnOnce(&Observed<'_>)) {
         if let Some(Err(text)) = on_synced.map(|callback| guard::call(&**callback)) {
-            self.mark_panic(HandlerCall::Synced, &text, tell);
+            self.mark_panic(HandlerCall::Synced, &text, report);
         }
         self.shared.synced.store(true, Ordering::Release);
         self.shared.notify_state_change();
     }
 
     /// See [`Deliveries::mark_panic`].
-    pub(crate) fn mark_panic(&self, call: HandlerCall<'_>, text: &str, tell: impl FnOnce(&Observed<'_>)) {
+    pub(crate) fn mark_panic(&self, call: HandlerCall<'_>, text: &str, report: impl FnOnce(&Observed<'_>)) {
         self.shared.panics.fetch_add(1, Ordering::Relaxed);
         if let Some((log, resource)) = &self.panic_log {
             let key = match &call {
@@ -270,7 +270,7 @@ impl<T> Channel<T> {
             };
             log.record(PanicSite { resource: resource.clone(), key, handler: Some(self.shared.name.clone()) }, text);
         }
-        tell(&Observed::HandlerPanic { handler: &self.shared.name, call, text });
+        report(&Observed::HandlerPanic { handler: &self.shared.name, call, text });
     }
 
     /// Removes a handler that fell behind.
@@ -302,13 +302,13 @@ impl<T> Channel<T> {
 
     /// Marks the channel as pulled by the user's own loop. It is finished once it is closed and no item is
     /// unacknowledged.
-    pub(crate) fn take_by_hand(&self) {
+    pub(crate) fn mark_as_pulled(&self) {
         self.update_unacknowledged(|_| 0);
     }
 
     /// Counts one more unacknowledged item. Returns false if the handler is closed; the item must then not be
     /// delivered.
-    pub(crate) fn hand_out(&self) -> bool {
+    pub(crate) fn begin_item(&self) -> bool {
         let mut buffer = self.buffer.lock();
         let open = !self.shared.closed.load(Ordering::Acquire);
         if open {
@@ -317,7 +317,7 @@ impl<T> Channel<T> {
         open
     }
 
-    /// Undoes one [`hand_out`](Self::hand_out).
+    /// Undoes one [`begin_item`](Self::begin_item).
     pub(crate) fn hand_back(&self) {
         self.update_unacknowledged(|count| count - 1);
     }

@@ -207,15 +207,15 @@ impl<T> Deliveries<T> {
 
     /// Calls [`on_synced`](super::HandlerOptions::on_synced), then marks the handler as synced. A panic in the callback
     /// is counted and passed to `tell` first.
-    pub fn synced(&self, on_synced: Option<OnSynced>, tell: impl FnOnce(&Observed<'_>)) {
-        self.channel.synced(on_synced, tell);
+    pub fn synced(&self, on_synced: Option<OnSynced>, report: impl FnOnce(&Observed<'_>)) {
+        self.channel.synced(on_synced, report);
     }
 
     /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `tell`. That delivery is
     /// not repeated.
-    pub fn mark_panic(&self, text: &str, tell: impl FnOnce(&Observed<'_>)) {
+    pub fn mark_panic(&self, text: &str, report: impl FnOnce(&Observed<'_>)) {
         let call = self.walk.as_ref().map_or(HandlerCall::Synced, |walk| HandlerCall::of(walk.current()));
-        self.channel.mark_panic(call, text, tell);
+        self.channel.mark_panic(call, text, report);
     }
 }
 

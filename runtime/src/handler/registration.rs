@@ -152,7 +152,7 @@ impl Registration {
         }
     }
 
-    pub(crate) fn tell_also(&self, listener: Arc<Signal>) {
+    pub(crate) fn add_listener(&self, listener: Arc<Signal>) {
         self.shared.listeners.lock().push(listener);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Deliveries, Lent, Next, OnSynced};
 use crate::guard::{self, Quiet};
-use crate::observe::{Observer, tell};
+use crate::observe::{Observer, notify_observer};
 use crate::sync::Life;
 use crate::sync::Signal;
 use informer_core::listener::Notification;
@@ -65,7 +65,7 @@ impl<T, F> FunctionLoop<T, F> {
     }
 
     fn panicked(&self, text: &str) {
-        self.deliveries.mark_panic(text, |panic| tell(self.observer.as_ref(), panic));
+        self.deliveries.mark_panic(text, |panic| notify_observer(self.observer.as_ref(), panic));
     }
 }
 
@@ -95,7 +95,7 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
                 }
             }
             Next::Delivery(Lent::Synced) => {
-                self.deliveries.synced(self.on_synced.take(), |panic| tell(self.observer.as_ref(), panic));
+                self.deliveries.synced(self.on_synced.take(), |panic| notify_observer(self.observer.as_ref(), panic));
             }
         }
         Step::Delivered

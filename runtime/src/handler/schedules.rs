@@ -208,7 +208,7 @@ fn disconnected_handler_receives_a_prefix() {
         let (channel, mut deliveries) = channel_with(Overflow::Disconnect { limit: 1 }, Arc::default());
         let driver = spawn(move || {
             let fallen =
-                [added([1, 2]), added([3]), added([4])].iter().any(|batch| feed(&channel, batch) == Pushed::Fallen);
+                [added([1, 2]), added([3]), added([4])].iter().any(|batch| feed(&channel, batch) == Pushed::Overflowed);
             if fallen {
                 channel.disconnect()
             } else {
@@ -339,7 +339,7 @@ fn listener_is_notified_when_the_handler_syncs() {
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
         let handler = spawn(move || deliveries.synced(None, |_| {}));
         let signal = Arc::new(Signal::new());
-        registration.tell_also(Arc::clone(&signal));
+        registration.add_listener(Arc::clone(&signal));
         wait(&registration, &signal);
         handler.join().unwrap();
     });
@@ -352,7 +352,7 @@ fn listener_is_notified_when_the_handler_ends_unsynced() {
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
         let handler = spawn(move || drop(deliveries));
         let signal = Arc::new(Signal::new());
-        registration.tell_also(Arc::clone(&signal));
+        registration.add_listener(Arc::clone(&signal));
         wait(&registration, &signal);
         handler.join().unwrap();
     });
@@ -527,7 +527,7 @@ fn detects_sync_check_before_listener_registration() {
         });
         let signal = Arc::new(Signal::new());
         if !registration.has_synced() {
-            registration.tell_also(Arc::clone(&signal));
+            registration.add_listener(Arc::clone(&signal));
             signal.wait_past(0, None);
         }
         drop(handler.join().unwrap());

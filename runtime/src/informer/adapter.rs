@@ -74,9 +74,9 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
         };
         let channel = Channel::new(id, &options, Arc::clone(&self.0.shared.changed), Box::new(driver));
         let channel = Arc::new(channel.logging_panics(Arc::clone(&self.0.shared.panics), self.0.resource.to_string()));
-        let held = Arc::downgrade(&channel);
+        let weak_channel = Arc::downgrade(&channel);
         let remove = move |id| {
-            if let Some(channel) = held.upgrade() {
+            if let Some(channel) = weak_channel.upgrade() {
                 channel.close();
             }
             if let Some(inner) = inner.upgrade() {
@@ -97,7 +97,8 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
     where
         F: FnMut(&Notification<T>) + Send + 'static,
     {
-        let (function, on_synced) = (Quiet::new(function), options.on_synced.clone().map(Quiet::new));
+        let function = Quiet::new(function);
+        let on_synced = options.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = self.channel(options);
         let life = self.lives().enter();
         (registration, Box::new(FunctionLoop::new(deliveries, function, on_synced, self.observer(), life)))

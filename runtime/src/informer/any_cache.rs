@@ -121,7 +121,8 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
     }
 
     fn keys(&self) -> Vec<Key> {
-        let (objects, undecodable) = (self.store.snapshot(), self.store.undecodable());
+        let objects = self.store.snapshot();
+        let undecodable = self.store.undecodable();
         objects
             .iter()
             .map(|object| object.key().to_key())

@@ -5,14 +5,14 @@ use super::discovery_cache::SharedDiscovery;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
-use crate::observe::{Observed, Observer, ResponseHook, tell};
+use crate::observe::{Observed, Observer, ResponseHook, notify_observer};
 use crate::sync::{Arc, Signal};
 
-/// What all parts of one factory share.
+/// The state that a factory shares with its informers and their drivers.
 pub(crate) struct Shared {
-    /// Wakes the driver: commands wait, or the factory stops.
+    /// Wakes the drivers when commands are pending or the factory stops.
     pub(crate) wake: Signal,
-    /// Something that a waiter may be waiting for has changed.
+    /// Notified when an informer or handler syncs, fails or stops.
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
     pub(crate) panics: Arc<PanicLog>,
@@ -31,6 +31,6 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn observe(&self, observed: &Observed<'_>) {
-        tell(self.observer.as_ref(), observed);
+        notify_observer(self.observer.as_ref(), observed);
     }
 }

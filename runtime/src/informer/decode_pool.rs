@@ -97,12 +97,12 @@ impl DecodePool {
     }
 
     /// Like [`new`](Self::new), for drivers that are async tasks.
-    pub(crate) fn of_tasks(max_threads: usize, lives: Arc<Lives>) -> Self {
+    pub(crate) fn for_tasks(max_threads: usize, lives: Arc<Lives>) -> Self {
         DecodePool { drivers_are_tasks: true, ..DecodePool::new(max_threads, lives) }
     }
 
     /// The default pool size: one thread per processor besides the driver's, and one more if drivers do not decode.
-    pub(crate) fn by_default(drivers_are_tasks: bool) -> usize {
+    pub(crate) fn default_threads(drivers_are_tasks: bool) -> usize {
         let spare = std::thread::available_parallelism()
             .map_or(0, |processors| (processors.get() - 1).min(MAX_DEFAULT_THREADS));
         if spare > 0 { spare + usize::from(drivers_are_tasks) } else { 0 }
@@ -481,7 +481,7 @@ mod tests {
 
     #[test]
     fn decode_threads_record_the_driven_lock_level() {
-        let pool = Arc::new(DecodePool::of_tasks(2, Arc::default()));
+        let pool = Arc::new(DecodePool::for_tasks(2, Arc::default()));
         let codec = Codec::<DynamicObject>::new(widgets()).map(|_| Ok(lock_order::inside(lock_order::Level::Driven)));
         let places: BTreeSet<_> = list(200, &codec, &pool).snapshot().iter().map(|place| (**place).clone()).collect();
         let want = "a decoder, a transform or other code that an informer waits for".to_string();
@@ -505,7 +505,7 @@ mod tests {
     fn large_list_with_few_changes_starts_no_thread() {
         let codec = Codec::<DynamicObject>::new(widgets()).map(|_| Ok::<ThreadId, _>(current().id()));
         let none = Arc::new(DecodePool::new(0, Arc::default()));
-        for pool in [DecodePool::new(3, Arc::default()), DecodePool::of_tasks(3, Arc::default())] {
+        for pool in [DecodePool::new(3, Arc::default()), DecodePool::for_tasks(3, Arc::default())] {
             let pool = Arc::new(pool);
             let store = relist(preloaded(&list(200, &codec, &none)), 210, &codec, &pool);
             assert_eq!((store.len(), pool.lives.count()), (210, 0));
@@ -518,7 +518,7 @@ mod tests {
 
     #[test]
     fn task_driver_leaves_large_batches_to_the_pool_while_it_has_threads() {
-        let pool = Arc::new(DecodePool::of_tasks(2, Arc::default()));
+        let pool = Arc::new(DecodePool::for_tasks(2, Arc::default()));
         let me = format!("{:?}", current().id());
         let threads = on_which_threads(200, &pool);
         assert!(!threads.is_empty() && !threads.contains(&me), "{threads:?}");

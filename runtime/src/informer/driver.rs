@@ -16,7 +16,7 @@
 //! let pods = factory.informer(InformerSpec::<DynamicObject>::of(pods).strategy(ListStrategy::Paged))?;
 //! let clock = factory.clock();
 //!
-//! // One event in, and out comes what is to be sent; then nothing is to be done until the deadline.
+//! // Handles one event and returns the requests to send.
 //! let step = |drive: &mut dyn Drive, event: IoEvent<'_>| -> Vec<Request> {
 //!     let mut requests = Vec::new();
 //!     drive.handle(clock.now(), event);
@@ -25,7 +25,7 @@
 //!             IoAction::Send(request) => requests.push(request),
 //!             IoAction::Cancel(_) | IoAction::Pause(_) | IoAction::Resume(_) => {} // there is no connection
 //!             IoAction::Wait(_deadline) => {
-//!                 drive.rest(); // nothing has come meanwhile
+//!                 drive.rest(); // no other event is pending
 //!                 return requests;
 //!             }
 //!         }
@@ -74,11 +74,11 @@ use informer_core::wire::{Head, Request, RequestId};
 /// An input from the adapter.
 #[derive(Debug)]
 pub enum IoEvent<'a> {
-    /// Begin.
+    /// Starts the informer.
     Start,
-    /// End for good.
+    /// Stops the informer permanently.
     Stop,
-    /// Time passed, or commands wait.
+    /// A deadline has passed, or commands are pending.
     Tick,
     /// A request's connection is established.
     Connected(RequestId),
@@ -90,16 +90,16 @@ pub enum IoEvent<'a> {
     End(RequestId, &'a End),
 }
 
-/// What an informer asks of an adapter.
+/// The IO that an informer requests from its adapter.
 #[derive(Debug)]
 pub enum IoAction {
-    /// Send it, and report what comes under its id.
+    /// Send the request, and report its events under its id.
     Send(Request),
-    /// Close its connection.
+    /// Cancel the request and close its connection.
     Cancel(RequestId),
-    /// Read no more of its body.
+    /// Stop reading the response body.
     Pause(RequestId),
-    /// Read on.
+    /// Resume reading the response body.
     Resume(RequestId),
     /// Nothing to do until an event, a command or this deadline.
     Wait(Option<Deadline>),
@@ -112,9 +112,9 @@ pub const GATHER: usize = 256 * 1024;
 /// An informer as its adapter sees it. [`handle`](Drive::handle) an event, then [`poll`](Drive::poll) until it returns
 /// `Wait`. Chunks of one body, up to [`GATHER`] bytes, may be handled together before polling.
 pub trait Drive: Send {
-    /// Takes commands that wait, then the event.
+    /// Applies the pending commands, then the event.
     fn handle(&mut self, now: Time, event: IoEvent<'_>);
-    /// The next thing to do. Decodes, commits and notifies on the way.
+    /// Returns the next IO action, after any decoding, committing and notifying that precedes it.
     fn poll(&mut self, now: Time) -> IoAction;
     /// True if the informer has stopped and needs no driver any more.
     fn is_stopped(&self) -> bool;
@@ -139,9 +139,22 @@ pub trait Drive: Send {
 /// and nothing else would reveal the half-open watch afterwards. A wake-up costs a few microseconds.
 pub const WALL_CLOCK_EVERY: Duration = Duration::from_secs(10);
 
-/// How far the wall clock and that of the drivers must part before the machine is told: clocks that are slewed part too,
-/// by half a millisecond in a second.
+/// The difference between the wall clock and the drivers' clock at which the state machine is updated. It is large enough
+/// to ignore slewing, which moves the clocks apart by up to 0.5 ms per second.
 const DRIFT: Duration = Duration::from_secs(2);
+
+/// A wall clock reading, and the driver's time when it was taken.
+#[derive(Clone, Copy)]
+struct WallClockReading {
+    unix: Duration,
+    at: Time,
+}
+
+/// A commit that is delayed until the mutation detector has hashed all of its objects.
+struct DelayedCommit<T> {
+    commit: Commit<T>,
+    hashed: usize,
+}
 
 pub(crate) struct InformerDriver<T> {
     machine: Machine<T>,
@@ -150,18 +163,17 @@ pub(crate) struct InformerDriver<T> {
     shared: Arc<crate::informer::Shared>,
     waiting: Vec<Arc<Channel<T>>>,
     attached: Vec<Arc<Channel<T>>>,
-    /// Made by the first event: a subscriber is code of the user's, and nothing of it runs where informers are made.
+    /// Created at the first event, because a `tracing` subscriber is user code and must not run under the registry's lock.
     span: Option<Span>,
     replaced: Replaced<T>,
-    /// There are notifications that handlers may not know of.
-    unheard: bool,
-    /// Observers were told that handlers hold this up.
-    told_held_up: bool,
-    /// What the machine was told of the wall clock, and when.
-    wall: Option<(Duration, Time)>,
+    /// Notifications were pushed since the handlers were last woken.
+    needs_wake: bool,
+    /// Observers were last notified that handlers are applying backpressure.
+    reported_blocked: bool,
+    /// The last reading that was passed to the state machine.
+    wall: Option<WallClockReading>,
     detector: Option<Quiet<Box<Detector<T>>>>,
-    /// A change that waits for the detector, and how many of its objects that has seen.
-    unseen: Option<(Commit<T>, usize)>,
+    delayed: Option<DelayedCommit<T>>,
     /// The last round of catching up that was passed to the machine.
     round: u64,
     is_optional: bool,
@@ -175,24 +187,23 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         let mut machine =
             Machine::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed), inner.namespaces.clone());
         machine.share_discovery(shared.discovery.clone());
-        let (waiting, attached) = (Vec::new(), Vec::new());
-        let (replaced, life) = (Replaced::new(), inner.status.lives.enter());
-        let (codec, wall) = (Quiet::new(spec.codec), None);
+        let life = inner.status.lives.enter();
+        let codec = Quiet::new(spec.codec);
         let detector = spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check))));
         InformerDriver {
             machine,
             codec,
             inner,
             shared,
-            waiting,
-            attached,
+            waiting: Vec::new(),
+            attached: Vec::new(),
             span: None,
-            replaced,
-            unheard: false,
-            told_held_up: false,
-            wall,
+            replaced: Replaced::new(),
+            needs_wake: false,
+            reported_blocked: false,
+            wall: None,
             detector,
-            unseen: None,
+            delayed: None,
             round: 0,
             is_optional,
             life: Some(life),
@@ -200,17 +211,17 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
-    /// What it reads, or is fed.
+    /// The resource, namespace and selectors, for messages.
     pub(crate) fn subject(&self) -> Arc<str> {
         Arc::clone(&self.inner.status.subject)
     }
 
-    /// Whatever user code runs while this drives, it is waited for.
+    /// Marks this thread as the driver, so that user code that would wait for the informer gets an error.
     fn driving(&self) -> Section {
         lock_order::enter(Held::Driver(self.subject()))
     }
 
-    /// What runs code of the user's and comes before the first event: no lock is held any more.
+    /// Runs the setup that calls user code, once. It is deferred to the first event, when no lock is held.
     fn begin(&mut self) {
         if self.span.is_none() {
             self.span = Some(Span::new(&self.inner.status.subject));
@@ -220,17 +231,17 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
-    /// Tells the machine what the wall clock says, if it cannot know.
-    fn wall_clock(&mut self, now: Time) {
+    /// Passes the wall clock to the state machine at first, and whenever it has drifted.
+    fn sync_wall_clock(&mut self, now: Time) {
         let Ok(unix) = guard::call(|| (self.shared.wall_clock)()) else { return };
-        let known = self.wall.map(|(then, at)| then.saturating_add(now.since(at)));
+        let known = self.wall.map(|reading| reading.unix.saturating_add(now.since(reading.at)));
         if known.is_none_or(|known| unix.abs_diff(known) >= DRIFT) {
-            self.wall = Some((unix, now));
+            self.wall = Some(WallClockReading { unix, at: now });
             self.machine.handle(now, Input::WallClock(unix));
         }
     }
 
-    fn commands(&mut self, now: Time) {
+    fn apply_commands(&mut self, now: Time) {
         self.machine.update_namespaces(now);
         let round = self.inner.status.freshness.requested.load(Ordering::SeqCst);
         if std::mem::replace(&mut self.round, round) != round {
@@ -246,10 +257,10 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 }
                 Command::Remove(id) => self.machine.handle(now, Input::RemoveHandler { id }),
                 Command::Room(id) => {
-                    // It may be full again by now; one that is gone holds up nothing.
+                    // The buffer may be full again by now. A removed handler does not block the informer.
                     let full = self.attached.iter().any(|channel| channel.id() == id && channel.is_full());
                     if !full {
-                        self.inner.status.goes_on_without(id);
+                        self.inner.status.remove_blocker(id);
                     }
                     self.machine.handle(now, Input::Backlog { id, full });
                 }
@@ -261,28 +272,28 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
-    /// Wakes the handlers that wait, if there is something new.
+    /// Wakes the handlers if notifications were pushed since the last call.
     fn wake(&mut self) {
-        if std::mem::take(&mut self.unheard) {
+        if std::mem::take(&mut self.needs_wake) {
             self.attached.iter().for_each(|channel| channel.wake());
         }
     }
 
-    /// Pushes a batch to every ring, and tells the machine of those that cannot take it.
+    /// Pushes a batch to every handler's ring. Reports full rings to the state machine, and disconnects overflowed ones.
     fn deliver(&mut self, now: Time, batch: &Batch<T>) {
-        let mut fallen = Vec::new();
+        let mut overflowed = Vec::new();
         for channel in &self.attached {
             match channel.push(batch) {
                 Pushed::Kept => {}
                 Pushed::Full => {
-                    self.inner.status.waits_for(channel.id(), channel.name());
+                    self.inner.status.add_blocker(channel.id(), channel.name());
                     self.machine.handle(now, Input::Backlog { id: channel.id(), full: true });
                 }
-                Pushed::Fallen => fallen.push(Arc::clone(channel)),
+                Pushed::Overflowed => overflowed.push(Arc::clone(channel)),
             }
         }
-        self.unheard = true;
-        for channel in fallen {
+        self.needs_wake = true;
+        for channel in overflowed {
             channel.disconnect();
             self.shared.observe(&Observed::HandlerDisconnected { handler: channel.name() });
             self.machine.handle(now, Input::RemoveHandler { id: channel.id() });
@@ -300,7 +311,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             && self.inner.store.inspect(|store| store.is_empty())
     }
 
-    #[allow(clippy::wildcard_enum_match_arm)] // a new notice is for observers until a status wants it
+    #[allow(clippy::wildcard_enum_match_arm)] // by default, a notice only goes to observers
     fn notice(&self, notice: &Notice) {
         let status = &self.inner.status;
         match notice {
@@ -308,8 +319,11 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 *status.phase.lock() = *phase;
                 if matches!(phase, Phase::Watching | Phase::Polling) {
                     let was_failing = status.failure.lock().take().is_some_and(|failure| !failure.quarantined);
-                    if was_failing && *phase == Phase::Watching {
-                        self.span.iter().for_each(Span::recovered);
+                    if was_failing
+                        && *phase == Phase::Watching
+                        && let Some(span) = &self.span
+                    {
+                        span.recovered();
                     }
                 }
             }
@@ -322,7 +336,6 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 self.attached.iter().for_each(|channel| channel.install_changed());
             }
             Notice::Synced => status.synced.store(true, Ordering::Release),
-            // Observers are told; the state that users ask for does not change.
             _ => {}
         }
         if let Some(span) = &self.span {
@@ -332,33 +345,36 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         self.shared.changed.notify();
     }
 
-    /// Tells of what holds this up, or that nothing does any more. As it stands where the driver has nothing left to do: a
-    /// handler that had room for a moment and is full again has held it up all the time.
-    fn tell_held_up(&mut self) {
-        let held_up = self.machine.is_held_up();
-        if held_up == self.told_held_up || self.machine.phase() == Phase::Stopped {
+    /// Notifies observers when backpressure starts or ends. It is called only when the driver is idle, so a handler that has
+    /// room for a moment and fills up again counts as blocking throughout.
+    fn report_backpressure(&mut self) {
+        let blocked = self.machine.is_held_up();
+        if blocked == self.reported_blocked || self.machine.phase() == Phase::Stopped {
             return;
         }
-        self.told_held_up = held_up;
+        self.reported_blocked = blocked;
         let status = &self.inner.status;
-        let (subject, handlers) = (&*status.subject, status.held_up_by());
-        self.shared.observe(&match held_up {
+        let subject = &*status.subject;
+        let handlers = status.blockers();
+        self.shared.observe(&match blocked {
             true => Observed::HeldUp { subject, handlers: &handlers },
             false => Observed::Resumed { subject },
         });
     }
 
-    /// Looks for objects that were changed in the cache, if it is time.
+    /// Checks the cached objects for mutation, if a check is due.
     fn detect_mutations(&mut self, now: Time) {
-        // While it looks at what comes, the store has other objects than it knows.
-        if let (Some(detector), None) = (&mut self.detector, &self.unseen) {
-            let (store, subject) = (&self.inner.store, &self.inner.status.subject);
+        // While a commit is delayed, the detector's records are ahead of the store.
+        if let (Some(detector), None) = (&mut self.detector, &self.delayed) {
+            let store = &self.inner.store;
+            let subject = &self.inner.status.subject;
             detector.tick(now, |key| store.get(key), subject, self.shared.observer.as_ref());
         }
     }
 
     fn publish_freshness(&self) {
-        let (freshness, round) = (&self.inner.status.freshness, self.machine.caught_up());
+        let freshness = &self.inner.status.freshness;
+        let round = self.machine.caught_up();
         if freshness.confirmed.load(Ordering::SeqCst) != round {
             freshness.confirmed.store(round, Ordering::SeqCst);
             freshness.notify();
@@ -387,50 +403,50 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
-    /// For the part of it that ends when the informer does: of one that is fed, this driver may be kept longer.
+    /// Takes the wait-group guard. The driver of a manually populated informer can outlive the stop, which must not wait for it.
     pub(crate) fn take_life(&mut self) -> Option<Life> {
         self.life.take()
     }
 
-    /// Changes to be [fed](Self::feed), in the memory of earlier ones.
+    /// Collects changes for [`feed`](Self::feed), reusing the memory of earlier ones.
     pub(crate) fn changes(&mut self, changes: impl IntoIterator<Item = Change<T>>) -> Fed<T> {
         self.machine.changes(changes)
     }
 
-    /// Commits what is fed by hand, and tells handlers' rings; handlers that wait hear of it at the
-    /// [pause](Self::pause). Returns when the machine wants to be called again.
+    /// Commits manual changes and pushes them to the handlers' rings. Sleeping handlers are woken by
+    /// [`pause`](Self::pause). Returns the state machine's next deadline.
     pub(crate) fn feed(&mut self, now: Time, fed: Fed<T>) -> Option<Time> {
         self.replaced.drop_passed(1);
         self.machine.handle(now, Input::Fed(fed));
         self.run(now)
     }
 
-    /// Does what is to be done where nothing is sent.
+    /// Runs a manually populated informer until it is idle, and returns its next deadline.
     pub(crate) fn run(&mut self, now: Time) -> Option<Time> {
         loop {
             match self.work(now) {
-                // Who feeds waits for it to be done, and nobody else for who feeds.
-                IoAction::Wait(_) if self.unseen.is_some() => {}
+                // The feeder expects a finished commit, and there is no IO to serve between the detector's slices.
+                IoAction::Wait(_) if self.delayed.is_some() => {}
                 IoAction::Wait(deadline) => return deadline.map(|deadline| deadline.at),
                 IoAction::Send(_) | IoAction::Cancel(_) | IoAction::Pause(_) | IoAction::Resume(_) => {
-                    unreachable!("an informer that is fed has no request")
+                    unreachable!("a manually populated informer sends no requests")
                 }
             }
         }
     }
 
-    /// Why nothing can be fed now, if that is so.
-    pub(crate) fn refusal(&mut self, now: Time, list: bool) -> Option<Refusal> {
+    /// Returns why a list or a change cannot be accepted now, if it cannot.
+    pub(crate) fn refusal(&mut self, now: Time, is_list: bool) -> Option<Refusal> {
         if self.machine.phase() == Phase::Stopped {
             return Some(Refusal::Stopped);
         }
         if self.machine.is_held_up() {
-            // One that has room says so with a command, which may be on its way.
+            // A handler may have room already, with its `Command::Room` still in the mailbox.
             let mut handler = None;
             for channel in &self.attached {
                 let full = channel.is_full();
                 if !full {
-                    self.inner.status.goes_on_without(channel.id());
+                    self.inner.status.remove_blocker(channel.id());
                 }
                 self.machine.handle(now, Input::Backlog { id: channel.id(), full });
                 handler = handler.or_else(|| full.then(|| channel.name().to_string()));
@@ -439,15 +455,15 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 return Some(Refusal::Full { handler });
             }
         }
-        (!list && !self.machine.has_synced()).then_some(Refusal::NoList)
+        (!is_list && !self.machine.has_synced()).then_some(Refusal::NoList)
     }
 
-    /// The first handler that the informer waits for.
+    /// The name of the first handler whose buffer is full.
     pub(crate) fn full(&self) -> Option<&str> {
         self.attached.iter().find(|channel| channel.is_full()).map(|channel| channel.name())
     }
 
-    /// Handlers hear of what came. What it has replaced is kept for who feeds next only if `more` may well come at once.
+    /// Wakes the handlers. Keeps the replaced objects for the next feed only if `more` is expected soon.
     pub(crate) fn pause(&mut self, more: bool) {
         self.wake();
         if !more {
@@ -455,7 +471,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
-    /// Ends it, as the adapter's `Stop` does.
+    /// Stops a manually populated informer, like [`IoEvent::Stop`].
     pub(crate) fn end(&mut self, now: Time) {
         self.machine.handle(now, Input::Stop);
         self.run(now);
@@ -470,8 +486,8 @@ impl<T: Send + Sync + 'static> Drive for InformerDriver<T> {
     fn handle(&mut self, now: Time, event: IoEvent<'_>) {
         let _driving = self.driving();
         self.begin();
-        self.wall_clock(now);
-        self.commands(now);
+        self.sync_wall_clock(now);
+        self.apply_commands(now);
         if let (IoEvent::Head(_, head), Some(hook)) = (&event, &self.shared.on_response) {
             hook(head.status);
         }
@@ -520,8 +536,8 @@ impl<T: Send + Sync + 'static> Drive for InformerDriver<T> {
 impl<T: Send + Sync + 'static> InformerDriver<T> {
     /// Decodes, commits and delivers until the adapter must do something.
     fn work(&mut self, now: Time) -> IoAction {
-        if let Some((commit, seen)) = self.unseen.take()
-            && let Some(deadline) = self.commit(now, commit, seen)
+        if let Some(DelayedCommit { commit, hashed }) = self.delayed.take()
+            && let Some(deadline) = self.commit(now, commit, hashed)
         {
             return IoAction::Wait(Some(deadline));
         }
@@ -539,7 +555,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Output::Resume(id) => return IoAction::Resume(id),
                 Output::Wait(deadline) => {
                     self.inner.status.health.set(self.machine.health());
-                    self.tell_held_up();
+                    self.report_backpressure();
                     self.publish_freshness();
                     self.reply_to_probe();
                     if self.machine.phase() == Phase::Stopped && !self.is_stopped() {
@@ -554,7 +570,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Output::Decode(mut job) => {
                     self.wake();
                     job.hash_for(&self.codec);
-                    // An index may go while this decodes, and then its function with this.
+                    // If an index is removed during the decode, this may be the last reference to its function.
                     let indexers = Quiet::new(self.inner.store.read(|store| {
                         job.probe(store);
                         store.indexers()
@@ -576,7 +592,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                     }
                 }
                 Output::Detach(id) => {
-                    self.inner.status.goes_on_without(id);
+                    self.inner.status.remove_blocker(id);
                     for channel in self.waiting.iter().chain(&self.attached).filter(|channel| channel.id() == id) {
                         channel.close();
                     }
@@ -596,24 +612,24 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
 }
 
 impl<T: Send + Sync + 'static> InformerDriver<T> {
-    /// Carries out a change and tells of it. If there is a detector that has not seen all of its objects, this is done a part
-    /// at a time, and the rest is to be gone on with at the deadline that is given back.
-    fn commit(&mut self, now: Time, commit: Commit<T>, seen: usize) -> Option<Deadline> {
+    /// Applies a commit to the store and delivers its notifications. A mutation detector first hashes the objects in slices,
+    /// starting at `hashed`. If some remain, the commit is delayed, and the deadline for the next slice is returned.
+    fn commit(&mut self, now: Time, commit: Commit<T>, hashed: usize) -> Option<Deadline> {
         let subject = &self.inner.status.subject;
         if let Some(detector) = &mut self.detector {
-            if seen > 0 && self.machine.phase() == Phase::Stopped {
+            if hashed > 0 && self.machine.phase() == Phase::Stopped {
                 drop_each(commit.into_objects());
                 return None;
             }
-            if detector.before(&commit, seen, subject, self.shared.observer.as_ref()) {
-                self.unseen = Some((commit, seen + SLICE));
+            if detector.before(&commit, hashed, subject, self.shared.observer.as_ref()) {
+                self.delayed = Some(DelayedCommit { commit, hashed: hashed + SLICE });
                 return Some(Deadline { at: now + BETWEEN_SLICES, why: "mutation check" });
             }
         }
         let is_list = commit.is_list();
         let may_be_reinstalled = is_list && self.may_be_reinstalled();
         let mut committed = self.inner.store.commit(commit);
-        self.inner.status.store_moved();
+        self.inner.status.notify_store_changed();
         if is_list {
             self.inner.status.lists.fetch_add(1, Ordering::Relaxed);
         }
@@ -626,16 +642,16 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         if let Some(detector) = &mut self.detector {
             detector.after(&committed.notifications, subject, self.shared.observer.as_ref());
         }
-        // What a list has replaced is not waited for: the next thing that is decoded may be far.
+        // Objects that a list replaced are not kept for a deferred drop, because the next decode may be a long way off.
         let batch = if is_list {
             Some(Batch::from(std::mem::take(&mut committed.notifications))).filter(|batch| !batch.is_empty())
         } else {
             self.replaced.publish(&mut committed.notifications)
         };
-        // First, so that the machine knows of a handler that is full before it goes on.
+        // Deliver first, so that the state machine learns of a full handler before it continues.
         if let Some(batch) = batch {
             self.deliver(now, &batch);
-            // Of a list, where no handler waits for it.
+            // Frees the objects of a list if no handler holds the batch.
             drop_each(batch.into_objects());
         }
         committed.dropped.drain(..).for_each(drop_quietly);
@@ -645,9 +661,9 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
 }
 
 impl<T> Drop for InformerDriver<T> {
-    /// A driver that ends in any other way leaves no handler waiting.
+    /// Closes the handlers even if the driver ends without a stop.
     fn drop(&mut self) {
-        drop_each(self.unseen.take().into_iter().flat_map(|(commit, _)| commit.into_objects()));
+        drop_each(self.delayed.take().into_iter().flat_map(|delayed| delayed.commit.into_objects()));
         self.inner.end(self.waiting.drain(..).chain(self.attached.drain(..)));
     }
 }

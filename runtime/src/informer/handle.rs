@@ -16,9 +16,9 @@ use informer_core::{Obj, Object, Resource};
 use std::fmt;
 use std::time::Instant;
 
-/// An informer: handlers, indexes and the cache of one resource and scope. Cheap to clone.
+/// A handle to an informer: the handlers, indexes and cache of one resource and scope. Cheap to clone.
 ///
-/// Adapters wrap it with what needs a thread or a task.
+/// Each adapter wraps it and adds the methods that need a thread or a task.
 pub struct InformerHandle<T>(pub(crate) Arc<Inner<T>>);
 
 impl<T> Clone for InformerHandle<T> {
@@ -158,7 +158,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// The names of the handlers whose [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
     /// While there is one, the cache is not updated for any handler or reader.
     pub fn held_up_by(&self) -> Vec<String> {
-        self.0.status.held_up_by()
+        self.0.status.blockers()
     }
 
     fn instant(&self, cell: &AtomicU64) -> Option<Instant> {

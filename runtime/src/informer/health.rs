@@ -93,7 +93,7 @@ impl Status {
             degraded_since: instant(&self.health.degraded_since, clock),
             last_contact: instant(&self.health.last_contact, clock),
             failure,
-            blocked_by: self.held_up_by(),
+            blocked_by: self.blockers(),
             objects,
             quarantined,
             lists: self.lists.load(Ordering::Relaxed),

@@ -19,9 +19,9 @@
 //! cheaper than dropping them in a handler, or by the adapter after a few idle seconds.
 //!
 //! ```text
-//!  Feeder ── list, apply ──► ┌──────┐
-//!                            │ Seat │ ── the thread that holds the driver commits, notifies, fires timers
-//!  adapter ── Drive ───────► └──────┘
+//!  Feeder ── list, apply ──► ┌────────────┐
+//!                            │ DriverSlot │ ── the thread that holds the driver commits, notifies, fires timers
+//!  adapter ── Drive ───────► └────────────┘
 //! ```
 //!
 //! ```
@@ -61,7 +61,7 @@ use crate::guard;
 use crate::informer::driver::InformerDriver;
 use crate::informer::{InformerHandle, Inner, Shared};
 use crate::sync::{Arc, deadline};
-use driver::{FedDrive, Seat};
+use driver::{DriverSlot, FedDrive};
 use informer_core::fifo::COMMIT_EVENTS;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Duration;
@@ -80,15 +80,15 @@ use std::time::Instant;
 /// - An object without a version always counts as changed, does not move the cache's version, and cannot be waited for.
 /// - A new uid under the same key is delivered as a deletion and an addition.
 pub struct Feeder<T> {
-    seat: Arc<Seat<T>>,
+    slot: Arc<DriverSlot<T>>,
     inner: Arc<Inner<T>>,
 }
 
 impl<T: Send + Sync + 'static> Feeder<T> {
     /// Shares a new driver between a feeder and the handle that the adapter runs.
     pub(crate) fn new(driver: InformerDriver<T>, inner: Arc<Inner<T>>, shared: &Arc<Shared>) -> (Self, FedDrive<T>) {
-        let (seat, drive) = Seat::new(driver, &inner, shared);
-        (Feeder { seat, inner }, drive)
+        let (slot, drive) = DriverSlot::new(driver, &inner, shared);
+        (Feeder { slot, inner }, drive)
     }
 
     /// Replaces the cache with `objects` at `version`. Missing objects are deleted with an unknown final state, and
@@ -106,7 +106,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
     ) -> Result<(), Refused<Vec<Obj<T>>>> {
         let objects: Vec<_> = objects.into_iter().collect();
         let refused = |fed, why| Err(self.refused(fed, why));
-        let mut turn = match self.seat.wait() {
+        let mut turn = match self.slot.wait() {
             Ok(turn) => turn,
             Err(why) => return refused(objects, why),
         };
@@ -125,7 +125,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
     ///
     /// Returns the change and the [`Refusal`].
     pub fn apply(&self, change: Change<T>) -> Result<(), Refused<Change<T>>> {
-        let mut turn = match self.seat.wait() {
+        let mut turn = match self.slot.wait() {
             Ok(turn) => turn,
             Err(why) => return Err(self.refused(change, why)),
         };
@@ -160,7 +160,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         // without a large allocation, glibc consolidates all freed memory at once, which would stall the driver.
         let mut changes = changes.into_iter().collect::<Vec<_>>().into_iter();
         let refused = |fed, why| Err(self.refused(fed, why));
-        let mut turn = match self.seat.wait() {
+        let mut turn = match self.slot.wait() {
             Ok(turn) => turn,
             Err(why) => return refused(changes.collect(), why),
         };
@@ -200,11 +200,11 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         }
         let deadline = deadline(Instant::now(), within);
         loop {
-            let seen = self.seat.shared.wake.generation();
+            let seen = self.slot.shared.wake.generation();
             if self.has_room() || Instant::now() >= deadline {
                 return Ok(());
             }
-            self.seat.shared.wake.wait_past(seen, Some(deadline));
+            self.slot.shared.wake.wait_past(seen, Some(deadline));
         }
     }
 
@@ -212,16 +212,16 @@ impl<T: Send + Sync + 'static> Feeder<T> {
     #[cfg(feature = "async")]
     pub async fn room(&self) {
         loop {
-            let seen = self.seat.shared.wake.generation();
+            let seen = self.slot.shared.wake.generation();
             if self.has_room() {
                 return;
             }
-            self.seat.shared.wake.past(seen).await;
+            self.slot.shared.wake.past(seen).await;
         }
     }
 
     fn has_room(&self) -> bool {
-        self.seat.has_room()
+        self.slot.has_room()
     }
 }
 

@@ -100,9 +100,9 @@ fn check_name(name: &str) -> Result<(), Error> {
     if name.len() <= 63 && !name.contains('.') && is_subdomain(name) {
         return Ok(());
     }
-    let shown: String = name.chars().take(80).collect();
+    let truncated: String = name.chars().take(80).collect();
     Err(Error::InvalidSpec(format!(
-        "invalid namespace {shown:?}: use 1 to 63 lower-case letters, digits and '-', with no '-' at either end"
+        "invalid namespace {truncated:?}: use 1 to 63 lower-case letters, digits and '-', with no '-' at either end"
     )))
 }
 

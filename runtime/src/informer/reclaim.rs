@@ -105,7 +105,7 @@ mod tests {
     impl Drop for PanicsOnDrop<'_> {
         fn drop(&mut self) {
             self.0.fetch_add(1, Ordering::Relaxed);
-            panic!("a panic that belongs to the test");
+            panic!("deliberate test panic");
         }
     }
 

@@ -27,10 +27,10 @@ pub struct InformerSpec<T> {
     pub(crate) codec: Codec<T>,
     pub(crate) config: InformerConfig,
     pub(crate) resync: Duration,
-    /// Which functions change the objects, in order; two closures of one place have one name, so with their types.
+    /// Identifies the transforms, in order. It includes type ids, because two closures in one function have the same name.
     pub(crate) transform: String,
     pub(crate) saved: Option<Saved<T>>,
-    /// The form of what is saved, if it has a name of the user's.
+    /// The user's name for the format of saved objects.
     pub(crate) schema: Option<String>,
     pub(crate) mutations: Option<MutationCheck<T>>,
     /// The initial namespaces of a multi-namespace informer.
@@ -71,7 +71,7 @@ fn set_if_changed<V: PartialEq>(setting: &mut V, value: V, default: &V) -> bool 
 
 impl<T: Object> InformerSpec<T> {
     /// Describes an informer for all objects of `T`.
-    #[allow(clippy::new_without_default)] // what it reads depends on the type; nobody wants it by default
+    #[allow(clippy::new_without_default)] // watching every object of a type should be explicit
     pub fn new() -> Self {
         const { assert!(!T::DYNAMIC, "this type has no resource of its own: use InformerSpec::of(resource)") };
         InformerSpec::of(T::resource())
@@ -120,7 +120,9 @@ impl<T: 'static> InformerSpec<T> {
         self.config.strict_decode |= config.strict_decode;
         self.config.fed |= config.fed;
 
-        let (own, new, default) = (&mut self.config.reflector, config.reflector, default.reflector);
+        let own = &mut self.config.reflector;
+        let new = config.reflector;
+        let default = default.reflector;
         if new.resource != own.resource {
             self.ignored.push(format!("the resource {} passed to configured() is ignored", new.resource));
         }
@@ -339,7 +341,7 @@ impl<T: 'static> InformerSpec<T> {
     /// let spec = match spec.read_saved(text.lines(), |json| DynamicObject::decode(json.as_bytes(), &pods)) {
     ///     Ok(saved) => spec.preloaded(saved),
     ///     Err(error) => {
-    ///         eprintln!("beginning without it: {error}");
+    ///         eprintln!("starting without saved state: {error}");
     ///         spec
     ///     }
     /// };
@@ -400,7 +402,7 @@ impl<T: 'static> InformerSpec<T> {
         settings.into_iter().flatten().map(|kept| format!("the informer already exists and keeps its own {kept}"))
     }
 
-    /// The name of the form in which objects are saved.
+    /// The name of the format of saved objects.
     pub(crate) fn saved_as(&self) -> &str {
         self.schema.as_deref().unwrap_or_else(|| type_name::<T>())
     }

@@ -23,7 +23,7 @@ pub(crate) enum Command<T> {
         resync: Option<Duration>,
     },
     Remove(HandlerId),
-    /// The handler's ring was full and is not any more.
+    /// The handler's ring was full and now has room.
     Room(HandlerId),
     Refresh,
 }
@@ -53,7 +53,7 @@ pub(crate) struct Inner<T> {
     /// Set if each namespace has its own watch.
     pub(crate) namespaces: Option<Arc<NamespaceSet>>,
     pub(crate) owner: Weak<dyn Owner<T>>,
-    /// The form of what is saved.
+    /// The name of the format of saved objects.
     pub(super) schema: String,
     pub(super) next_handler: AtomicU64,
     pub(super) shared: Arc<Shared>,
@@ -77,9 +77,12 @@ impl<T: Send + Sync + 'static> Inner<T> {
         let counted = Arc::downgrade(&store);
         _ = status.sizes.set(Box::new(move || counted.upgrade().map_or((0, 0), |store| store.sizes())));
         if !status.fed && spec.saved.is_none() {
-            let (status, shared) = (Arc::clone(&status), Arc::downgrade(shared));
+            let status = Arc::clone(&status);
+            let shared = Arc::downgrade(shared);
             store.on_first_read(Box::new(move || {
-                if let (false, Some(shared)) = (status.started.load(Ordering::Acquire), shared.upgrade()) {
+                if !status.started.load(Ordering::Acquire)
+                    && let Some(shared) = shared.upgrade()
+                {
                     shared.observe(&Observed::ReadBeforeStart { subject: &status.subject });
                 }
             }));
@@ -103,28 +106,29 @@ impl<T: Send + Sync + 'static> Inner<T> {
 }
 
 impl<T> Inner<T> {
-    /// Leaves a command for the driver; false if there will be none any more. So the mailbox holds at most three commands
-    /// per handler that is there and one refresh, however long the informer is not started.
+    /// Queues a command for the driver. Returns false if the informer has stopped. Redundant commands are merged, so the
+    /// mailbox holds at most three commands per registered handler and one refresh, even if the informer never starts.
     ///
-    /// The stop takes the lock of the mailbox after it raised its flag, and before it closes what it finds: either it
-    /// finds this command, or the flag is seen here.
+    /// [`end`](Self::end) sets `stopped` before it drains the mailbox under the lock, so either it finds this command or this
+    /// call sees the flag.
     pub(crate) fn post(&self, command: Command<T>) -> bool {
         let mut mailbox = self.mailbox.lock();
         if self.status.stopped.load(Ordering::Acquire) {
             return false;
         }
-        let mut cancelled = None; // dropped behind the lock
-        if let Command::Remove(gone) = &command {
-            let of_it = |known: &Command<T>| matches!(known, Command::Add { channel, .. } if channel.id() == *gone);
-            // One that comes and goes before the driver looks leaves nothing behind.
-            cancelled = mailbox.iter().position(of_it).map(|at| mailbox.remove(at));
+        let mut cancelled = None; // dropped after the lock is released
+        if let Command::Remove(id) = &command {
+            let is_its_add =
+                |queued: &Command<T>| matches!(queued, Command::Add { channel, .. } if channel.id() == *id);
+            // Removing a handler that the driver has not seen yet cancels both commands.
+            cancelled = mailbox.iter().position(is_its_add).map(|at| mailbox.remove(at));
         }
-        let again = |known: &Command<T>| match (known, &command) {
+        let is_duplicate = |known: &Command<T>| match (known, &command) {
             (Command::Refresh, Command::Refresh) => true,
             (Command::Room(known), Command::Room(id)) => known == id,
             (Command::Add { .. } | Command::Remove(_) | Command::Room(_) | Command::Refresh, _) => false,
         };
-        if cancelled.is_none() && !mailbox.iter().any(again) {
+        if cancelled.is_none() && !mailbox.iter().any(is_duplicate) {
             mailbox.push(command);
         }
         drop(mailbox);
@@ -133,7 +137,7 @@ impl<T> Inner<T> {
         true
     }
 
-    /// Marks the end: no command is taken any more, and no handler is left waiting.
+    /// Marks the informer as stopped, which refuses further commands, and closes its attached and pending handlers.
     pub(crate) fn end(&self, attached: impl Iterator<Item = Arc<Channel<T>>>) {
         self.status.stopped.store(true, Ordering::Release);
         let commands = std::mem::take(&mut *self.mailbox.lock());
@@ -148,7 +152,7 @@ impl<T> Inner<T> {
         self.shared.changed.notify();
     }
 
-    /// Asks the driver to end.
+    /// Asks the driver to stop this informer.
     pub(crate) fn leave(&self) {
         self.status.leaving.store(true, Ordering::Release);
         self.shared.wake.notify();

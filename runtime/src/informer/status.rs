@@ -12,7 +12,7 @@ use informer_core::time::Time;
 /// The part of an informer that does not depend on its type.
 pub(crate) struct Status {
     pub(crate) subject: Arc<str>,
-    /// It is given its objects by hand.
+    /// The informer is manually populated.
     pub(crate) fed: bool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
@@ -25,31 +25,37 @@ pub(crate) struct Status {
     /// How often an optional resource has disappeared or appeared. It is odd while the resource is not installed.
     pub(crate) install_changes: AtomicU64,
     pub(super) sizes: OnceLock<Sizes>,
-    /// Handlers that the machine waits for, in the order in which they became full.
-    pub(super) full: Mutex<Vec<(HandlerId, String)>>,
-    /// The informer was asked to stop; its factory goes on.
+    /// The handlers that are blocking the informer, in the order in which their buffers filled.
+    pub(super) full: Mutex<Vec<Blocker>>,
+    /// This informer was asked to stop on its own, without its factory.
     pub(crate) leaving: AtomicBool,
-    /// Told of each change of the store while somebody waits for one, and of the end.
+    /// Notified when the informer stops, and at each change of the store while `waiters` is not zero.
     pub(crate) moved: Signal,
-    /// How many wait for a change.
+    /// The number of waits for a change of the store.
     pub(crate) waiters: AtomicUsize,
-    /// What must end before the informer has stopped: its driver, requests and handlers.
+    /// The wait group of the driver, requests and handlers.
     pub(crate) lives: Arc<Lives>,
     pub(crate) probes: Probes,
     pub(crate) freshness: Freshness,
 }
 
+/// A handler whose full buffer is blocking the informer.
+pub(super) struct Blocker {
+    id: HandlerId,
+    name: String,
+}
+
 /// Counts the cached and the quarantined objects.
 type Sizes = Box<dyn Fn() -> (usize, usize) + Send + Sync>;
 
-/// The machine's [`Health`] for whoever asks: nanoseconds of the driver's clock. Written after every step.
+/// The state machine's [`Health`], in nanoseconds of the driver's clock. The driver writes it whenever it becomes idle.
 pub(crate) struct SharedHealth {
     pub(super) last_contact: AtomicU64,
     pub(super) last_event: AtomicU64,
     pub(super) degraded_since: AtomicU64,
 }
 
-/// No time: 584 years after the start.
+/// Represents `None`. As a time, it would be 584 years after the start.
 pub(super) const NEVER: u64 = u64::MAX;
 
 impl Default for SharedHealth {
@@ -109,32 +115,32 @@ impl Status {
             && self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
     }
 
-    /// The store has changed.
-    pub(crate) fn store_moved(&self) {
+    /// Wakes the waiters after a change of the store.
+    pub(crate) fn notify_store_changed(&self) {
         self.freshness.notify();
         if self.waiters.load(Ordering::Relaxed) > 0 {
             self.moved.notify();
         }
     }
 
-    /// The machine waits for this handler from now on.
-    pub(crate) fn waits_for(&self, id: HandlerId, name: &str) {
+    /// Adds the handler to those that are blocking this informer.
+    pub(crate) fn add_blocker(&self, id: HandlerId, name: &str) {
         let mut full = self.full.lock();
-        if full.iter().all(|(known, _)| *known != id) {
-            full.push((id, name.to_string()));
+        if full.iter().all(|blocker| blocker.id != id) {
+            full.push(Blocker { id, name: name.to_string() });
         }
     }
 
-    /// It does not any more.
-    pub(crate) fn goes_on_without(&self, id: HandlerId) {
-        self.full.lock().retain(|(known, _)| *known != id);
+    /// Removes the handler from those that are blocking this informer.
+    pub(crate) fn remove_blocker(&self, id: HandlerId) {
+        self.full.lock().retain(|blocker| blocker.id != id);
     }
 
-    pub(crate) fn held_up_by(&self) -> Vec<String> {
-        self.full.lock().iter().map(|(_, name)| name.clone()).collect()
+    pub(crate) fn blockers(&self) -> Vec<String> {
+        self.full.lock().iter().map(|blocker| blocker.name.clone()).collect()
     }
 
-    /// Why it is not up to date, if it is not. `dead` if nobody drives it any more.
+    /// Describes the informer if it has not synced, or if it is `dead`: its driver has ended unexpectedly.
     pub(crate) fn lagging(&self, dead: bool) -> Option<Lagging> {
         (dead || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag(dead))
     }
@@ -148,7 +154,7 @@ impl Status {
             started,
             dead,
             failure,
-            blocked_by: self.held_up_by(),
+            blocked_by: self.blockers(),
         }
     }
 }

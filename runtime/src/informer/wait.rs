@@ -112,7 +112,7 @@ impl<T, R> CatchUp<T, R> {
             stands_for,
             populated,
             why,
-            held_up_by: status.held_up_by(),
+            held_up_by: status.blockers(),
             failure: status.failure.lock().clone(),
         }))
     }

@@ -7,7 +7,7 @@ use crate::clock::{Clock, random_seed, system_wall_clock};
 use crate::error::Error;
 use crate::factory::FactoryCore;
 use crate::informer::InformerSpec;
-use crate::observe::{ElectionEvent, Observed, Observer, tell};
+use crate::observe::{ElectionEvent, Observed, Observer, notify_observer};
 use crate::sync::{Arc, Mutex, Signal};
 use informer_core::leader::{Election, End, Input, Output, Response};
 use informer_core::listener::Notification;
@@ -27,7 +27,7 @@ pub struct Elector {
     label: Option<(&'static str, String)>,
     clock: Clock,
     observer: Option<Observer>,
-    /// The clock is read under this lock, so that leadership cannot be renewed after somebody saw it expire.
+    /// The clock is read under this lock, so that leadership cannot be renewed after a caller saw it expire.
     state: Mutex<State>,
     /// Wakes the request loop.
     wake: Signal,
@@ -43,8 +43,14 @@ struct State {
     /// After a loss, the request loop waits for [`Input::Rejoin`] instead of ending.
     rejoins: bool,
     permission: Permission,
-    /// The last error, and whether it was a write's. A successful read does not clear the error of a write.
-    error: Option<(String, bool)>,
+    /// A successful read does not clear the error of a write.
+    error: Option<CallError>,
+}
+
+/// The last failed call.
+struct CallError {
+    message: String,
+    is_write: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,7 +69,7 @@ enum Permission {
     /// A dry run follows the next response with a Lease.
     Unknown,
     DryRunDue,
-    /// It stays so. A server that restarts responds with 403 for a moment, and that must not take Pods out of their Service.
+    /// This is final. A server that restarts responds with 403 for a moment, and that must not take Pods out of their Service.
     Shown,
 }
 
@@ -147,7 +153,8 @@ impl Elector {
 
     /// Spawns the request loop, which ends with the election.
     pub fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
-        let (elector, io) = (Arc::clone(self), Arc::clone(host));
+        let elector = Arc::clone(self);
+        let io = Arc::clone(host);
         let requests = async move {
             while let Some(step) = elector.step() {
                 match step {
@@ -210,8 +217,8 @@ impl Elector {
         };
         let is_write = kind != CallKind::Read;
         match &response {
-            Ok(_) => _ = state.error.take_if(|(_, of_write)| is_write || !*of_write),
-            Err(error) => state.error = Some((error.clone(), is_write)),
+            Ok(_) => _ = state.error.take_if(|error| is_write || !error.is_write),
+            Err(error) => state.error = Some(CallError { message: error.clone(), is_write }),
         }
         let has_shown_permission = state.permission.record(kind, response.as_ref().ok());
         drop(state);
@@ -268,7 +275,7 @@ impl Elector {
     }
 
     pub(crate) fn last_error(&self) -> Option<String> {
-        self.state.lock().error.clone().map(|(error, _)| error)
+        self.state.lock().error.as_ref().map(|error| error.message.clone())
     }
 
     pub(crate) fn handle(&self, input: Input<'_>) {
@@ -303,7 +310,7 @@ impl Elector {
     }
 
     fn report(&self, event: &ElectionEvent) {
-        tell(self.observer.as_ref(), &Observed::Election { lease: self.key.borrowed(), event });
+        notify_observer(self.observer.as_ref(), &Observed::Election { lease: self.key.borrowed(), event });
     }
 }
 

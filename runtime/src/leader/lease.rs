@@ -114,7 +114,8 @@ mod tests {
 
     #[test]
     fn update_keeps_other_fields_and_counts_only_takeovers() {
-        let (before, now) = ("1970-01-01T00:00:00.000000Z", "1970-01-01T00:00:01.000042Z");
+        let before = "1970-01-01T00:00:00.000000Z";
+        let now = "1970-01-01T00:00:01.000042Z";
         let metadata = json!({"name": "lock", "resourceVersion": "7", "labels": {"team": "a"}});
         let spec = json!({"holderIdentity": "a", "leaseTransitions": 3, "acquireTime": before, "strategy": "x"});
         let lease: Lease = serde_json::from_str(&json!({"metadata": metadata, "spec": spec}).to_string()).unwrap();

@@ -47,7 +47,8 @@ impl LeaderElection {
 
     /// Validates the settings, and returns the Lease's key, the identity and the durations.
     pub(crate) fn resolve(self, default_namespace: &str) -> Result<(Key, String, Timing), String> {
-        let (name, namespace) = (&self.name, self.namespace.as_deref().unwrap_or(default_namespace));
+        let name = &self.name;
+        let namespace = self.namespace.as_deref().unwrap_or(default_namespace);
         if name.len() > 253 || !name.split('.').all(is_dns_label) {
             return Err(format!("the Lease name {name:?} is not a lowercase DNS subdomain of at most 253 characters"));
         }

@@ -49,7 +49,9 @@ impl Checks {
     }
 
     pub(super) fn add(&self, name: String, function: Function) {
-        let (function, state, ended) = (Quiet::new(function), Mutex::default(), Signal::new());
+        let function = Quiet::new(function);
+        let state = Mutex::default();
+        let ended = Signal::new();
         self.checks.lock().push(Arc::new(Check { name, probe: self.probe, function, state, ended }));
     }
 
@@ -85,13 +87,14 @@ impl Check {
     /// Starts a call unless one is in flight. Returns the generation of `ended` to wait past, and the call's deadline.
     fn start(self: &Arc<Self>) -> (u64, Instant) {
         let mut state = self.state.lock();
-        let (seen, is_running) = (self.ended.generation(), state.running_until.is_some());
+        let seen = self.ended.generation();
+        let is_running = state.running_until.is_some();
         let until = *state.running_until.get_or_insert_with(|| Instant::now() + TIMEOUT);
         drop(state);
         if !is_running {
             let check = Arc::clone(self);
             if let Err(error) = thread::Builder::new().name("informer-check".into()).spawn(move || check.call()) {
-                self.record(Err(format!("cannot start its thread: {error}")), true);
+                self.record(Err(format!("cannot start its thread: {error}")), Call::Ended);
             }
         }
         (seen, until)
@@ -100,34 +103,44 @@ impl Check {
     fn call(&self) {
         IS_IN_CHECK.with(|flag| flag.set(true));
         let result = guard::catch(|| (self.function)().map_err(|error| with_sources(&*error)));
-        self.record(result.unwrap_or_else(|panic| Err(format!("panicked: {panic}"))), true);
+        self.record(result.unwrap_or_else(|panic| Err(format!("panicked: {panic}"))), Call::Ended);
     }
 
     fn passes(&self, seen: u64, until: Instant) -> bool {
         if self.ended.wait_past(seen, Some(until)) {
             return self.state.lock().last == Some(Ok(()));
         }
-        self.record(Err(format!("no result within {TIMEOUT:?}")), false);
+        self.record(Err(format!("no result within {TIMEOUT:?}")), Call::TimedOut);
         false
     }
 
     /// Logs only changes, because a probe repeats every few seconds.
-    fn record(&self, result: Result<(), String>, has_ended: bool) {
+    fn record(&self, result: Result<(), String>, call: Call) {
         let mut state = self.state.lock();
-        if !has_ended && state.running_until.is_none_or(|until| Instant::now() < until) {
+        if call == Call::TimedOut && state.running_until.is_none_or(|until| Instant::now() < until) {
             return; // the call ended just after its timeout
         }
         let previous = state.last.replace(result.clone()).unwrap_or(Ok(()));
-        if has_ended {
+        if call == Call::Ended {
             state.running_until = None;
             self.ended.notify();
         }
         drop(state);
-        let (probe, name) = (self.probe, Escaped(&self.name));
+        let probe = self.probe;
+        let name = Escaped(&self.name);
         _ = guard::call(|| match &result {
             _ if result == previous => {}
             Ok(()) => tracing::info!("the {probe} check \"{name}\" passes again"),
             Err(error) => tracing::warn!("the {probe} check \"{name}\" failed: {}", Escaped(error)),
         });
     }
+}
+
+/// Why a result is recorded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Call {
+    /// The check has returned, panicked or failed to start.
+    Ended,
+    /// A probe has stopped waiting, and the check may still be running.
+    TimedOut,
 }

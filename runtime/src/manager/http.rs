@@ -34,7 +34,8 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let mut registry = registry.unwrap_or_default();
     manager.register_metrics(&mut registry);
     let handle = manager.clone();
-    let (scrapes, pages) = (Arc::new(()), Arc::new(()));
+    let scrapes = Arc::new(());
+    let pages = Arc::new(());
     let route = move |path: &str| match path.trim_end_matches('/') {
         "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
         "/readyz" if handle.has_synced() && !handle.can_take_part() => {

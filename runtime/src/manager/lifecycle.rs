@@ -207,7 +207,8 @@ impl ManagerCore {
         // Each round that returns no step moves to a later phase.
         loop {
             let factory = self.handle.factory();
-            let (seen, now) = (factory.changed().generation(), factory.clock().instant_now());
+            let seen = factory.changed().generation();
+            let now = factory.clock().instant_now();
             self.step_shards();
             let step = match self.phase {
                 Phase::New => self.start(now),
@@ -285,7 +286,9 @@ impl ManagerCore {
     }
 
     fn start_tasks(&self, when: RunWhen, now: Instant) {
-        self.host.iter().for_each(|host| self.handle.0.tasks.start(when, host, now));
+        if let Some(host) = &self.host {
+            self.handle.0.tasks.start(when, host, now);
+        }
     }
 
     fn start_informers(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {

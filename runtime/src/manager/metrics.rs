@@ -45,7 +45,8 @@ struct Scrape(ManagerHandle);
 
 impl Collector for Scrape {
     fn encode(&self, mut out: DescriptorEncoder) -> fmt::Result {
-        let (factory, recorder) = (self.0.factory(), &self.0.0.hooks.recorder);
+        let factory = self.0.factory();
+        let recorder = &self.0.0.hooks.recorder;
         let running = self.0.gather(|factory| factory.controllers());
         let statuses: Vec<_> = running.iter().map(|controller| (controller.name(), controller.status())).collect();
         controllers(&mut out, &statuses)?;
@@ -55,7 +56,9 @@ impl Collector for Scrape {
 
         recorder.retain(&running);
         // A series that starts at zero lets `rate()` see its first increase.
-        running.iter().for_each(|controller| _ = recorder.histograms(&controller.name().into()));
+        for controller in running.iter() {
+            _ = recorder.histograms(&controller.name().into());
+        }
         let mut histogram = |name, help, family: &dyn EncodeMetric| {
             family.encode(out.encode_descriptor(name, help, None, MetricType::Histogram)?)
         };

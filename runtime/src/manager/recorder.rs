@@ -54,7 +54,8 @@ impl Recorder {
 
     /// Records a factory's reconciles and responses. Its observer is still called.
     pub(super) fn instrument(self: &Arc<Self>, mut options: FactoryOptions) -> FactoryOptions {
-        let (recorder, observer) = (Arc::clone(self), options.observer.take());
+        let recorder = Arc::clone(self);
+        let observer = options.observer.take();
         options.observer = Some(Arc::new(move |observed| {
             if let Observed::Reconcile(finished) = observed {
                 let [reconcile, queue, work] = recorder.histograms(&finished.controller);

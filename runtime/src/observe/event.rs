@@ -12,7 +12,7 @@ use informer_core::wire::Request;
 use informer_core::{Key, KeyRef, VersionRef};
 use std::fmt;
 
-/// Something that happened. `Display` is the line for a log.
+/// An event for an observer. `Display` gives a log line.
 ///
 /// Events also go to `tracing`. A program without a subscriber can print the failures itself:
 ///
@@ -43,7 +43,7 @@ pub enum Observed<'a> {
     HandlerPanic {
         /// Its name.
         handler: &'a str,
-        /// What it was about.
+        /// The notification that it was processing.
         call: HandlerCall<'a>,
         /// The text of the panic.
         text: &'a str,
@@ -225,13 +225,13 @@ pub enum HandlerCall<'a> {
 }
 
 impl<'a> HandlerCall<'a> {
-    /// The call about a notification.
+    /// Describes the call that delivers `notification`.
     pub fn of<T>(notification: &'a Notification<T>) -> Self {
         let key = notification.key();
         match notification {
             Notification::Added { .. } => HandlerCall::Added(key),
             Notification::Deleted { .. } => HandlerCall::Deleted(key),
-            // A kind to come is news of an object that was there, or it would be one of the two.
+            // A future variant that neither adds nor deletes concerns an existing object.
             Notification::Updated { .. } | _ => HandlerCall::Updated(key),
         }
     }
@@ -294,7 +294,7 @@ impl Observed<'_> {
             Observed::Notice { notice: Notice::Failure(failure), .. } => write!(f, "{failure}"),
             Observed::Notice { subject, notice } => write!(f, "{subject}: {notice}"),
             Observed::HandlerPanic { handler, call, text } => {
-                write!(f, "handler {handler} panicked about {call}: {text}; the notification was skipped")
+                write!(f, "handler {handler} panicked on {call}: {text}; the notification was skipped")
             }
             Observed::Reconcile(finished) => write!(f, "{finished}"),
             Observed::Overdue(overdue) => write!(f, "{overdue}"),
@@ -310,8 +310,8 @@ impl Observed<'_> {
             }
             Observed::ControllerStopped { controller, source, died: true } => write!(
                 f,
-                "controller of {controller} stopped: the driver of its source {source} ended by a panic, or with its \
-                 runtime; ask the factory for the informer again, start another controller with it, and call start()"
+                "controller of {controller} stopped: the driver of its source {source} panicked or its async runtime \
+                 shut down; request the informer again, start another controller with it, and call start()"
             ),
             Observed::OwnerScope(fault) => write!(f, "{fault}"),
             Observed::Mutated { subject, key, version } => write!(
@@ -319,10 +319,10 @@ impl Observed<'_> {
                 "{subject}: {key} at version {version} was changed in the cache: clone a cached object before changing it"
             ),
             Observed::HeldUp { subject, handlers: [handler] } => {
-                write!(f, "{subject}: held up by handler {handler}, which is full")
+                write!(f, "{subject}: blocked by handler {handler}, which is full")
             }
             Observed::HeldUp { subject, handlers } => {
-                write!(f, "{subject}: held up by handlers {}, which are full", handlers.join(", "))
+                write!(f, "{subject}: blocked by handlers {}, which are full", handlers.join(", "))
             }
             Observed::Resumed { subject } => write!(f, "{subject}: no longer blocked by backpressure"),
             Observed::HandlerDisconnected { handler } => write!(f, "handler {handler} fell behind and was removed"),
@@ -396,7 +396,7 @@ impl fmt::Display for Awaited {
             Awaited::Start => f.write_str("the start of its factory: call start()"),
             Awaited::Informer(lagging) => write!(f, "{lagging}"),
             Awaited::Delivery(subject) => {
-                write!(f, "{subject}: a predicate or mapper has not come to the end of its initial state")
+                write!(f, "{subject}: a predicate or mapper has not finished processing its initial state")
             }
         }
     }
@@ -409,7 +409,7 @@ mod tests {
     use informer_core::time::Time;
 
     #[test]
-    fn a_failed_reconcile_and_a_panic_are_failures_with_a_line_for_the_log() {
+    fn failed_reconcile_and_handler_panic_are_failures_with_a_log_line() {
         let finished = |result: Result<_, ReconcileError>| {
             let mut machine = Controller::new(ControllerConfig::new(1));
             machine.open();
@@ -417,17 +417,17 @@ mod tests {
             let run = machine.next(Time::ZERO).unwrap();
             machine.finished(Time::ZERO, run, Verdict::from(result))
         };
-        let failed = finished(Err(ReconcileError::retry("the cloud does not answer")));
+        let failed = finished(Err(ReconcileError::retry("the cloud is unreachable")));
         let failed = Observed::Reconcile(&failed);
         assert!(failed.is_failure());
-        assert_eq!(failed.to_string(), "ns/a: attempt 1 failed: the cloud does not answer; retrying in 5ms");
+        assert_eq!(failed.to_string(), "ns/a: attempt 1 failed: the cloud is unreachable; retrying in 5ms");
         let done = finished(Ok(informer_core::controller::Outcome::done()));
         assert!(!Observed::Reconcile(&done).is_failure());
         let key = Key::new("web", "a");
         let call = HandlerCall::Updated(key.borrowed());
         let panicked = Observed::HandlerPanic { handler: "h0", call, text: "boom" };
         assert!(panicked.is_failure());
-        let line = "handler h0 panicked about an update of web/a: boom; the notification was skipped";
+        let line = "handler h0 panicked on an update of web/a: boom; the notification was skipped";
         assert_eq!(panicked.to_string(), line);
         let synced = Observed::Notice { subject: "pods", notice: &Notice::Synced };
         assert!(!synced.is_failure());

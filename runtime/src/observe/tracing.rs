@@ -20,7 +20,7 @@ fn quietly(trace: impl FnOnce()) {
     _ = guard::call(trace);
 }
 
-/// What is no informer's: reconciles and handlers.
+/// Traces the events that do not belong in an informer's span.
 pub(crate) fn observed(observed: &Observed<'_>) {
     match observed {
         Observed::Request(_) | Observed::Notice { .. } => {} // in the informer's span
@@ -68,7 +68,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
     }
 }
 
-/// Certificates that have changed and cannot be used.
+/// Warns that changed certificate files cannot be used.
 pub(crate) fn credentials(error: &ConfigError) {
     quietly(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
 }
@@ -85,7 +85,8 @@ impl Span {
     }
 
     pub(crate) fn reconcile(controller: &str, run: &Run, trigger: &str) -> Self {
-        let (key, attempt) = (run.key().as_str(), run.attempt());
+        let key = run.key().as_str();
+        let attempt = run.attempt();
         let span = guard::call(|| tracing::info_span!(target: TARGET, "reconcile", controller, key, attempt, trigger));
         Span(span.unwrap_or_else(|_| tracing::Span::none()))
     }
@@ -107,7 +108,7 @@ impl Span {
         quietly(|| self.0.in_scope(|| tracing::info!(target: TARGET, "recovered, and watching")));
     }
 
-    #[allow(clippy::wildcard_enum_match_arm)] // a notice to come is traced in full
+    #[allow(clippy::wildcard_enum_match_arm)] // future notices are traced with `Debug`
     pub(crate) fn notice(&self, notice: &Notice) {
         quietly(|| {
             self.0.in_scope(|| match notice {

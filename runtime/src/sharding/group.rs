@@ -48,7 +48,7 @@ pub(crate) struct ShardGroup {
     has_joined: bool,
     /// Stays true through later outages.
     can_take_part: bool,
-    /// The last list that the candidates were told of.
+    /// The last list that the candidates have received.
     listed_at: Time,
 }
 
@@ -159,7 +159,9 @@ impl ShardGroup {
     /// Leaves the group and hands all shards over. Call it until [`has_ended`](Self::has_ended).
     pub(crate) fn drain(&mut self, now: Time, timeout: Duration) {
         self.poller.stop();
-        self.member.iter().for_each(|member| member.handle(Input::Release));
+        if let Some(member) = &self.member {
+            member.handle(Input::Release);
+        }
         self.slots.retain(|_, slot| {
             slot.leave(now, timeout);
             !slot.poll_end(now, timeout)
@@ -169,7 +171,9 @@ impl ShardGroup {
     /// Cancels all work and leaves the Leases to expire.
     pub(crate) fn abort(&mut self) {
         self.poller.stop();
-        self.member.iter().for_each(|member| member.handle(Input::Abandon));
+        if let Some(member) = &self.member {
+            member.handle(Input::Abandon);
+        }
         for slot in self.slots.values_mut() {
             slot.abort(Time::ZERO);
             slot.elector.handle(Input::Abandon);
@@ -212,7 +216,8 @@ impl ShardGroup {
             let assignment = self.poller.assignment.lock();
             let holder = assignment.holder(&assignment.shard_lease(*shard)).map(String::from);
             let elsewhere_at = (slot.is_none() && holder.is_some() && self.has_joined).then_some(self.listed_at);
-            let (group, index) = (self.key().clone(), shard.index());
+            let group = self.key().clone();
+            let index = shard.index();
             ShardStatus {
                 group,
                 index,

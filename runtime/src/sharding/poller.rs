@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::factory::FactoryCore;
 use crate::leader::Lease;
 use crate::leader::host::Host;
-use crate::observe::{ElectionEvent, Observed, Observer, tell};
+use crate::observe::{ElectionEvent, Observed, Observer, notify_observer};
 use crate::sync::{Arc, Mutex, Signal};
 use informer_core::__private::list_failed;
 use informer_core::leader::Timing;
@@ -93,7 +93,9 @@ impl LeasePoller {
 
     /// Spawns the request loop, which ends after a stop.
     pub fn spawn(self: &Arc<Self>, host: &Arc<dyn Host>) {
-        let (poller, io, timeout) = (Arc::clone(self), Arc::clone(host), self.timeout());
+        let poller = Arc::clone(self);
+        let io = Arc::clone(host);
+        let timeout = self.timeout();
         let requests = async move {
             while let Some(step) = poller.step() {
                 match step {
@@ -112,7 +114,8 @@ impl LeasePoller {
     pub fn step(&self) -> Option<PollStep> {
         let seen = self.wake.generation();
         let mut schedule = self.schedule.lock();
-        let (now, due) = (self.clock.now(), schedule.next_list?);
+        let now = self.clock.now();
+        let due = schedule.next_list?;
         if now >= due {
             schedule.next_list = Some(now + self.timing.retry_period());
             return Some(PollStep::List(ListOptions::default().labels(self.selector.clone()), now));
@@ -167,6 +170,6 @@ impl LeasePoller {
 
     fn report(&self, error: String) {
         let event = &ElectionEvent::RequestFailed(error);
-        tell(self.observer.as_ref(), &Observed::Election { lease: self.group.borrowed(), event });
+        notify_observer(self.observer.as_ref(), &Observed::Election { lease: self.group.borrowed(), event });
     }
 }

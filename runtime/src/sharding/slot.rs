@@ -223,7 +223,8 @@ impl Slot {
             } else {
                 Input::Release
             });
-            (self.phase, self.factory) = (Phase::Ended, None);
+            self.phase = Phase::Ended;
+            self.factory = None;
         }
         self.phase == Phase::Ended && self.elector.check().is_err()
     }

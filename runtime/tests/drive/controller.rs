@@ -118,7 +118,7 @@ impl ManualController {
 }
 
 const NOT_STARTED: &str =
-    "controller of widgets.example.com waits for configmaps: not started; call start() after asking for an informer";
+    "controller of widgets.example.com waits for configmaps: not started; call start() after requesting an informer";
 
 #[test]
 fn source_of_an_unstarted_factory_is_reported_once_after_the_timeout() {
@@ -186,7 +186,7 @@ fn unstarted_primary_informer_is_reported() {
     controller.waits_until();
     advance(GATE_PATIENCE);
     controller.waits_until();
-    let reason = "not started; call start() after asking for an informer";
+    let reason = "not started; call start() after requesting an informer";
     let line =
         format!("controller of widgets.example.com waits for widgets.example.com: {reason} | configmaps: {reason}");
     assert_eq!(reports.take(), [line]);
@@ -209,7 +209,7 @@ fn factory_stop_stops_current_and_later_controllers() {
 #[test]
 fn before_start_reports_once_unless_the_factory_started() {
     let reports = Reports::default();
-    let reason = "not started; call start() after asking for an informer";
+    let reason = "not started; call start() after requesting an informer";
     for (is_fed, starts, expected) in [
         (false, false, format!("widgets.example.com: {reason}")),
         (true, false, "the start of its factory: call start()".to_string()),
@@ -277,8 +277,8 @@ fn predicate_or_mapper_stuck_in_the_initial_state_is_reported() {
     controller.waits_until();
     advance(GATE_PATIENCE);
     controller.waits_until();
-    let line = "controller of widgets.example.com waits for widgets.example.com: a predicate or mapper has not come to the \
-                end of its initial state";
+    let line = "controller of widgets.example.com waits for widgets.example.com: a predicate or mapper has not finished \
+                processing its initial state";
     assert_eq!(reports.take(), [line]);
     drop(primary);
 }
@@ -323,8 +323,8 @@ fn lost_source_report_distinguishes_a_stop_from_a_dead_driver() {
         let line = if stop {
             "controller of widgets.example.com stopped: its source configmaps was stopped"
         } else {
-            "controller of widgets.example.com stopped: the driver of its source configmaps ended by a panic, or with its \
-             runtime; ask the factory for the informer again, start another controller with it, and call start()"
+            "controller of widgets.example.com stopped: the driver of its source configmaps panicked or its async runtime \
+             shut down; request the informer again, start another controller with it, and call start()"
         };
         assert_eq!(reports.take(), [line]);
     }
@@ -341,7 +341,7 @@ fn dropped_source_loop_is_reported_as_a_dead_driver() {
     let lines = reports.take();
     assert_eq!(lines.len(), 1);
     let beginning =
-        "controller of widgets.example.com stopped: the driver of its source configmaps ended by a panic, or with";
+        "controller of widgets.example.com stopped: the driver of its source configmaps panicked or its async runtime";
     assert!(lines[0].starts_with(beginning), "{lines:?}");
 }
 

@@ -38,11 +38,16 @@ fn set(hook: &Hook, call: impl Fn() + Send + Sync + 'static) {
 }
 
 /// Relists with new versions of all objects. Only the handlers keep the notifications of a list.
-fn relist<T: Send + Sync + 'static>(hand: &mut Hand, informer: &InformerHandle<T>, version: &str, names: &[&str]) {
+fn relist<T: Send + Sync + 'static>(
+    driver: &mut TestDriver,
+    informer: &InformerHandle<T>,
+    version: &str,
+    names: &[&str],
+) {
     informer.refresh();
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let items: Vec<_> = names.iter().map(|name| object(name, version, "")).collect();
-    hand.answer_list(version, &items);
+    driver.respond_to_list(version, &items);
 }
 
 fn drain(handler: &mut dyn HandlerLoop) {
@@ -64,13 +69,13 @@ fn handler_drops_delivered_objects_outside_its_lock() {
         let times = Arc::<AtomicU32>::default();
         let factory = factory();
         let informer = factory.informer(hooked(&hook)).unwrap();
-        let mut hand = Hand::take(&factory);
+        let mut driver = TestDriver::take(&factory);
         let mut options = HandlerOptions::default();
         options.overflow = overflow;
         let (registration, mut handler) = informer.handler(options, |_: &Notification<_>| {});
-        hand.list(&["a", "b", "c", "d"]);
+        driver.list(&["a", "b", "c", "d"]);
         drain(&mut *handler);
-        relist(&mut hand, &informer, "6", &["a", "b", "c", "d"]);
+        relist(&mut driver, &informer, "6", &["a", "b", "c", "d"]);
         assert_eq!(registration.pending(), 4);
         // `pending` takes the lock of the handler's ring.
         set(&hook, dropped(&times, move || _ = registration.pending()));
@@ -86,7 +91,7 @@ fn item_stream_drops_delivered_objects_outside_its_locks() {
     let times = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(hooked(&hook)).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let items = ItemSource::new(&informer, ItemOptions::default());
     let take = |items: &ItemSource<DropHook>| {
         while let NextItem::Item(item) = items.next_item() {
@@ -94,11 +99,11 @@ fn item_stream_drops_delivered_objects_outside_its_locks() {
             item.done();
         }
     };
-    hand.list(&["a", "b"]);
+    driver.list(&["a", "b"]);
     take(&items);
-    relist(&mut hand, &informer, "6", &["a", "b"]);
+    relist(&mut driver, &informer, "6", &["a", "b"]);
     take(&items);
-    relist(&mut hand, &informer, "7", &["a", "b"]);
+    relist(&mut driver, &informer, "7", &["a", "b"]);
     let captured_handle = items.clone();
     set(&hook, dropped(&times, move || _ = captured_handle.waiting()));
     take(&items);
@@ -112,14 +117,14 @@ fn consumer_can_take_an_item_while_another_drops_objects() {
     let times = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(hooked(&hook)).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let items = ItemSource::new(&informer, ItemOptions::default());
-    hand.list(&["a", "b"]);
+    driver.list(&["a", "b"]);
     let take = || if let NextItem::Item(item) = items.next_item() { Some(item) } else { None };
     // Keep both keys in flight, so that the next call skips all their later notifications.
     let in_flight = [take(), take()].map(|item| item.expect("two objects"));
-    relist(&mut hand, &informer, "6", &["a", "b"]);
-    relist(&mut hand, &informer, "7", &["a", "b"]);
+    relist(&mut driver, &informer, "6", &["a", "b"]);
+    relist(&mut driver, &informer, "7", &["a", "b"]);
     let other = items.clone();
     set(
         &hook,
@@ -141,21 +146,21 @@ fn panicking_destructor_stops_neither_driver_nor_handler() {
     let hook = Hook::default();
     let factory = factory();
     let informer = factory.informer(hooked(&hook)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     set(&hook, || resume_unwind(Box::new("on purpose"))); // without a line on stderr
-    relist(&mut hand, &informer, "6", &["a", "b"]);
+    relist(&mut driver, &informer, "6", &["a", "b"]);
     assert_eq!(informer.lister().len(), 2, "the driver goes on");
     let handler = || informer.handler(HandlerOptions::default(), |_: &Notification<_>| {});
     let (late, mut first) = handler();
     let (_, mut second) = handler();
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     drain(&mut *first);
     drain(&mut *second);
-    relist(&mut hand, &informer, "7", &["a", "b"]);
+    relist(&mut driver, &informer, "7", &["a", "b"]);
     drain(&mut *second);
     // The first one has the last handles now, and is closed before the second.
-    hand.tell(IoEvent::Stop);
+    driver.process(IoEvent::Stop);
     assert!(late.pending() == 0 && informer.is_stopped());
     assert_eq!([first.step(), second.step()], [Step::Closed; 2]);
     drop(first);
@@ -168,16 +173,16 @@ fn deletion_of_an_unknown_object_is_dropped_outside_the_store_lock() {
     let times = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(hooked(&hook)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     let lister = informer.lister();
     set(&hook, dropped(&times, move || _ = lister.get(&key("a"))));
-    hand.watch_all(&[("DELETED", "unknown", 6, ""), ("MODIFIED", "a", 7, "")]);
+    driver.watch_all(&[("DELETED", "unknown", 6, ""), ("MODIFIED", "a", 7, "")]);
     assert_eq!(times.load(Ordering::Relaxed), 2);
     assert_eq!(informer.lister().get(&key("a")).unwrap().version(), *"7");
     set(&hook, || resume_unwind(Box::new("on purpose")));
-    hand.watch("DELETED", "unknown", 8, "");
-    hand.watch("MODIFIED", "a", 9, "");
+    driver.watch("DELETED", "unknown", 8, "");
+    driver.watch("MODIFIED", "a", 9, "");
     assert_eq!(informer.lister().get(&key("a")).unwrap().version(), *"9", "the driver goes on");
     hook.lock().take();
 }
@@ -186,17 +191,17 @@ fn deletion_of_an_unknown_object_is_dropped_outside_the_store_lock() {
 fn dropping_deliveries_removes_the_handler_and_resumes_the_informer() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let mut options = HandlerOptions::default();
     options.overflow = Overflow::Pause { limit: 1 };
     let (registration, deliveries) = informer.channel(options);
-    hand.list(&["a"]);
-    hand.update(6..=9);
-    assert!(hand.paused.is_some(), "the buffer exceeds its limit");
+    driver.list(&["a"]);
+    driver.update(6..=9);
+    assert!(driver.paused.is_some(), "the buffer exceeds its limit");
     drop(deliveries);
-    hand.tell(IoEvent::Tick);
-    assert!(hand.paused.is_none() && registration.is_finished() && registration.pending() == 0);
-    hand.update(10..=20);
+    driver.process(IoEvent::Tick);
+    assert!(driver.paused.is_none() && registration.is_finished() && registration.pending() == 0);
+    driver.update(10..=20);
     assert_eq!(versions(&informer), ["web/a@20"]);
 }
 
@@ -237,15 +242,17 @@ impl Drop for PanicsIfArmed {
 }
 
 /// Starts an informer of armed values, up to its list request.
-fn armed_informer(spec: InformerSpec<DynamicObject>) -> (FactoryCore, InformerHandle<PanicsIfArmed>, Hand, Arc<Armed>) {
+fn armed_informer(
+    spec: InformerSpec<DynamicObject>,
+) -> (FactoryCore, InformerHandle<PanicsIfArmed>, TestDriver, Arc<Armed>) {
     let factory = factory();
     let armed = Arc::<Armed>::default();
     let shared = Arc::clone(&armed);
     let informer = factory.informer(spec.transform(move |_| Ok(PanicsIfArmed(Arc::clone(&shared))))).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     armed.now.store(true, Ordering::Relaxed);
-    (factory, informer, hand, armed)
+    (factory, informer, driver, armed)
 }
 
 impl Armed {
@@ -257,52 +264,57 @@ impl Armed {
 }
 
 /// Sends the start of a list response with these objects.
-fn begin_list(hand: &mut Hand, names: &[&str]) -> RequestId {
-    let id = hand.last.unwrap();
+fn begin_list(driver: &mut TestDriver, names: &[&str]) -> RequestId {
+    let id = driver.last.unwrap();
     let items: String = names.iter().map(|name| object(name, "5", "") + ",").collect();
     let list = format!(r#"{{"kind":"PodList","apiVersion":"v1","metadata":{{"resourceVersion":"5"}},"items":[{items}"#);
-    hand.tell(IoEvent::Head(id, &Head::new(200)));
-    hand.tell(IoEvent::Body(id, list.as_bytes()));
+    driver.process(IoEvent::Head(id, &Head::new(200)));
+    driver.process(IoEvent::Body(id, list.as_bytes()));
     id
 }
 
 /// Advances the clock until the next request is sent.
-fn skip_backoff(hand: &mut Hand) {
-    hand.now = hand.now + Duration::from_secs(60);
-    hand.tell(IoEvent::Tick);
+fn skip_backoff(driver: &mut TestDriver) {
+    driver.now = driver.now + Duration::from_secs(60);
+    driver.process(IoEvent::Tick);
 }
 
 #[test]
 fn interrupted_list_survives_panicking_destructors() {
-    let (_factory, informer, mut hand, armed) = armed_informer(spec());
-    let id = begin_list(&mut hand, &["a", "b", "c"]);
-    hand.tell(IoEvent::End(id, &End::Broken("reset".into())));
-    skip_backoff(&mut hand);
-    hand.answer_list("6", &[object("a", "6", "")]);
+    let (_factory, informer, mut driver, armed) = armed_informer(spec());
+    let id = begin_list(&mut driver, &["a", "b", "c"]);
+    driver.process(IoEvent::End(id, &End::Broken("reset".into())));
+    skip_backoff(&mut driver);
+    driver.respond_to_list("6", &[object("a", "6", "")]);
     assert_eq!((armed.dropped(), informer.lister().len()), (3, 1));
 }
 
 #[test]
 fn list_rejected_by_a_strict_informer_survives_panicking_destructors() {
-    let (_factory, informer, mut hand, armed) = armed_informer(spec().strict());
+    let (_factory, informer, mut driver, armed) = armed_informer(spec().strict());
     let bad = object("bad", "5", "").replace("\"labels\"", "\"finalizers\":7,\"labels\"");
-    let id = begin_list(&mut hand, &["a", "b"]);
-    hand.tell(IoEvent::Body(id, format!("{bad}]}}").as_bytes()));
-    hand.tell(IoEvent::End(id, &End::Closed));
+    let id = begin_list(&mut driver, &["a", "b"]);
+    driver.process(IoEvent::Body(id, format!("{bad}]}}").as_bytes()));
+    driver.process(IoEvent::End(id, &End::Closed));
     assert!(!informer.has_synced() && informer.last_failure().is_some());
-    skip_backoff(&mut hand);
-    hand.answer_list("6", &[object("a", "6", "")]);
+    skip_backoff(&mut driver);
+    driver.respond_to_list("6", &[object("a", "6", "")]);
     assert_eq!((armed.dropped(), informer.lister().len()), (2, 1));
 }
 
 #[test]
 fn streaming_list_drops_superseded_objects_and_survives_their_panics() {
-    let (_factory, informer, mut hand, armed) = armed_informer(spec().strategy(ListStrategy::Streaming));
-    let id = hand.last.unwrap();
-    hand.tell(IoEvent::Head(id, &Head::new(200)));
+    let (_factory, informer, mut driver, armed) = armed_informer(spec().strategy(ListStrategy::Streaming));
+    let id = driver.last.unwrap();
+    driver.process(IoEvent::Head(id, &Head::new(200)));
     let end = r#"{"type":"BOOKMARK","object":{"kind":"Pod","apiVersion":"v1","metadata":{"resourceVersion":"9","annotations":{"k8s.io/initial-events-end":"true"}}}}"#;
-    hand.watch_all(&[("ADDED", "a", 4, ""), ("ADDED", "b", 5, ""), ("MODIFIED", "a", 6, ""), ("DELETED", "b", 7, "")]);
-    hand.tell(IoEvent::Body(id, format!("{end}\n").as_bytes()));
+    driver.watch_all(&[
+        ("ADDED", "a", 4, ""),
+        ("ADDED", "b", 5, ""),
+        ("MODIFIED", "a", 6, ""),
+        ("DELETED", "b", 7, ""),
+    ]);
+    driver.process(IoEvent::Body(id, format!("{end}\n").as_bytes()));
     let dropped = armed.dropped();
     assert_eq!((dropped, informer.lister().len()), (3, 1), "a at 4, b at 5 and its last state");
 }
@@ -310,21 +322,21 @@ fn streaming_list_drops_superseded_objects_and_survives_their_panics() {
 #[test]
 fn delta_fifo_drops_redundant_objects_and_survives_their_panics() {
     use informer_core::fifo::QueueKind;
-    let (_factory, informer, mut hand, armed) = armed_informer(spec().queue(QueueKind::DeltaFifo));
-    hand.answer_list("5", &[object("a", "5", ""), object("b", "5", "")]);
-    hand.watch_all(&[("DELETED", "a", 6, ""), ("DELETED", "a", 7, ""), ("MODIFIED", "b", 8, "")]);
-    hand.tell(IoEvent::Tick);
+    let (_factory, informer, mut driver, armed) = armed_informer(spec().queue(QueueKind::DeltaFifo));
+    driver.respond_to_list("5", &[object("a", "5", ""), object("b", "5", "")]);
+    driver.watch_all(&[("DELETED", "a", 6, ""), ("DELETED", "a", 7, ""), ("MODIFIED", "b", 8, "")]);
+    driver.process(IoEvent::Tick);
     assert!(armed.dropped() >= 1);
     assert_eq!((informer.lister().len(), informer.lister().version().as_str()), (1, "8"));
 }
 
 #[test]
 fn stop_during_a_list_survives_panicking_destructors() {
-    let (_factory, informer, mut hand, armed) = armed_informer(spec());
+    let (_factory, informer, mut driver, armed) = armed_informer(spec());
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), |_: &Notification<_>| {});
-    begin_list(&mut hand, &["a", "b", "c"]);
-    hand.tell(IoEvent::Stop);
-    drop(hand);
+    begin_list(&mut driver, &["a", "b", "c"]);
+    driver.process(IoEvent::Stop);
+    drop(driver);
     assert!(informer.is_stopped());
     assert_eq!(handler.step(), Step::Closed);
     drop(handler);
@@ -334,17 +346,16 @@ fn stop_during_a_list_survives_panicking_destructors() {
 
 #[test]
 fn object_rejected_by_an_index_is_dropped_without_stopping_the_driver() {
-    let (_factory, informer, mut hand, armed) = armed_informer(spec());
-    let refuses =
-        |object: &Obj<PanicsIfArmed>| assert_ne!(object.key().name(), "b", "a panic that belongs to the test");
+    let (_factory, informer, mut driver, armed) = armed_informer(spec());
+    let refuses = |object: &Obj<PanicsIfArmed>| assert_ne!(object.key().name(), "b", "deliberate test panic");
     informer
         .try_index("i", move |object: &Obj<PanicsIfArmed>| {
             refuses(object);
             1_u32
         })
         .unwrap();
-    hand.answer_list("5", &[object("a", "5", ""), object("b", "5", "")]);
-    hand.watch("MODIFIED", "b", 6, "");
+    driver.respond_to_list("5", &[object("a", "5", ""), object("b", "5", "")]);
+    driver.watch("MODIFIED", "b", 6, "");
     assert_eq!((armed.dropped(), informer.lister().len()), (2, 1));
 }
 
@@ -379,7 +390,7 @@ impl Drop for Captured {
 fn handler_syncs_even_if_dropping_on_synced_panics() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let options = || {
         let captured = Captured;
         let mut options = HandlerOptions::default();
@@ -393,14 +404,14 @@ fn handler_syncs_even_if_dropping_on_synced_panics() {
     item_options.handler = options();
     let items = ItemSource::new(&informer, item_options);
     let mut events = Events::new(&informer, options());
-    hand.list(&["a"]);
+    driver.list(&["a"]);
     drain(&mut *handler);
     assert!(registration.has_synced());
     while let NextItem::Item(item) = items.next_item() {
         item.done();
     }
     assert!(items.registration().has_synced());
-    hand.watch("MODIFIED", "a", 6, "");
+    driver.watch("MODIFIED", "a", 6, "");
     assert_eq!(handler.step(), Step::Delivered, "the handler is still registered");
     assert_eq!(events.by_ref().take(2).count(), 2);
     assert!(events.registration().has_synced());
@@ -419,8 +430,8 @@ fn index_removed_during_decoding_survives_a_panicking_closure_drop() {
         Ok(object)
     });
     let informer = factory.informer(spec).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     let captured = Captured;
     let index = informer.index("name", move |object| {
         let _ = &captured;
@@ -439,9 +450,9 @@ fn index_removed_during_decoding_survives_a_panicking_closure_drop() {
         std::thread::spawn(remove).join().unwrap();
     });
     drop(index);
-    hand.watch("MODIFIED", "a", 6, "");
+    driver.watch("MODIFIED", "a", 6, "");
     assert_eq!(removed.load(Ordering::Relaxed), 1);
-    hand.watch("ADDED", "b", 7, "");
+    driver.watch("ADDED", "b", 7, "");
     assert_eq!(informer.lister().len(), 2, "the driver goes on");
 }
 
@@ -459,10 +470,10 @@ fn panicking_drop_of_a_transform_or_check_does_not_kill_the_driver_thread() {
         0
     });
     let informer = factory.informer(spec.check_mutations(check)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
-    hand.tell(IoEvent::Stop);
-    drop(hand); // by the thread that drives all informers of a factory
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    driver.process(IoEvent::Stop);
+    drop(driver); // by the thread that drives all informers of a factory
     assert!(informer.is_stopped());
 }
 
@@ -486,12 +497,12 @@ fn cache_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b", "c"]);
-    hand.tell(IoEvent::Stop);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b", "c"]);
+    driver.process(IoEvent::Stop);
     drop((informer, factory));
     assert_eq!(dropped.load(Ordering::Relaxed), 0);
-    drop(hand);
+    drop(driver);
     assert_eq!(dropped.load(Ordering::Relaxed), 3);
 }
 
@@ -509,16 +520,16 @@ fn handler_holding_the_last_snapshot_drops_every_object_despite_panics() {
             let dropped = Arc::<AtomicU32>::default();
             let factory = factory();
             let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
-            let mut hand = Hand::take(&factory);
-            hand.list(&["a", "b", "c"]);
+            let mut driver = TestDriver::take(&factory);
+            driver.list(&["a", "b", "c"]);
             let mut options = HandlerOptions::default();
             options.resync = resync;
             let (registration, mut late) = informer.handler(options, |_: &Notification<_>| {});
-            hand.tell(IoEvent::Tick);
+            driver.process(IoEvent::Tick);
             if let Some(period) = resync {
                 drain(&mut *late);
-                hand.now = hand.now + period * 2;
-                hand.tell(IoEvent::Tick);
+                driver.now = driver.now + period * 2;
+                driver.process(IoEvent::Tick);
             }
             match progress {
                 Progress::Nowhere => {}
@@ -526,7 +537,7 @@ fn handler_holding_the_last_snapshot_drops_every_object_despite_panics() {
                 Progress::ToTheEnd => drain(&mut *late),
             }
             // Afterwards only the handler holds the objects.
-            relist(&mut hand, &informer, "6", &[]);
+            relist(&mut driver, &informer, "6", &[]);
             assert!(informer.lister().is_empty());
             drop(late);
             assert!(registration.is_finished(), "{progress:?}, resync {resync:?}");
@@ -550,15 +561,15 @@ fn own_writes_drop_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&[]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&[]);
     let own = informer.own_writes();
     for name in ["a", "b", "c"] {
         let written = Obj::new(key(name), Uid::new(name), Version::new("7"), PanicsOnDrop(Arc::clone(&dropped)));
         assert!(own.put(written).unwrap());
     }
     drop(own.clone());
-    drop((informer, hand, factory));
+    drop((informer, driver, factory));
     assert_eq!((dropped.load(Ordering::Relaxed), own.list().len()), (0, 3));
     drop(own);
     assert_eq!(dropped.load(Ordering::Relaxed), 3);
@@ -569,20 +580,20 @@ fn item_stream_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let items = ItemSource::new(&informer, ItemOptions::default());
-    hand.list(&["a", "b", "c"]);
+    driver.list(&["a", "b", "c"]);
     // The stream now holds the last delivered object of all three keys.
     for _ in 0..3 {
         let NextItem::Item(item) = items.next_item() else { panic!("three objects") };
         item.done();
     }
-    relist(&mut hand, &informer, "6", &[]);
-    relist(&mut hand, &informer, "7", &["z"]);
+    relist(&mut driver, &informer, "6", &[]);
+    relist(&mut driver, &informer, "7", &["z"]);
     // None of the four is acknowledged, so all are queued for a retry.
     let in_flight = [(); 4].map(|()| items.next_item());
     assert!(in_flight.iter().all(|item| matches!(item, NextItem::Item(_))));
-    drop((informer, hand, factory, items));
+    drop((informer, driver, factory, items));
     in_flight.into_iter().for_each(drop);
     assert_eq!(dropped.load(Ordering::Relaxed), 4);
 }
@@ -593,10 +604,10 @@ fn mutation_check_drops_every_object_despite_panics() {
     let factory = factory();
     let spec = panics_on_drop(&dropped).check_mutations(MutationCheck::new(|_: &PanicsOnDrop| 1));
     let informer = factory.informer(spec).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b", "c"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b", "c"]);
     drop((informer, factory));
-    drop(hand);
+    drop(driver);
     assert_eq!(dropped.load(Ordering::Relaxed), 3);
 }
 
@@ -605,13 +616,13 @@ fn filter_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let function = filtered(|_: &Obj<PanicsOnDrop>| true, |_: &Notification<_>| {});
     let (_, mut handler) = informer.handler(HandlerOptions::default(), function);
-    hand.list(&["a", "b", "c"]);
+    driver.list(&["a", "b", "c"]);
     drain(&mut *handler);
-    relist(&mut hand, &informer, "6", &[]);
-    drop((informer, factory, hand));
+    relist(&mut driver, &informer, "6", &[]);
+    drop((informer, factory, driver));
     drop(handler);
     assert_eq!(dropped.load(Ordering::Relaxed), 3);
 }
@@ -623,20 +634,20 @@ fn partly_hashed_list_drops_every_object_despite_panics() {
         let factory = factory();
         let spec = panics_on_drop(&dropped).check_mutations(MutationCheck::new(|_: &PanicsOnDrop| 1));
         let informer = factory.informer(spec).unwrap();
-        let mut hand = Hand::take(&factory);
+        let mut driver = TestDriver::take(&factory);
         let names: Vec<String> = (0..SLICE + 2).map(|number| number.to_string()).collect();
-        hand.tell(IoEvent::Start);
-        let list = begin_list(&mut hand, &names.iter().map(String::as_str).collect::<Vec<_>>());
-        hand.tell(IoEvent::Body(list, format!("{}]}}", object("last", "5", "")).as_bytes()));
-        let (_, deadline) = hand.tell(IoEvent::End(list, &End::Closed));
+        driver.process(IoEvent::Start);
+        let list = begin_list(&mut driver, &names.iter().map(String::as_str).collect::<Vec<_>>());
+        driver.process(IoEvent::Body(list, format!("{}]}}", object("last", "5", "")).as_bytes()));
+        let (_, deadline) = driver.process(IoEvent::End(list, &End::Closed));
         assert_eq!(deadline.map(|deadline| deadline.why), Some("mutation check"));
         assert!(informer.lister().is_empty(), "only part of the list is hashed");
         if stopped {
-            hand.tell(IoEvent::Stop);
+            driver.process(IoEvent::Stop);
             assert!(informer.is_stopped());
         }
         drop((informer, factory));
-        drop(hand);
+        drop(driver);
         assert_eq!(dropped.load(Ordering::Relaxed) as usize, names.len() + 1, "stopped: {stopped}");
     }
 }
@@ -669,9 +680,9 @@ fn closures_of_one_informer_are_dropped_separately() {
             object.key().name().to_string()
         });
     }
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
-    drop((factory, hand));
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    drop((factory, driver));
     drop(informer);
     assert_eq!(dropped.load(Ordering::Relaxed), 5);
 }
@@ -687,14 +698,14 @@ fn saved_state_replaced_before_it_is_hashed_drops_every_object_despite_panics() 
         let factory = factory();
         let check = MutationCheck::new(|_: &PanicsOnDrop| resume_unwind(Box::new("no hash, and so no handle")));
         let informer = factory.informer(panics_on_drop(&dropped).check_mutations(check).preloaded(saved)).unwrap();
-        let mut hand = Hand::take(&factory);
-        hand.list(&[]);
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&[]);
         assert!(informer.lister().is_empty());
         if checked {
-            hand.now = hand.now + Duration::from_secs(1);
-            hand.tell(IoEvent::Tick);
+            driver.now = driver.now + Duration::from_secs(1);
+            driver.process(IoEvent::Tick);
         }
-        drop((informer, factory, hand));
+        drop((informer, factory, driver));
         assert_eq!(dropped.load(Ordering::Relaxed) as usize, SLICE + 2, "checked: {checked}");
     }
 }
@@ -704,18 +715,18 @@ fn filtered_item_stream_drops_every_object_despite_panics() {
     let dropped = Arc::<AtomicU32>::default();
     let factory = factory();
     let informer = factory.informer(panics_on_drop(&dropped)).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let items = ItemSource::filtered(&informer, ItemOptions::default(), |object| object.key().name() != "c");
-    hand.list(&["a", "b", "c"]);
+    driver.list(&["a", "b", "c"]);
     for _ in 0..2 {
         let NextItem::Item(item) = items.next_item() else { panic!("two pass") };
         item.done();
     }
-    relist(&mut hand, &informer, "6", &[]);
+    relist(&mut driver, &informer, "6", &[]);
     while let NextItem::Item(item) = items.next_item() {
         assert!(item.object().is_none());
         item.done();
     }
-    drop((informer, factory, hand, items));
+    drop((informer, factory, driver, items));
     assert_eq!(dropped.load(Ordering::Relaxed), 3);
 }

@@ -381,8 +381,8 @@ fn observer_that_feeds_its_own_informer_is_refused() {
     assert!(feeder.set(one).is_ok());
     feeder.get().unwrap().list([], at("1")).unwrap();
     drive(&mut *adapter, Time::ZERO, IoEvent::Stop);
-    let why = "an informer was fed inside an observer or other code that the informer of lights.example.com calls while it \
-               is fed, and might wait for itself: feed it from a handler or another thread";
+    let why = "an informer was fed inside an observer or other code that the informer of lights.example.com calls while a \
+               feeder updates it, and might wait for itself: feed it from a handler or another thread";
     assert_eq!(
         *refusals.lock(),
         [(Phase::Watching, why.to_string(), 1), (Phase::Stopped, why.to_string(), 1)],
@@ -431,7 +431,7 @@ fn object_that_panics_an_index_function_is_quarantined_and_reported() {
     let inside = informer.clone();
     informer.index("picky", move |n| {
         // It runs outside the store's lock, so it may read the cache.
-        assert_ne!(**n, 7, "a panic that belongs to the test");
+        assert_ne!(**n, 7, "deliberate test panic");
         inside.lister().len()
     });
     feeder.list([light("a", 1), light("b", 7)], at("7")).unwrap();
@@ -456,7 +456,7 @@ fn invalid_objects_are_reported_and_the_rest_of_the_call_is_applied() {
     let factory = factory_with(FactoryOptions::observed(observer));
     let (informer, feeder) = factory.fed(spec()).unwrap();
     informer.index("picky", |n| {
-        assert_ne!(**n % 10, 7, "a panic that belongs to the test");
+        assert_ne!(**n % 10, 7, "deliberate test panic");
         **n
     });
     let (_, mut handler) = informer.channel(HandlerOptions::default());
@@ -566,7 +566,7 @@ fn handler_panic_skips_only_its_own_notification() {
     let recorded = Arc::clone(&seen);
     let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |notification| {
         let version = **notification.object();
-        assert!(version % 5 != 0, "a panic that belongs to the test");
+        assert!(version % 5 != 0, "deliberate test panic");
         recorded.lock().push(version);
     });
     feeder.list([], at("1")).unwrap();

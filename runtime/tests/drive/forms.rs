@@ -8,16 +8,16 @@ use informer_runtime::events::acked::{Item, ItemOptions, ItemSource, Items, Next
 use informer_runtime::events::{Events, filtered};
 use informer_runtime::handler::HandlerLoop;
 
-fn start(names: &[&str]) -> (FactoryCore, InformerHandle<DynamicObject>, Hand) {
+fn start(names: &[&str]) -> (FactoryCore, InformerHandle<DynamicObject>, TestDriver) {
     start_with(FactoryOptions::default(), names)
 }
 
-fn start_with(options: FactoryOptions, names: &[&str]) -> (FactoryCore, InformerHandle<DynamicObject>, Hand) {
+fn start_with(options: FactoryOptions, names: &[&str]) -> (FactoryCore, InformerHandle<DynamicObject>, TestDriver) {
     let factory = factory_with(options);
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(names);
-    (factory, informer, hand)
+    let mut driver = TestDriver::take(&factory);
+    driver.list(names);
+    (factory, informer, driver)
 }
 
 /// An observer that records the failures.
@@ -44,10 +44,10 @@ fn next(events: &mut Events<DynamicObject>) -> String {
 
 #[test]
 fn events_yield_notifications_and_end_with_the_informer() {
-    let (factory, informer, mut hand) = start(&["a"]);
+    let (factory, informer, mut driver) = start(&["a"]);
     let mut events = Events::new(&informer, HandlerOptions::named("mine"));
-    hand.watch("MODIFIED", "a", 6, "");
-    hand.watch("DELETED", "a", 7, "");
+    driver.watch("MODIFIED", "a", 6, "");
+    driver.watch("DELETED", "a", 7, "");
     assert_eq!(events.next().unwrap().to_string(), "added web/a@5");
     assert!(!events.registration().has_synced(), "the next event has not been requested yet");
     assert_eq!(events.next().unwrap().to_string(), "updated web/a@6 (was 5)");
@@ -56,18 +56,18 @@ fn events_yield_notifications_and_end_with_the_informer() {
     assert_eq!(next(&mut events), "nothing");
     assert_eq!(events.registration().name(), "mine");
     factory.request_stop();
-    hand.tell(IoEvent::Stop);
-    drop(hand);
+    driver.process(IoEvent::Stop);
+    drop(driver);
     assert!(events.next().is_none() && events.next().is_none());
     assert!(!events.registration().was_removed());
 }
 
 #[test]
 fn events_end_on_removal_and_dropping_them_removes_the_handler() {
-    let (_factory, informer, mut hand) = start(&["a", "b"]);
+    let (_factory, informer, mut driver) = start(&["a", "b"]);
     let mut removed = Events::new(&informer, HandlerOptions::default());
     let dropped = Events::new(&informer, HandlerOptions::default());
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert_eq!(removed.by_ref().take(1).count(), 1);
     removed.registration().clone().remove();
     assert_eq!(removed.by_ref().count(), 0, "what was not taken is not delivered");
@@ -83,20 +83,20 @@ fn events_end_on_removal_and_dropping_them_removes_the_handler() {
 #[test]
 fn with_synced_yields_the_synced_marker_once() {
     for names in [&["a"][..], &[]] {
-        let (_factory, informer, mut hand) = start(names);
+        let (_factory, informer, mut driver) = start(names);
         let called = Arc::new(AtomicU32::new(0));
         let mut options = HandlerOptions::default();
         let count = Arc::clone(&called);
         options.on_synced = Some(Arc::new(move || _ = count.fetch_add(1, Ordering::SeqCst)));
         let mut events = Events::new(&informer, options).with_synced();
-        hand.tell(IoEvent::Tick);
+        driver.process(IoEvent::Tick);
         for name in names {
             let Some(Delivery::Notification(event)) = events.next() else { panic!("{name} first") };
             assert_eq!(event.key().name(), *name);
         }
         assert!(matches!(events.next(), Some(Delivery::Synced)) && events.registration().has_synced());
         assert_eq!(called.load(Ordering::SeqCst), 1);
-        hand.watch("ADDED", "z", 9, "");
+        driver.watch("ADDED", "z", 9, "");
         assert!(matches!(events.next(), Some(Delivery::Notification(event)) if event.key().name() == "z"));
     }
 }
@@ -104,15 +104,15 @@ fn with_synced_yields_the_synced_marker_once() {
 #[test]
 fn on_synced_panic_is_counted_and_reported_and_does_not_block_the_sync() {
     let (options, lines) = failures();
-    let (_factory, informer, mut hand) = start_with(options, &[]);
+    let (_factory, informer, mut driver) = start_with(options, &[]);
     let mut options = HandlerOptions::named("mine");
     options.on_synced = Some(Arc::new(|| panic!("on purpose")));
     let mut events = Events::new(&informer, options);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert_eq!(next(&mut events), "nothing");
     assert!(events.registration().has_synced());
     assert_eq!(events.registration().panics(), 1);
-    let line = "handler mine panicked about its sync: on purpose; the notification was skipped";
+    let line = "handler mine panicked on its sync: on purpose; the notification was skipped";
     assert_eq!(*lines.lock(), [line]);
 }
 
@@ -142,15 +142,15 @@ fn both_filtered(
 
 #[test]
 fn object_that_starts_or_stops_matching_is_added_or_deleted() {
-    let (_factory, informer, mut hand) = start(&["a"]);
+    let (_factory, informer, mut driver) = start(&["a"]);
     let forms = both_filtered(&informer, |pod| label(pod) == "in");
-    hand.tell(IoEvent::Tick);
-    hand.watch("MODIFIED", "a", 6, "in");
-    hand.watch("MODIFIED", "a", 7, "in");
-    hand.watch("MODIFIED", "a", 8, "out");
-    hand.watch("MODIFIED", "a", 9, "out");
-    hand.watch("ADDED", "b", 10, "in");
-    hand.watch("DELETED", "b", 11, "out");
+    driver.process(IoEvent::Tick);
+    driver.watch("MODIFIED", "a", 6, "in");
+    driver.watch("MODIFIED", "a", 7, "in");
+    driver.watch("MODIFIED", "a", 8, "out");
+    driver.watch("MODIFIED", "a", 9, "out");
+    driver.watch("ADDED", "b", 10, "in");
+    driver.watch("DELETED", "b", 11, "out");
     for (registration, mut received) in forms {
         let want =
             ["added web/a@6", "updated web/a@7 (was 6)", "deleted web/a@7", "added web/b@10", "deleted web/b@11"];
@@ -162,17 +162,17 @@ fn object_that_starts_or_stops_matching_is_added_or_deleted() {
 #[test]
 fn filter_panic_is_counted_and_reported_and_skips_the_notification() {
     let (options, lines) = failures();
-    let (_factory, informer, mut hand) = start_with(options, &[]);
+    let (_factory, informer, mut driver) = start_with(options, &[]);
     let forms = both_filtered(&informer, |pod| {
         assert_ne!(label(pod), "bad", "on purpose");
         label(pod) == "in"
     });
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     for (version, label) in [(6, "in"), (7, "bad"), (8, "in")] {
-        hand.watch(if version == 6 { "ADDED" } else { "MODIFIED" }, "a", version, label);
+        driver.watch(if version == 6 { "ADDED" } else { "MODIFIED" }, "a", version, label);
     }
-    hand.watch("ADDED", "b", 9, "bad");
-    hand.watch("DELETED", "b", 10, "in");
+    driver.watch("ADDED", "b", 9, "bad");
+    driver.watch("DELETED", "b", 10, "in");
     for (registration, mut received) in forms {
         assert_eq!(received(), ["added web/a@6", "updated web/a@8 (was 6)"], "{registration:?}");
         assert_eq!(registration.panics(), 2, "{registration:?}");
@@ -201,21 +201,21 @@ fn describe(item: Option<&Item<DynamicObject>>) -> String {
 
 #[test]
 fn key_is_with_one_consumer_and_is_redelivered_with_its_newest_state() {
-    let (_factory, informer, mut hand) = start(&["a", "b"]);
+    let (_factory, informer, mut driver) = start(&["a", "b"]);
     let one = items(&informer);
     let two = one.clone();
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let a = step(&one).unwrap();
     let b = step(&two).unwrap();
     assert_eq!((a.key().name(), b.key().name(), a.is_initial()), ("a", "b", true));
-    hand.watch("MODIFIED", "a", 6, "");
-    hand.watch("MODIFIED", "a", 7, "");
+    driver.watch("MODIFIED", "a", 6, "");
+    driver.watch("MODIFIED", "a", 7, "");
     assert_eq!((describe(step(&one).as_ref()), describe(step(&two).as_ref())), ("nothing".into(), "nothing".into()));
     a.done();
     let a = step(&two).unwrap();
     assert_eq!(describe(Some(&a)), "web/a@7, attempt 1");
     assert_eq!(a.last().unwrap().version().as_str(), "5");
-    hand.watch("MODIFIED", "a", 8, "");
+    driver.watch("MODIFIED", "a", 8, "");
     a.retry("the cloud does not answer");
     let a = step(&one).unwrap();
     assert_eq!(describe(Some(&a)), "web/a@8, attempt 2");
@@ -248,40 +248,40 @@ fn acknowledge_all(source: &ItemSource<DynamicObject>) -> Vec<String> {
 
 #[test]
 fn item_for_an_object_that_stops_matching_is_a_deletion() {
-    let (_factory, informer, mut hand) = start(&["a", "b"]);
+    let (_factory, informer, mut driver) = start(&["a", "b"]);
     let source = items_filtered(&informer, |pod| label(pod) == "in");
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(
         acknowledge_all(&source).is_empty() && source.registration().has_synced(),
         "filtered objects do not delay the sync"
     );
-    hand.watch("MODIFIED", "a", 6, "in");
+    driver.watch("MODIFIED", "a", 6, "in");
     assert_eq!(acknowledge_all(&source), ["a ->6"]);
-    hand.watch("MODIFIED", "a", 7, "in");
+    driver.watch("MODIFIED", "a", 7, "in");
     assert_eq!(acknowledge_all(&source), ["a 6>7"]);
-    hand.watch("MODIFIED", "a", 8, "out");
+    driver.watch("MODIFIED", "a", 8, "out");
     let gone = step(&source).unwrap();
     assert_eq!(describe(Some(&gone)), "web/a@7 is gone, attempt 1");
     gone.retry("not yet");
     assert_eq!(acknowledge_all(&source), ["a 7>-"], "until it is acknowledged");
-    hand.watch("DELETED", "a", 9, "in");
-    hand.watch("MODIFIED", "b", 10, "out");
+    driver.watch("DELETED", "a", 9, "in");
+    driver.watch("MODIFIED", "b", 10, "out");
     assert!(acknowledge_all(&source).is_empty(), "undelivered objects produce no item");
-    hand.watch("MODIFIED", "b", 11, "in");
+    driver.watch("MODIFIED", "b", 11, "in");
     assert_eq!(acknowledge_all(&source), ["b ->11"]);
-    hand.watch("DELETED", "b", 12, "out");
+    driver.watch("DELETED", "b", 12, "out");
     assert_eq!(acknowledge_all(&source), ["b 11>-"]);
     assert_eq!((source.waiting(), source.registration().panics()), (0, 0));
 }
 
 #[test]
 fn filtered_item_never_holds_a_non_matching_or_uncached_object() {
-    let (_factory, informer, mut hand) = start(&["a", "b", "c"]);
+    let (_factory, informer, mut driver) = start(&["a", "b", "c"]);
     let source = items_filtered(&informer, |pod| label(pod) != "out");
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     // No item has been requested yet, so the cache is ahead of the filter.
-    hand.watch("MODIFIED", "a", 6, "out");
-    hand.watch("DELETED", "b", 7, "");
+    driver.watch("MODIFIED", "a", 6, "out");
+    driver.watch("DELETED", "b", 7, "");
     let a = step(&source).unwrap();
     assert_eq!(describe(Some(&a)), "web/a@5, attempt 1, initial", "the last state that matched");
     a.retry("the cloud does not answer");
@@ -294,27 +294,27 @@ fn filtered_item_never_holds_a_non_matching_or_uncached_object() {
 #[test]
 fn item_filter_panic_is_counted_and_reported_and_skips_the_notification() {
     let (options, lines) = failures();
-    let (_factory, informer, mut hand) = start_with(options, &["a"]);
+    let (_factory, informer, mut driver) = start_with(options, &["a"]);
     let source = items_filtered(&informer, |pod| {
         assert_ne!(label(pod), "bad", "on purpose");
         true
     });
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert_eq!(acknowledge_all(&source), ["a ->5"]);
-    hand.watch("MODIFIED", "a", 6, "bad");
-    hand.watch("ADDED", "b", 7, "bad");
+    driver.watch("MODIFIED", "a", 6, "bad");
+    driver.watch("ADDED", "b", 7, "bad");
     assert!(acknowledge_all(&source).is_empty(), "a panic is not a deletion");
-    hand.watch("MODIFIED", "a", 8, "good");
+    driver.watch("MODIFIED", "a", 8, "good");
     assert_eq!(acknowledge_all(&source), ["a 5>8"]);
     assert_eq!((source.registration().panics(), source.counts().failures), (2, 0));
     let lines = lines.lock();
-    assert!(lines.len() == 2 && lines[0].starts_with("handler mine panicked about an update of web/a"), "{lines:?}");
+    assert!(lines.len() == 2 && lines[0].starts_with("handler mine panicked on an update of web/a"), "{lines:?}");
 }
 
 #[test]
 fn item_filter_may_read_its_stream_but_not_take_from_it() {
     let (options, lines) = failures();
-    let (_factory, informer, mut hand) = start_with(options, &["a"]);
+    let (_factory, informer, mut driver) = start_with(options, &["a"]);
     let itself: Arc<OnceLock<ItemSource<DynamicObject>>> = Arc::default();
     let own_source = Arc::clone(&itself);
     let calls = Arc::new(AtomicU32::new(0));
@@ -326,7 +326,7 @@ fn item_filter_may_read_its_stream_but_not_take_from_it() {
         step(source).is_some()
     });
     assert!(itself.set(source.clone()).is_ok());
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(step(&source).is_none());
     assert_eq!((calls.load(Ordering::SeqCst), source.registration().panics()), (1, 1));
     let why = "taking an item of a filtered stream was called inside the filter of a stream of items, and would wait for \
@@ -337,9 +337,9 @@ fn item_filter_may_read_its_stream_but_not_take_from_it() {
 #[test]
 fn unacknowledged_item_is_counted_and_redelivered() {
     let (options, lines) = failures();
-    let (_factory, informer, mut hand) = start_with(options, &["a"]);
+    let (_factory, informer, mut driver) = start_with(options, &["a"]);
     let source = items(&informer);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     drop(step(&source).unwrap());
     let consumer = source.clone();
     let panicked = std::thread::spawn(move || {
@@ -356,12 +356,12 @@ fn unacknowledged_item_is_counted_and_redelivered() {
 
 #[test]
 fn deletion_carries_the_last_delivered_object_until_acknowledged() {
-    let (_factory, informer, mut hand) = start(&["a", "b"]);
+    let (_factory, informer, mut driver) = start(&["a", "b"]);
     let source = items(&informer);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     step(&source).unwrap().done();
-    hand.watch("DELETED", "a", 6, "");
-    hand.watch("DELETED", "b", 7, "");
+    driver.watch("DELETED", "a", 6, "");
+    driver.watch("DELETED", "b", 7, "");
     let gone = step(&source).unwrap();
     assert_eq!((gone.object().is_none(), gone.last().unwrap().version().as_str()), (true, "5"));
     gone.retry("not yet");
@@ -373,7 +373,7 @@ fn deletion_carries_the_last_delivered_object_until_acknowledged() {
 
 #[test]
 fn item_stream_syncs_once_every_initial_key_is_acknowledged_in_any_way() {
-    let (_factory, informer, mut hand) = start(&["a", "b"]);
+    let (_factory, informer, mut driver) = start(&["a", "b"]);
     let called = Arc::new(AtomicU32::new(0));
     let count = Arc::clone(&called);
     let mut options = ItemOptions::default();
@@ -382,7 +382,7 @@ fn item_stream_syncs_once_every_initial_key_is_acknowledged_in_any_way() {
         panic!("on purpose");
     }));
     let source = ItemSource::new(&informer, options);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let a = step(&source).unwrap();
     let b = step(&source).unwrap();
     assert!(step(&source).is_none());
@@ -392,19 +392,19 @@ fn item_stream_syncs_once_every_initial_key_is_acknowledged_in_any_way() {
     assert!(source.registration().has_synced());
     assert_eq!((called.load(Ordering::SeqCst), source.registration().panics()), (1, 1));
     // An empty initial state syncs at once.
-    let (_factory, informer, mut hand) = start(&[]);
+    let (_factory, informer, mut driver) = start(&[]);
     let source = items(&informer);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(step(&source).is_none() && source.registration().has_synced());
 }
 
 #[test]
 fn item_in_flight_can_be_acknowledged_after_the_stream_ends() {
     let (options, lines) = failures();
-    let (_factory, informer, mut hand) = start_with(options, &["a", "b"]);
+    let (_factory, informer, mut driver) = start_with(options, &["a", "b"]);
     let mut stream = Items::new(&informer, ItemOptions::default());
     let registration = stream.source().registration().clone();
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let a = stream.next().unwrap();
     let b = stream.next().unwrap();
     b.retry("soon");
@@ -419,10 +419,10 @@ fn item_in_flight_can_be_acknowledged_after_the_stream_ends() {
 
 #[test]
 fn dropping_the_last_consumer_removes_the_handler() {
-    let (_factory, informer, mut hand) = start(&["a"]);
+    let (_factory, informer, mut driver) = start(&["a"]);
     let one = Items::new(&informer, ItemOptions::default());
     let registration = one.source().registration().clone();
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let mut two = one.clone();
     drop(one);
     assert!(!registration.was_removed());
@@ -434,17 +434,17 @@ fn dropping_the_last_consumer_removes_the_handler() {
 
 #[test]
 fn unconsumed_backlog_is_bounded_by_the_live_keys() {
-    let (_factory, informer, mut hand) = start(&["a"]);
+    let (_factory, informer, mut driver) = start(&["a"]);
     let mut options = ItemOptions::default();
     options.handler.overflow = Overflow::Coalesce { limit: 8 };
     let source = ItemSource::new(&informer, options);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let held = step(&source).unwrap();
     for version in 6..2_006 {
         let name = format!("n{version}");
-        hand.watch("ADDED", &name, 2 * version, "");
-        hand.watch("DELETED", &name, 2 * version + 1, "");
-        hand.watch("MODIFIED", "a", 2 * version + 1, "");
+        driver.watch("ADDED", &name, 2 * version, "");
+        driver.watch("DELETED", &name, 2 * version + 1, "");
+        driver.watch("MODIFIED", "a", 2 * version + 1, "");
     }
     assert!(source.registration().pending() <= 8 + 2, "{} pending", source.registration().pending());
     assert_eq!(source.waiting(), 1, "only the item in flight");
@@ -464,9 +464,9 @@ fn unconsumed_backlog_is_bounded_by_the_live_keys() {
 
 #[test]
 fn always_failing_keys_do_not_block_other_keys() {
-    let (_factory, informer, mut hand) = start(&["a", "b", "c"]);
+    let (_factory, informer, mut driver) = start(&["a", "b", "c"]);
     let source = items(&informer);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let names: Vec<String> = (0..6)
         .map(|_| {
             let item = step(&source).unwrap();
@@ -492,9 +492,9 @@ fn item_verdicts_are_reported_as_reconciles() {
             kept.lock().push(finished.verdict.clone());
         }
     };
-    let (_factory, informer, mut hand) = start_with(FactoryOptions::observed(Arc::new(observer)), &["a"]);
+    let (_factory, informer, mut driver) = start_with(FactoryOptions::observed(Arc::new(observer)), &["a"]);
     let source = items(&informer);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     step(&source).unwrap().again_after(Duration::ZERO);
     step(&source).unwrap().retry("no");
     drop(step(&source).unwrap());
@@ -511,10 +511,10 @@ fn item_verdicts_are_reported_as_reconciles() {
 #[test]
 fn concurrent_consumers_converge_on_the_cache() {
     const KEYS: u32 = 20;
-    let (factory, informer, mut hand) = start(&[]);
+    let (factory, informer, mut driver) = start(&[]);
     let source =
         Items::new(&informer, ItemOptions::named("mine").limiter(Limiter::exponential(Duration::ZERO, Duration::ZERO)));
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     let view: Mutex<std::collections::BTreeMap<Key, String>> = Mutex::default();
     let busy = Mutex::new(std::collections::BTreeSet::<Key>::new());
     let failed = AtomicU32::new(0);
@@ -546,9 +546,9 @@ fn concurrent_consumers_converge_on_the_cache() {
         for version in 6..2_000u32 {
             let name = format!("n{}", version % KEYS);
             match (version / KEYS) % 3 {
-                0 => hand.watch("ADDED", &name, version, ""),
-                1 => hand.watch("MODIFIED", &name, version, ""),
-                _ => hand.watch("DELETED", &name, version, ""),
+                0 => driver.watch("ADDED", &name, version, ""),
+                1 => driver.watch("MODIFIED", &name, version, ""),
+                _ => driver.watch("DELETED", &name, version, ""),
             }
         }
         // Wait until the view equals the cache and nothing is pending.
@@ -560,8 +560,8 @@ fn concurrent_consumers_converge_on_the_cache() {
             std::thread::yield_now();
         }
         factory.request_stop();
-        hand.tell(IoEvent::Stop);
-        drop(hand);
+        driver.process(IoEvent::Stop);
+        drop(driver);
     });
     assert!(matches!(source.source().next_item(), NextItem::Closed));
     assert_eq!(source.source().counts().unanswered, 0);
@@ -569,7 +569,7 @@ fn concurrent_consumers_converge_on_the_cache() {
 
 #[test]
 fn resync_reaches_filtered_events_and_items() {
-    let (_factory, informer, mut hand) = start(&["a"]);
+    let (_factory, informer, mut driver) = start(&["a"]);
     let mut options = HandlerOptions::default();
     options.resync = Some(Duration::from_secs(60));
     let mut kept = Events::filtered(&informer, options.clone(), |pod| pod.key().name() == "a");
@@ -579,12 +579,12 @@ fn resync_reaches_filtered_events_and_items() {
     let source = ItemSource::new(&informer, item_options.clone());
     let kept_items = ItemSource::filtered(&informer, item_options.clone(), |pod| pod.key().name() == "a");
     let left_items = ItemSource::filtered(&informer, item_options, |pod| pod.key().name() == "b");
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert_eq!((next(&mut kept).as_str(), next(&mut left).as_str()), ("added web/a@5", "nothing"));
     step(&source).unwrap().done();
     step(&kept_items).unwrap().done();
-    hand.now = hand.now + Duration::from_secs(61);
-    hand.tell(IoEvent::Tick);
+    driver.now = driver.now + Duration::from_secs(61);
+    driver.process(IoEvent::Tick);
     let again = kept.next_within(Duration::ZERO).unwrap();
     assert_eq!(again.cause(), Cause::Resync);
     assert_eq!(next(&mut left), "nothing");
@@ -600,8 +600,8 @@ fn holder_of_events_or_items_can_call_wait_finished() {
         let informer = factory.informer(spec()).unwrap();
         let mut events = Events::new(&informer, HandlerOptions::default());
         let items = items(&informer);
-        let mut hand = Hand::take(&factory);
-        hand.list(&["a"]);
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&["a"]);
         assert!(events.next().is_some());
         let registrations = [events.registration().clone(), items.registration().clone()];
         assert!(registrations.iter().all(|registration| !registration.is_finished()));
@@ -609,7 +609,7 @@ fn holder_of_events_or_items_can_call_wait_finished() {
             registrations.iter().for_each(Registration::remove);
         } else {
             factory.request_stop();
-            hand.tell(IoEvent::Stop);
+            driver.process(IoEvent::Stop);
         }
         for registration in &registrations {
             registration.wait_finished().unwrap(); // on the thread that holds them

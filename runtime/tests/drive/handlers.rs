@@ -12,12 +12,12 @@ fn b093_read_object_is_immutable_and_is_the_old_of_the_next_update() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
-    assert_eq!(told(&mut deliveries), ["added web/a@5", "synced"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    assert_eq!(drain_events(&mut deliveries), ["added web/a@5", "synced"]);
     let read = informer.lister().get(&key("a")).unwrap();
     let text = read.json().to_string();
-    hand.watch("MODIFIED", "a", 6, "x");
+    driver.watch("MODIFIED", "a", 6, "x");
     let Next::Delivery(Lent::Notification(Notification::Updated { old, new, .. })) = deliveries.try_next() else {
         panic!("expected an update");
     };
@@ -31,12 +31,12 @@ fn b096_deletion_removes_the_index_values_of_the_cached_state() {
     let informer = factory.informer(spec()).unwrap();
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
     let by_label = informer.label_index("l");
-    let mut hand = Hand::take(&factory);
-    hand.list(&[]);
-    hand.watch("ADDED", "a", 6, "1.2.3.4");
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&[]);
+    driver.watch("ADDED", "a", 6, "1.2.3.4");
     assert_eq!(by_label.keys("1.2.3.4"), [key("a")]);
-    told(&mut deliveries);
-    hand.watch("DELETED", "a", 7, "");
+    drain_events(&mut deliveries);
+    driver.watch("DELETED", "a", 7, "");
     assert!(by_label.get("1.2.3.4").is_empty() && by_label.values().is_empty());
     let Next::Delivery(Lent::Notification(Notification::Deleted { object, old, .. })) = deliveries.try_next() else {
         panic!("expected a deletion");
@@ -65,8 +65,8 @@ fn b112_cache_is_at_least_as_new_as_the_notification() {
             }
         },
     );
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     std::thread::scope(|scope| {
         let handler = scope.spawn(|| {
             loop {
@@ -78,7 +78,7 @@ fn b112_cache_is_at_least_as_new_as_the_notification() {
             }
         });
         for version in 6..LAST_DELETION + 5 {
-            hand.watch(if version % 5 == 0 { "DELETED" } else { "MODIFIED" }, "a", version, "");
+            driver.watch(if version % 5 == 0 { "DELETED" } else { "MODIFIED" }, "a", version, "");
         }
         while calls.load(Ordering::Relaxed) < 1 + 1_994 {
             assert!(!handler.is_finished());
@@ -105,8 +105,8 @@ fn b119_panic_on_an_initial_object_skips_that_call_and_the_handler_syncs() {
     let reports = Arc::default();
     let factory = recording_panics(&reports);
     let informer = factory.informer(spec()).unwrap();
-    let told = Arc::new(Mutex::new(Vec::new()));
-    let log = Arc::clone(&told);
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let log = Arc::clone(&received);
     let (registration, mut handler) =
         informer.handler(HandlerOptions::named("sync"), move |event: &Notification<_>| {
             log.lock().push(event.key().name().to_string());
@@ -114,13 +114,13 @@ fn b119_panic_on_an_initial_object_skips_that_call_and_the_handler_syncs() {
                 resume_unwind(Box::new("on purpose")); // without a line on stderr
             }
         });
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b", "c"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b", "c"]);
     run(&mut handler);
-    let mut told = told.lock().clone();
-    told.sort();
-    assert_eq!((told.concat().as_str(), registration.has_synced(), registration.panics()), ("abc", true, 1));
-    let report = "handler sync panicked about the addition of web/b: on purpose; the notification was skipped";
+    let mut received = received.lock().clone();
+    received.sort();
+    assert_eq!((received.concat().as_str(), registration.has_synced(), registration.panics()), ("abc", true, 1));
+    let report = "handler sync panicked on the addition of web/b: on purpose; the notification was skipped";
     assert_eq!(*reports.lock(), [report], "reported once, with the key and the kind of notification");
 }
 
@@ -143,11 +143,11 @@ fn panic_report_names_the_notification_for_every_kind_of_handler() {
     let mut item_options = ItemOptions::default();
     item_options.handler = options("items");
     let items = ItemSource::new(&informer, item_options);
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     run(&mut handler);
     // Two in one batch: the panic on the first must not skip the second.
-    hand.watch_all(&[("MODIFIED", "a", 6, ""), ("DELETED", "a", 7, "")]);
+    driver.watch_all(&[("MODIFIED", "a", 6, ""), ("DELETED", "a", 7, "")]);
     run(&mut handler);
     while let NextItem::Item(item) = items.next_item() {
         item.done();
@@ -158,7 +158,7 @@ fn panic_report_names_the_notification_for_every_kind_of_handler() {
     );
     let short = |report: &String| {
         let about = report.strip_suffix(": on purpose; the notification was skipped").expect("it says what was done");
-        about.replace(" panicked about", "")
+        about.replace(" panicked on", "")
     };
     let mut reports: Vec<_> = reports.lock().iter().map(short).collect();
     reports.sort();
@@ -179,23 +179,23 @@ fn panic_report_names_the_notification_for_every_kind_of_handler() {
 fn b120_occasional_panics_lose_no_other_notification_and_leave_no_backlog() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let told = Arc::new(Mutex::new(Vec::new()));
+    let received = Arc::new(Mutex::new(Vec::new()));
     let other = Log::default();
-    let log = Arc::clone(&told);
+    let log = Arc::clone(&received);
     let options = || HandlerOptions::default().with_overflow(Overflow::Unbounded);
     let (registration, mut handler) = informer.handler(options(), move |event: &Notification<DynamicObject>| {
         let version: u32 = event.object().version().as_str().parse().unwrap();
-        assert_ne!(version % 10, 0, "a panic that belongs to the test");
+        assert_ne!(version % 10, 0, "deliberate test panic");
         log.lock().push(version);
     });
     let (_calm, mut calm) = other.add(&informer, Overflow::Unbounded);
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
-    hand.update(6..=1_004);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    driver.update(6..=1_004);
     assert_eq!(registration.pending(), 999);
     run(&mut handler);
     run(&mut calm);
-    assert_eq!(*told.lock(), (5..=1_004).filter(|version| version % 10 != 0).collect::<Vec<_>>());
+    assert_eq!(*received.lock(), (5..=1_004).filter(|version| version % 10 != 0).collect::<Vec<_>>());
     assert_eq!((registration.panics(), registration.pending(), other.take().len()), (100, 0, 1_000));
 }
 
@@ -211,29 +211,29 @@ fn b122_blocked_handler_delays_no_read_other_handler_resync_or_stop() {
     });
     let other = Log::default();
     let (registration, mut handler) = other.add(&informer, Overflow::default());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     std::thread::scope(|scope| {
         let thread = scope.spawn(move || while blocked.step() == Step::Delivered {});
         is_called.recv().unwrap();
         assert!(informer.has_synced() && !stuck.has_synced());
-        hand.watch("ADDED", "b", 6, "");
+        driver.watch("ADDED", "b", 6, "");
         assert_eq!(versions(&informer), ["web/a@5", "web/b@6"]);
         let (late, mut deliveries) = informer.channel(HandlerOptions::default());
-        hand.tell(IoEvent::Tick);
-        assert_eq!(told(&mut deliveries).len(), 3, "two objects and the synced marker");
+        driver.process(IoEvent::Tick);
+        assert_eq!(drain_events(&mut deliveries).len(), 3, "two objects and the synced marker");
         late.remove();
-        hand.now = Time::from_millis(2_000);
-        hand.tell(IoEvent::Tick);
+        driver.now = Time::from_millis(2_000);
+        driver.process(IoEvent::Tick);
         run(&mut handler);
-        let mut told = other.take();
-        told.sort();
-        assert_eq!(told, ["added web/a@5", "added web/b@6", "resync web/a@5", "resync web/b@6"]);
+        let mut received = other.take();
+        received.sort();
+        assert_eq!(received, ["added web/a@5", "added web/b@6", "resync web/a@5", "resync web/b@6"]);
         registration.remove();
         assert_eq!(handler.step(), Step::Closed);
         factory.request_stop();
-        hand.tell(IoEvent::Stop);
-        assert!(hand.drive.is_stopped() && !stuck.is_finished());
+        driver.process(IoEvent::Stop);
+        assert!(driver.drive.is_stopped() && !stuck.is_finished());
         drop(release);
         thread.join().unwrap();
     });
@@ -244,8 +244,8 @@ fn b122_blocked_handler_delays_no_read_other_handler_resync_or_stop() {
 fn b124_removed_handlers_leak_nothing_and_receive_nothing_more() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     let calls = Arc::new(AtomicU32::new(0));
     let lives = informer.lives().count();
     for round in 0..1_000_u32 {
@@ -253,16 +253,16 @@ fn b124_removed_handlers_leak_nothing_and_receive_nothing_more() {
         let (registration, mut handler) = informer.handler(HandlerOptions::default(), move |_: &Notification<_>| {
             counted.fetch_add(1, Ordering::Relaxed);
         });
-        hand.tell(IoEvent::Tick);
+        driver.process(IoEvent::Tick);
         run(&mut handler);
         registration.remove();
         assert_eq!(handler.step(), Step::Closed);
         drop(handler);
-        hand.tell(IoEvent::Tick);
+        driver.process(IoEvent::Tick);
         assert!(registration.is_finished());
         assert_eq!((calls.load(Ordering::Relaxed), Arc::strong_count(&calls)), (round + 1, 1));
     }
-    hand.update(6..=20);
+    driver.update(6..=20);
     assert_eq!((calls.load(Ordering::Relaxed), informer.lives().count()), (1_000, lives));
 }
 
@@ -286,8 +286,8 @@ fn b125_handler_can_remove_a_running_handler_which_gets_no_further_call() {
         other.remove();
         *text.lock() = other.wait_finished().unwrap_err().to_string();
     });
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     std::thread::scope(|scope| {
         let thread = scope.spawn(move || while runs.step() == Step::Delivered {});
         is_called.recv().unwrap();
@@ -308,8 +308,8 @@ fn b126_removal_before_the_first_delivery_ends_only_that_handlers_waiters() {
     let (removed, mut first) = Log::default().add(&informer, Overflow::default());
     let other = Log::default();
     let (stays, mut second) = other.add(&informer, Overflow::default());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     std::thread::scope(|scope| {
         let waiter = scope.spawn(|| removed.wait_synced(Duration::from_secs(3_600)));
         removed.remove();
@@ -331,8 +331,8 @@ fn b126_wait_synced_on_a_removed_handler_does_not_wait_for_its_running_call() {
         called.send(()).unwrap();
         held.recv().ok();
     });
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     let thread = std::thread::spawn(move || while handler.step() == Step::Delivered {});
     is_called.recv().unwrap();
     let (said, says) = mpsc::channel();

@@ -100,7 +100,7 @@ fn instrumented(name: &str, version: &str) -> Obj<Instrumented> {
 
 struct World {
     factory: Arc<FactoryCore>,
-    hand: Hand,
+    driver: TestDriver,
     server: InformerHandle<Instrumented>,
     fed: Fed,
     other: Fed,
@@ -129,17 +129,17 @@ impl World {
         let spec = if transforms { spec.transform(transform) } else { spec };
         let server = factory.informer(spec).unwrap();
         server.index("old", |_| 0);
-        let hand = Hand::take(&factory);
+        let driver = TestDriver::take(&factory);
         let fed = Fed::new(&factory, "lights");
         let other = Fed::new(&factory, "lamps");
         other.feeder.list([instrumented("a", "1")], Version::new("1")).unwrap();
-        World { factory, hand, server, fed, other }
+        World { factory, driver, server, fed, other }
     }
 
     /// Creates a world whose informers all have their first list.
     fn running(transforms: bool) -> Self {
         let mut world = World::new(transforms);
-        world.hand.list(&["a", "b"]);
+        world.driver.list(&["a", "b"]);
         world.fed.feeder.list([instrumented("a", "1"), instrumented("b", "1")], Version::new("1")).unwrap();
         world
     }
@@ -304,7 +304,7 @@ const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     ("index function", Refuses::Changing, "for what is decoded", |world, arm| {
         world.server.index("loud", |_| on_callback_then_zero("index function"));
         arm(world);
-        world.hand.watch("MODIFIED", "a", 6, "");
+        world.driver.watch("MODIFIED", "a", 6, "");
     }),
     ("labels", Refuses::Changing, "while their index is filled", |world, arm| {
         arm(world);
@@ -317,19 +317,19 @@ const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     }),
     ("comparison", Refuses::Changing, "after the server was rolled back", |world, arm| {
         arm(world);
-        world.hand.set_back("3", &[object("a", "5", "restored"), object("b", "5", "")]);
+        world.driver.set_back("3", &[object("a", "5", "restored"), object("b", "5", "")]);
     }),
     ("decoder", Refuses::Waiting, "of an event", |world, arm| {
         arm(world);
-        world.hand.watch("MODIFIED", "a", 6, "");
+        world.driver.watch("MODIFIED", "a", 6, "");
     }),
     ("transform", Refuses::Waiting, "of an event", |world, arm| {
         arm(world);
-        world.hand.watch("MODIFIED", "a", 6, "");
+        world.driver.watch("MODIFIED", "a", 6, "");
     }),
     ("wall clock", Refuses::Waiting, "of a server's", |world, arm| {
         arm(world);
-        world.hand.tell(IoEvent::Tick);
+        world.driver.process(IoEvent::Tick);
     }),
     ("wall clock", Refuses::Feeding, "of a fed one", |world, arm| {
         arm(world);
@@ -337,7 +337,7 @@ const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     }),
     ("observer of a server's", Refuses::Waiting, "at a stop", |world, arm| {
         arm(world);
-        world.hand.tell(IoEvent::Stop);
+        world.driver.process(IoEvent::Stop);
     }),
     ("observer of a fed one", Refuses::Feeding, "at the first list", |world, arm| {
         let third = Fed::new(&world.factory, "lanterns");
@@ -354,8 +354,8 @@ const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     }),
     ("drop", Refuses::Waiting, "of what an event replaced", |world, arm| {
         arm(world);
-        world.hand.watch("MODIFIED", "a", 6, "");
-        world.hand.watch("MODIFIED", "a", 7, "");
+        world.driver.watch("MODIFIED", "a", 6, "");
+        world.driver.watch("MODIFIED", "a", 7, "");
     }),
     ("drop of what a closure captured", Refuses::Nothing, "when its index is taken away", |world, arm| {
         let captured = Captured;
@@ -389,7 +389,7 @@ const PLACES: [(&str, Refuses, &str, Trigger); 22] = [
     ("handler", Refuses::Blocking, "that is full and has its informer wait", |world, arm| {
         let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 1 });
         let (_, mut handler) = world.server.handler(options, |_| on_callback("handler"));
-        world.hand.watch_all(&[("MODIFIED", "a", 6, ""), ("MODIFIED", "a", 7, ""), ("MODIFIED", "a", 8, "")]);
+        world.driver.watch_all(&[("MODIFIED", "a", 6, ""), ("MODIFIED", "a", 7, ""), ("MODIFIED", "a", 8, "")]);
         arm(world);
         run(&mut handler);
     }),

@@ -33,11 +33,11 @@ fn change(informer: &InformerHandle<Cell>, name: &str) {
 }
 
 /// Advances the clock by `time`, a millisecond at a time.
-fn advance(hand: &mut Hand, time: Duration) {
-    let end = hand.now + time;
-    while hand.now < end {
-        hand.now = hand.now + Duration::from_millis(1);
-        hand.tell(IoEvent::Tick);
+fn advance(driver: &mut TestDriver, time: Duration) {
+    let end = driver.now + time;
+    while driver.now < end {
+        driver.now = driver.now + Duration::from_millis(1);
+        driver.process(IoEvent::Tick);
     }
 }
 
@@ -46,20 +46,20 @@ fn mutation_is_reported_once_within_a_period() {
     let (factory, changed) = watched();
     let check = MutationCheck::new(content).every(Duration::from_millis(100));
     let informer = factory.informer(cells(check)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
-    advance(&mut hand, Duration::from_millis(300));
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
+    advance(&mut driver, Duration::from_millis(300));
     assert!(changed.lock().is_empty(), "nobody changed anything");
     change(&informer, "b");
-    advance(&mut hand, Duration::from_millis(300));
+    advance(&mut driver, Duration::from_millis(300));
     assert_eq!(*changed.lock(), ["web/b@5"]);
     change(&informer, "b");
-    advance(&mut hand, Duration::from_millis(300));
+    advance(&mut driver, Duration::from_millis(300));
     assert_eq!(changed.lock().len(), 2);
-    hand.watch("ADDED", "c", 6, "");
-    hand.watch("MODIFIED", "b", 7, "");
+    driver.watch("ADDED", "c", 6, "");
+    driver.watch("MODIFIED", "b", 7, "");
     change(&informer, "c");
-    advance(&mut hand, Duration::from_millis(300));
+    advance(&mut driver, Duration::from_millis(300));
     assert_eq!(changed.lock()[2..], ["web/c@6"]);
 }
 
@@ -67,12 +67,12 @@ fn mutation_is_reported_once_within_a_period() {
 fn replaced_or_deleted_object_is_checked_one_last_time() {
     let (factory, changed) = watched();
     let informer = factory.informer(cells(MutationCheck::new(content))).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     change(&informer, "a");
     change(&informer, "b");
-    hand.watch("MODIFIED", "a", 6, "");
-    hand.watch("DELETED", "b", 7, "");
+    driver.watch("MODIFIED", "a", 6, "");
+    driver.watch("DELETED", "b", 7, "");
     assert_eq!(*changed.lock(), ["web/a@5", "web/b@5"]);
 }
 
@@ -80,14 +80,14 @@ fn replaced_or_deleted_object_is_checked_one_last_time() {
 fn large_cache_is_checked_completely_in_slices() {
     let (factory, changed) = watched();
     let informer = factory.informer(cells(MutationCheck::new(content).every(Duration::from_millis(10)))).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let names: Vec<String> = (0..5_000).map(|n| format!("n{n}")).collect();
-    hand.list(&names.iter().map(String::as_str).collect::<Vec<_>>());
+    driver.list(&names.iter().map(String::as_str).collect::<Vec<_>>());
     names.iter().for_each(|name| change(&informer, name));
-    advance(&mut hand, Duration::from_millis(8)); // 12 since the start
+    advance(&mut driver, Duration::from_millis(8)); // 12 since the start
     let first = changed.lock().len();
     assert!((1..5_000).contains(&first), "{first} at once");
-    advance(&mut hand, Duration::from_millis(20));
+    advance(&mut driver, Duration::from_millis(20));
     assert_eq!(changed.lock().len(), 5_000);
 }
 
@@ -103,24 +103,24 @@ fn long_list_is_hashed_in_slices_and_becomes_visible_atomically() {
     let (factory, changed) = watched();
     let informer = factory.informer(cells(check)).unwrap();
     let lister = informer.lister();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     // Runs one driver step, and returns how many objects it hashed.
-    let step = |hand: &mut Hand, event: IoEvent<'_>| {
-        let (_, deadline) = hand.tell(event);
-        hand.now = hand.now + Duration::from_millis(1);
+    let step = |driver: &mut TestDriver, event: IoEvent<'_>| {
+        let (_, deadline) = driver.process(event);
+        driver.now = driver.now + Duration::from_millis(1);
         (hashed.swap(0, Ordering::Relaxed) as usize, deadline)
     };
-    hand.tell(IoEvent::Start);
-    let list = hand.last.unwrap();
+    driver.process(IoEvent::Start);
+    let list = driver.last.unwrap();
     let items: Vec<_> = (0..OBJECTS).map(|n| object(&format!("n{n}"), "5", "")).collect();
     let body = format!(r#"{{"kind":"PodList","metadata":{{"resourceVersion":"5"}},"items":[{}]}}"#, items.join(","));
-    step(&mut hand, IoEvent::Head(list, &Head::new(200)));
-    step(&mut hand, IoEvent::Body(list, body.as_bytes()));
-    let (mut hashes, _) = step(&mut hand, IoEvent::End(list, &End::Closed));
+    step(&mut driver, IoEvent::Head(list, &Head::new(200)));
+    step(&mut driver, IoEvent::Body(list, body.as_bytes()));
+    let (mut hashes, _) = step(&mut driver, IoEvent::End(list, &End::Closed));
     let mut steps = 1;
-    while hand.last == Some(list) {
+    while driver.last == Some(list) {
         assert!(lister.is_empty() && hashes == SLICE, "{hashes} at once");
-        hashes = step(&mut hand, IoEvent::Tick).0;
+        hashes = step(&mut driver, IoEvent::Tick).0;
         steps += 1;
     }
     assert_eq!((steps, hashes, lister.len()), (OBJECTS.div_ceil(SLICE), OBJECTS % SLICE, OBJECTS));
@@ -128,11 +128,11 @@ fn long_list_is_hashed_in_slices_and_becomes_visible_atomically() {
     // Mutate all objects, then delete them with the next list.
     lister.list().iter().for_each(|cell| _ = cell.0.fetch_add(1, Ordering::Relaxed));
     informer.refresh();
-    step(&mut hand, IoEvent::Tick);
-    hand.answer_list("9", &[]);
+    step(&mut driver, IoEvent::Tick);
+    driver.respond_to_list("9", &[]);
     assert_eq!((lister.len(), changed.lock().len()), (0, SLICE));
     for _ in 0..2_000 {
-        assert!(step(&mut hand, IoEvent::Tick).0 <= SLICE);
+        assert!(step(&mut driver, IoEvent::Tick).0 <= SLICE);
     }
     assert_eq!(changed.lock().len(), OBJECTS, "each is checked once more");
 }
@@ -141,15 +141,15 @@ fn long_list_is_hashed_in_slices_and_becomes_visible_atomically() {
 fn stop_does_not_wait_for_a_list_to_be_hashed() {
     let (factory, _) = watched();
     let informer = factory.informer(cells(MutationCheck::new(content))).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
-    let list = hand.last.unwrap();
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    let list = driver.last.unwrap();
     let items: Vec<_> = (0..2 * SLICE).map(|n| object(&format!("n{n}"), "5", "")).collect();
     let body = format!(r#"{{"kind":"PodList","metadata":{{"resourceVersion":"5"}},"items":[{}]}}"#, items.join(","));
-    hand.tell(IoEvent::Head(list, &Head::new(200)));
-    hand.tell(IoEvent::Body(list, body.as_bytes()));
-    hand.tell(IoEvent::End(list, &End::Closed));
-    hand.tell(IoEvent::Stop);
+    driver.process(IoEvent::Head(list, &Head::new(200)));
+    driver.process(IoEvent::Body(list, body.as_bytes()));
+    driver.process(IoEvent::End(list, &End::Closed));
+    driver.process(IoEvent::Stop);
     assert!(informer.is_stopped() && informer.lister().is_empty() && !informer.has_synced());
 }
 
@@ -159,14 +159,14 @@ fn panicking_check_names_the_object_and_stops_the_informer() {
     let check = MutationCheck::new(content).every(Duration::from_millis(10)).panicking();
     let informer = factory.informer(cells(check)).unwrap();
     let (registration, mut deliveries) = informer.channel(HandlerOptions::default());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     change(&informer, "a");
-    let panic = catch_unwind(AssertUnwindSafe(|| advance(&mut hand, Duration::from_millis(30)))).unwrap_err();
+    let panic = catch_unwind(AssertUnwindSafe(|| advance(&mut driver, Duration::from_millis(30)))).unwrap_err();
     let text = panic.downcast::<String>().unwrap();
     assert!(text.starts_with("pods: web/a at version 5 was changed in the cache"), "{text}");
     assert_eq!(changed.lock().len(), 1);
-    drop(hand);
+    drop(driver);
     assert!(informer.is_stopped() && matches!(deliveries.try_next(), Next::Closed));
     drop(deliveries);
     assert!(registration.is_finished());
@@ -184,7 +184,7 @@ fn preloaded_objects_are_hashed_by_the_driver_outside_the_factory_lock() {
         }
         count.fetch_add(1, Ordering::Relaxed);
         let content = cell.0.load(Ordering::Relaxed);
-        assert_ne!(content, 7, "a panic that belongs to the test");
+        assert_ne!(content, 7, "deliberate test panic");
         u64::from(content)
     });
     let (factory, changed) = watched();
@@ -197,12 +197,12 @@ fn preloaded_objects_are_hashed_by_the_driver_outside_the_factory_lock() {
     let informer = factory.informer(cells(check.every(Duration::from_millis(100))).preloaded(saved)).unwrap();
     assert_eq!(hashed.load(Ordering::Relaxed), 0, "informers are made under the factory's lock");
     assert!(factory_slot.set(Arc::new(factory)).is_ok());
-    let mut hand = Hand::take(factory_slot.get().unwrap());
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(factory_slot.get().unwrap());
+    driver.process(IoEvent::Start);
     assert_eq!(hashed.load(Ordering::Relaxed), 3);
     change(&informer, "a");
     change(&informer, "b");
-    advance(&mut hand, Duration::from_millis(300));
+    advance(&mut driver, Duration::from_millis(300));
     assert_eq!(*changed.lock(), ["web/a@5"], "one whose hash panics is not checked");
 }
 

@@ -31,7 +31,7 @@ impl Multi {
         let picky =
             |pod: DynamicObject| if pod.json().contains("u-bad") { Err(DecodeError::new("no")) } else { Ok(pod) };
         let (informer, namespaces) = factory.multi_namespace(spec().transform(picky), names).unwrap();
-        let drive = Hand::take(factory).drive;
+        let drive = TestDriver::take(factory).drive;
         let mut multi =
             Multi { informer, namespaces, drive, requests: BTreeMap::new(), paused: BTreeSet::new(), now: Time::ZERO };
         multi.send(IoEvent::Start);
@@ -123,7 +123,7 @@ impl Multi {
     fn handler(&mut self, options: HandlerOptions) -> Deliveries<DynamicObject> {
         let (_, mut events) = self.informer.channel(options);
         self.tick();
-        told(&mut events);
+        drain_events(&mut events);
         events
     }
 }
@@ -145,7 +145,7 @@ fn namespaces_are_added_and_removed_with_their_own_causes() {
     multi.list("a", 5, &["x"]);
     assert!(!multi.informer.has_synced() && multi.is_ready("a") && !multi.is_ready("b"));
     multi.list("b", 4, &["x"]);
-    assert_eq!(told(&mut events), ["added a/x@5", "added b/x@4", "synced"]);
+    assert_eq!(drain_events(&mut events), ["added a/x@5", "added b/x@4", "synced"]);
     assert_eq!(format!("{:?}", multi.informer), "informer of pods in namespace set 1, watching");
 
     let old_watch = multi.requests["a"].id;
@@ -250,7 +250,7 @@ fn full_handler_pauses_every_namespace_and_loses_nothing() {
     assert_eq!(versions(&multi.informer), ["a/x@8", "b/x@9"], "one for the idle handler, and one more than the limit");
     let mut received = 0;
     for _ in 0..20 {
-        received += told(&mut events).len();
+        received += drain_events(&mut events).len();
         multi.tick();
     }
     assert_eq!((received, multi.paused.len()), (20, 0));
@@ -329,7 +329,7 @@ proptest! {
                 multi.list(namespace, version, &all);
                 ("added", all)
             };
-            let mut received = told(&mut events);
+            let mut received = drain_events(&mut events);
             received.iter_mut().for_each(|line| line.truncate(line.find('@').unwrap()));
             received.sort();
             assert_eq!(received, names.iter().map(|name| format!("{verb} {namespace}/{name}")).collect::<Vec<_>>());

@@ -32,13 +32,13 @@ fn wait_on_an_unstarted_or_stopped_informer_fails_at_once() {
     let error = behind(informer.wait_at_least(&version("7"), TIMEOUT));
     assert_eq!(
         error.to_string(),
-        "the cache of pods has not reached version 7: it is not started; call start() after asking for an informer; it \
+        "the cache of pods has not reached version 7: it is not started; call start() after requesting an informer; it \
          has no complete list yet"
     );
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     factory.request_stop();
-    hand.tell(IoEvent::Stop);
+    driver.process(IoEvent::Stop);
     assert_eq!(
         informer.wait_at_least(&version("5"), TIMEOUT).unwrap().len(),
         1,
@@ -55,26 +55,26 @@ fn wait_on_an_unstarted_or_stopped_informer_fails_at_once() {
 fn wait_ends_at_the_first_new_enough_change_or_bookmark() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     thread::scope(|scope| {
         let listed = scope.spawn(|| informer.wait_at_least(&version("5"), TIMEOUT));
-        hand.answer_list("5", &[object("a", "5", "")]);
+        driver.respond_to_list("5", &[object("a", "5", "")]);
         let lister: Lister<DynamicObject> = listed.join().unwrap().unwrap();
         assert_eq!(lister.version(), "5");
 
         let written = scope.spawn(|| informer.wait_for(&key("a"), &version("8"), TIMEOUT));
         let passed = scope.spawn(|| informer.wait_at_least(&version("10"), TIMEOUT));
-        hand.watch("ADDED", "b", 6, "");
-        hand.watch("MODIFIED", "a", 8, "");
+        driver.watch("ADDED", "b", 6, "");
+        driver.watch("MODIFIED", "a", 8, "");
         let seen = written.join().unwrap().unwrap();
         assert!(matches!(seen, Seen::Present(object) if object.version() == *"8"));
         assert!(!passed.is_finished());
-        let id = hand.last.unwrap();
+        let id = driver.last.unwrap();
         let bookmark =
             br#"{"type":"BOOKMARK","object":{"kind":"Pod","apiVersion":"v1","metadata":{"resourceVersion":"12"}}}"#;
-        hand.tell(IoEvent::Body(id, bookmark));
-        hand.tell(IoEvent::Body(id, b"\n"));
+        driver.process(IoEvent::Body(id, bookmark));
+        driver.process(IoEvent::Body(id, b"\n"));
         assert_eq!(passed.join().unwrap().unwrap().version(), "12");
     });
 }
@@ -84,8 +84,8 @@ fn wait_loses_no_wake_up_under_concurrent_changes() {
     const ROUNDS: u32 = 2_000;
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     thread::scope(|scope| {
         let waiters: Vec<_> = (0..2)
             .map(|_| {
@@ -98,7 +98,7 @@ fn wait_loses_no_wake_up_under_concurrent_changes() {
                 })
             })
             .collect();
-        (6..6 + ROUNDS).for_each(|n| hand.watch("MODIFIED", "a", n, ""));
+        (6..6 + ROUNDS).for_each(|n| driver.watch("MODIFIED", "a", n, ""));
         waiters.into_iter().for_each(|waiter| waiter.join().unwrap());
     });
 }
@@ -107,11 +107,11 @@ fn wait_loses_no_wake_up_under_concurrent_changes() {
 fn wait_for_a_deleted_object_returns_absent() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     thread::scope(|scope| {
         let written = scope.spawn(|| informer.wait_for(&key("b"), &version("7"), TIMEOUT));
-        hand.watch("DELETED", "a", 9, "");
+        driver.watch("DELETED", "a", 9, "");
         assert!(written.join().unwrap().unwrap().is_absent());
     });
 }
@@ -120,10 +120,10 @@ fn wait_for_a_deleted_object_returns_absent() {
 fn wait_timeout_names_the_goal_the_cache_version_and_the_last_failure() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
-    let watch = hand.last.unwrap();
-    hand.tell(IoEvent::End(watch, &End::Broken("a fault that belongs to the test".into())));
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    let watch = driver.last.unwrap();
+    driver.process(IoEvent::End(watch, &End::Broken("a fault that belongs to the test".into())));
     let error = behind(informer.wait_for(&key("a"), &version("7"), Duration::ZERO));
     assert_eq!((error.why.clone(), error.stands_for.as_str()), (Why::Late, "5"));
     let text = error.to_string();
@@ -136,8 +136,8 @@ fn wait_timeout_names_the_goal_the_cache_version_and_the_last_failure() {
 fn wait_for_an_incomparable_version_fails_at_once_and_names_both() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     let text = behind(informer.wait_at_least(&version("7a"), TIMEOUT)).to_string();
     assert!(text.contains("\"7a\" cannot be compared with \"5\", the version of the cache"), "{text}");
 }
@@ -146,8 +146,8 @@ fn wait_for_an_incomparable_version_fails_at_once_and_names_both() {
 fn server_rollback_fails_pending_waits() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     let (begun, has_begun) = std::sync::mpsc::channel();
     thread::scope(|scope| {
         let waiter = scope.spawn(|| {
@@ -157,7 +157,7 @@ fn server_rollback_fails_pending_waits() {
             wait.wait(TIMEOUT)
         });
         has_begun.recv().unwrap();
-        hand.set_back("3", &[object("a", "3", "")]);
+        driver.set_back("3", &[object("a", "3", "")]);
         assert_eq!(informer.lister().version(), "3");
         let error = behind(waiter.join().unwrap());
         assert!(error.to_string().contains("rolled back to version 3, so version 9 may be lost"), "{error}");
@@ -168,8 +168,8 @@ fn server_rollback_fails_pending_waits() {
 fn delete_response_hides_a_deleted_object_and_shows_a_terminating_one() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b", "c"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b", "c"]);
     let pods = Resource::namespaced("", "v1", "pods", "Pod");
     let own = informer.own_writes();
     let answered = |name: &str, code: u16, body: &str| {
@@ -192,23 +192,23 @@ fn delete_response_hides_a_deleted_object_and_shows_a_terminating_one() {
     assert_eq!(informer.lister().len(), 3, "the cache is never written to");
 }
 
-impl Hand {
+impl TestDriver {
     /// Simulates a rollback: the watch and the list at our version both get 410, and the newest state is older.
     pub(super) fn set_back(&mut self, version: &str, items: &[String]) {
         let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Expired","code":410}"#;
         let watch = self.last.expect("a watch is open");
         let event = format!("{{\"type\":\"ERROR\",\"object\":{status}}}\n");
-        self.tell(IoEvent::Body(watch, event.as_bytes()));
-        let (mut sent, mut deadline) = self.tell(IoEvent::End(watch, &End::Closed));
+        self.process(IoEvent::Body(watch, event.as_bytes()));
+        let (mut sent, mut deadline) = self.process(IoEvent::End(watch, &End::Closed));
         while sent.is_empty() {
             self.now = deadline.expect("it tries again").at;
-            (sent, deadline) = self.tell(IoEvent::Tick);
+            (sent, deadline) = self.process(IoEvent::Tick);
         }
         let expired = sent[0].id;
-        self.tell(IoEvent::Head(expired, &Head::new(410)));
-        self.tell(IoEvent::Body(expired, status.as_bytes()));
-        self.tell(IoEvent::End(expired, &End::Closed));
+        self.process(IoEvent::Head(expired, &Head::new(410)));
+        self.process(IoEvent::Body(expired, status.as_bytes()));
+        self.process(IoEvent::End(expired, &End::Closed));
         assert_ne!(self.last, Some(expired), "the newest state is asked for at once");
-        self.answer_list(version, items);
+        self.respond_to_list(version, items);
     }
 }

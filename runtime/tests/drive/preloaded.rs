@@ -20,26 +20,26 @@ fn saved_state_is_readable_at_once_and_handlers_receive_the_difference() {
     let (registration, mut deliveries) = informer.channel(HandlerOptions::default());
     assert_eq!(versions(&informer), ["web/a@3", "web/b@4", "web/c@5"]);
     assert_eq!(informer.lister().namespace("web").list().len(), 3, "indexes have it, too");
-    let mut hand = Hand::take(&factory);
-    let (sent, _) = hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    let (sent, _) = driver.process(IoEvent::Start);
     assert_eq!(sent[0].target(), "/api/v1/pods?resourceVersion=9");
-    assert!(!informer.has_synced() && told(&mut deliveries).is_empty() && factory.lagging().len() == 1);
+    assert!(!informer.has_synced() && drain_events(&mut deliveries).is_empty() && factory.lagging().len() == 1);
 
-    hand.answer_list("12", &[object("a", "3", ""), object("b", "10", ""), object("d", "11", "")]);
+    driver.respond_to_list("12", &[object("a", "3", ""), object("b", "10", ""), object("d", "11", "")]);
     assert!(informer.has_synced() && factory.lagging().is_empty());
-    let mut received = told(&mut deliveries);
+    let mut received = drain_events(&mut deliveries);
     received[..3].sort();
     let difference = ["deleted web/c@5 (final state unknown)", "updated web/b@10 (was 4)", "added web/d@11", "synced"];
     assert_eq!(received, [&["added web/a@3", "added web/b@4", "added web/c@5"][..], &difference[..]].concat());
     assert!(!registration.has_synced(), "it is not marked before the loop says so");
 
     let (_late, mut deliveries) = informer.channel(HandlerOptions::default());
-    hand.tell(IoEvent::Tick);
-    let mut late = told(&mut deliveries);
+    driver.process(IoEvent::Tick);
+    let mut late = drain_events(&mut deliveries);
     late[..3].sort();
     assert_eq!(late, ["added web/a@3", "added web/b@10", "added web/d@11", "synced"]);
-    hand.watch("DELETED", "a", 13, "");
-    assert_eq!(told(&mut deliveries), ["deleted web/a@13"]);
+    driver.watch("DELETED", "a", 13, "");
+    assert_eq!(drain_events(&mut deliveries), ["deleted web/a@13"]);
 }
 
 /// Covers every combination of saved and listed state.
@@ -59,14 +59,14 @@ fn each_handler_sees_a_legal_sequence_that_ends_with_what_is_listed() {
             let before: Vec<_> = had.then(|| object("u1", "5")).into_iter().collect();
             let informer = factory.informer(spec().preloaded(saved(&before, "9"))).unwrap();
             let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
-            let mut hand = Hand::take(&factory);
-            hand.tell(IoEvent::Start);
-            hand.answer_list("12", list.as_slice());
-            let told = told(&mut deliveries);
+            let mut driver = TestDriver::take(&factory);
+            driver.process(IoEvent::Start);
+            driver.respond_to_list("12", list.as_slice());
+            let received = drain_events(&mut deliveries);
             match list {
-                _ if had => assert_eq!(told, expected, "{list:?}"),
-                Some(_) => assert_eq!((told.len(), told[1].as_str()), (2, "synced"), "{told:?}"),
-                None => assert_eq!(told, ["synced"]),
+                _ if had => assert_eq!(received, expected, "{list:?}"),
+                Some(_) => assert_eq!((received.len(), received[1].as_str()), (2, "synced"), "{received:?}"),
+                None => assert_eq!(received, ["synced"]),
             }
             assert_eq!(informer.lister().len(), list.iter().count());
         }
@@ -84,10 +84,10 @@ fn unchanged_objects_are_not_decoded_or_transformed_again() {
     };
     let objects: Vec<_> = ["a", "b", "c"].iter().map(|name| object(name, "5", "")).collect();
     let informer = factory.informer(spec().transform(transform).preloaded(saved(&objects, "9"))).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     let before = informer.lister().get(&key("a")).unwrap();
-    hand.answer_list("12", &[object("a", "5", ""), object("b", "11", ""), object("c", "5", "")]);
+    driver.respond_to_list("12", &[object("a", "5", ""), object("b", "11", ""), object("c", "5", "")]);
     assert_eq!(decoded.load(Ordering::Relaxed), 1);
     assert!(Obj::ptr_eq(&before, &informer.lister().get(&key("a")).unwrap()));
 }
@@ -96,16 +96,16 @@ fn unchanged_objects_are_not_decoded_or_transformed_again() {
 fn handler_added_during_the_first_list_also_starts_with_the_saved_state() {
     let factory = factory();
     let informer = factory.informer(spec().preloaded(saved(&[object("a", "5", "")], "9"))).unwrap();
-    let mut hand = Hand::take(&factory);
-    let (sent, _) = hand.tell(IoEvent::Start);
-    hand.tell(IoEvent::Head(sent[0].id, &Head::new(200)));
+    let mut driver = TestDriver::take(&factory);
+    let (sent, _) = driver.process(IoEvent::Start);
+    driver.process(IoEvent::Head(sent[0].id, &Head::new(200)));
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
     let (removed, mut nothing) = informer.channel(HandlerOptions::default());
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     removed.remove();
-    hand.answer_list("12", &[]);
-    assert_eq!(told(&mut deliveries), ["added web/a@5", "deleted web/a@5 (final state unknown)", "synced"]);
-    assert!(told(&mut nothing).is_empty());
+    driver.respond_to_list("12", &[]);
+    assert_eq!(drain_events(&mut deliveries), ["added web/a@5", "deleted web/a@5 (final state unknown)", "synced"]);
+    assert!(drain_events(&mut nothing).is_empty());
 }
 
 #[test]
@@ -114,23 +114,23 @@ fn rolled_back_server_overrides_the_saved_state() {
     let informer =
         factory.informer(spec().preloaded(saved(&[object("a", "95", ""), object("b", "7", "")], "100"))).unwrap();
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
-    let mut hand = Hand::take(&factory);
-    let (sent, _) = hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    let (sent, _) = driver.process(IoEvent::Start);
     let too_large = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Timeout","code":504,
         "message":"Too large resource version: 100, current: 50","details":{"causes":[{"reason":"ResourceVersionTooLarge"}]}}"#;
-    hand.tell(IoEvent::Head(sent[0].id, &Head::new(504)));
-    hand.tell(IoEvent::Body(sent[0].id, too_large.as_bytes()));
-    let (sent, deadline) = hand.tell(IoEvent::End(sent[0].id, &End::Closed));
+    driver.process(IoEvent::Head(sent[0].id, &Head::new(504)));
+    driver.process(IoEvent::Body(sent[0].id, too_large.as_bytes()));
+    let (sent, deadline) = driver.process(IoEvent::End(sent[0].id, &End::Closed));
     if sent.is_empty() {
-        hand.now = deadline.expect("it tries again").at;
-        hand.tell(IoEvent::Tick);
+        driver.now = deadline.expect("it tries again").at;
+        driver.process(IoEvent::Tick);
     }
-    hand.answer_list("50", &[object("b", "7", ""), object("c", "40", "")]);
+    driver.respond_to_list("50", &[object("b", "7", ""), object("c", "40", "")]);
     assert_eq!(versions(&informer), ["web/b@7", "web/c@40"]);
-    let mut told = told(&mut deliveries);
-    told.sort();
+    let mut received = drain_events(&mut deliveries);
+    received.sort();
     assert_eq!(
-        told,
+        received,
         ["added web/a@95", "added web/b@7", "added web/c@40", "deleted web/a@95 (final state unknown)", "synced"]
     );
 }
@@ -140,9 +140,9 @@ fn saved_state_round_trips_through_lines() {
     let first = factory();
     let informer = first.informer(spec()).unwrap();
     assert!(informer.saved().is_none());
-    let mut hand = Hand::take(&first);
-    hand.list(&["a", "b"]);
-    hand.watch("MODIFIED", "b", 6, "");
+    let mut driver = TestDriver::take(&first);
+    driver.list(&["a", "b"]);
+    driver.watch("MODIFIED", "b", 6, "");
     let saved = informer.saved().unwrap();
     let lines: Vec<String> = saved.lines(|pod| Ok(pod.json().to_string())).collect::<Result<_, _>>().unwrap();
 
@@ -164,7 +164,7 @@ fn saved_state_round_trips_through_lines() {
 fn saved_state_with_another_schema_is_rejected_by_read_saved_and_by_the_factory() {
     let first = factory();
     let informer = first.informer(spec().schema("pods v1")).unwrap();
-    Hand::take(&first).list(&["a"]);
+    TestDriver::take(&first).list(&["a"]);
     let saved = informer.saved().unwrap();
     assert_eq!(saved.schema(), "pods v1");
     let lines: Vec<String> = saved.lines(|pod| Ok(pod.json().to_string())).collect::<Result<_, _>>().unwrap();

@@ -25,16 +25,17 @@ fn b081_unseen_recreation_removes_the_old_object_from_indexes() {
     let informer = factory.informer(spec()).unwrap();
     let by_label = informer.label_index("l");
     let (_registration, mut deliveries) = informer.channel(HandlerOptions::default());
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
-    hand.answer_list("5", &[object("a", "5", "first")]);
-    let watch = hand.last.unwrap();
-    hand.tell(IoEvent::Body(watch, br#"{"type":"ERROR","object":{"kind":"Status","reason":"Expired","code":410}}"#));
-    hand.now = Time::from_millis(4_000);
-    hand.tell(IoEvent::Tick);
-    hand.answer_list("9", &[object("a", "8", "second").replace("u-a", "another")]);
-    let told = told(&mut deliveries);
-    assert_eq!(told, ["added web/a@5", "synced", "deleted web/a@5 (final state unknown)", "added web/a@8"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    driver.respond_to_list("5", &[object("a", "5", "first")]);
+    let watch = driver.last.unwrap();
+    driver
+        .process(IoEvent::Body(watch, br#"{"type":"ERROR","object":{"kind":"Status","reason":"Expired","code":410}}"#));
+    driver.now = Time::from_millis(4_000);
+    driver.process(IoEvent::Tick);
+    driver.respond_to_list("9", &[object("a", "8", "second").replace("u-a", "another")]);
+    let received = drain_events(&mut deliveries);
+    assert_eq!(received, ["added web/a@5", "synced", "deleted web/a@5 (final state unknown)", "added web/a@8"]);
     assert_eq!((by_label.values(), by_label.get("second").len()), (vec!["second".to_string()], 1));
     assert!(by_label.get("first").is_empty());
 }
@@ -57,7 +58,7 @@ fn b091_object_that_fails_an_index_function_is_quarantined_until_fixed_or_delete
     let indexes = [
         informer.index("first", label),
         informer.index("picky", move |object: &Obj<DynamicObject>| {
-            assert_ne!(label(object), "odd", "a panic that belongs to the test");
+            assert_ne!(label(object), "odd", "deliberate test panic");
             label(object)
         }),
         informer.index("last", label),
@@ -75,24 +76,24 @@ fn b091_object_that_fails_an_index_function_is_quarantined_until_fixed_or_delete
             "{failures:?}"
         );
     };
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
-    hand.answer_list("5", &[object("a", "5", "x"), object("b", "5", "odd")]);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    driver.respond_to_list("5", &[object("a", "5", "x"), object("b", "5", "odd")]);
     assert!(informer.has_synced(), "the list succeeds without that object");
     assert_eq!((versions(&informer), values()), (vec!["web/a@5".to_string()], vec!["x".to_string()]));
     reported("web/b at version 5");
-    hand.watch("MODIFIED", "b", 6, "y");
+    driver.watch("MODIFIED", "b", 6, "y");
     assert_eq!(
         (versions(&informer), values()),
         (vec!["web/a@5".into(), "web/b@6".into()], vec!["x".into(), "y".into()])
     );
-    hand.watch("MODIFIED", "a", 7, "odd");
+    driver.watch("MODIFIED", "a", 7, "odd");
     reported("web/a at version 7");
     assert_eq!((versions(&informer).concat(), values()), ("web/a@5web/b@6".into(), vec!["x".into(), "y".into()]));
-    hand.watch("DELETED", "a", 8, "odd");
-    hand.watch("MODIFIED", "b", 9, "odd");
+    driver.watch("DELETED", "a", 8, "odd");
+    driver.watch("MODIFIED", "b", 9, "odd");
     assert_eq!((versions(&informer).concat(), values()), ("web/b@6".into(), vec!["y".into()]), "what is gone is gone");
-    hand.watch("MODIFIED", "b", 10, "z");
+    driver.watch("MODIFIED", "b", 10, "z");
     assert_eq!((versions(&informer).concat(), values()), ("web/b@10".into(), vec!["z".into()]));
 }
 
@@ -101,12 +102,12 @@ fn b091_object_that_fails_an_index_function_is_quarantined_until_fixed_or_delete
 fn b095_namespace_reads_are_complete_and_exclusive_while_other_namespaces_change() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     let stay = (0..50).map(|n| pod_in("stay", &format!("s{n}"), 5));
     let go = (0..10).map(|n| pod_in("even", &format!("p{n}"), 5));
-    hand.answer_list("5", &stay.chain(go).collect::<Vec<_>>());
-    let watch = hand.last.unwrap();
+    driver.respond_to_list("5", &stay.chain(go).collect::<Vec<_>>());
+    let watch = driver.last.unwrap();
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
@@ -130,7 +131,7 @@ fn b095_namespace_reads_are_complete_and_exclusive_while_other_namespaces_change
                 for (kind, namespace, later) in [("DELETED", from, 0), ("ADDED", to, 1)] {
                     let object = pod_in(namespace, &format!("p{n}"), 20 * round + 2 * n + later);
                     let event = format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n");
-                    hand.tell(IoEvent::Body(watch, event.as_bytes()));
+                    driver.process(IoEvent::Body(watch, event.as_bytes()));
                 }
             }
         }
@@ -142,9 +143,9 @@ fn b095_namespace_reads_are_complete_and_exclusive_while_other_namespaces_change
 fn b097_cluster_scoped_lookup_ignores_the_namespace() {
     let factory = factory();
     let informer = factory.informer(InformerSpec::<DynamicObject>::of(nodes()).strategy(ListStrategy::Paged)).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
-    hand.answer_list_of("Node", "5", &[node("a", "5"), node("b", "5")]);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    driver.respond_to_list_of("Node", "5", &[node("a", "5"), node("b", "5")]);
     let lister = informer.lister();
     let own = informer.own_writes();
     for key in [Key::new("", "a"), Key::new("web", "a")] {
@@ -174,15 +175,15 @@ fn b098_cluster_scoped_specs_with_different_namespaces_share_one_informer() {
     let same = [spec().namespace("a"), spec().namespace("b"), spec().namespace(""), spec()]
         .map(|spec| factory.informer(spec).unwrap());
     let handlers = same.each_ref().map(|informer| informer.channel(HandlerOptions::default()));
-    let mut hand = Hand::take(&factory);
-    let (sent, _) = hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    let (sent, _) = driver.process(IoEvent::Start);
     assert_eq!(sent[0].target(), "/api/v1/nodes?limit=500&resourceVersion=0");
-    hand.answer_list_of("Node", "5", &["a", "b", "c", "d"].map(|name| node(name, "5")));
+    driver.respond_to_list_of("Node", "5", &["a", "b", "c", "d"].map(|name| node(name, "5")));
     for (informer, (_, mut deliveries)) in same.iter().zip(handlers) {
         assert_eq!(informer.lister().list().len(), 4);
-        let mut told = told(&mut deliveries);
-        told.sort();
-        assert_eq!(told, ["added a@5", "added b@5", "added c@5", "added d@5", "synced"], "each node once");
+        let mut received = drain_events(&mut deliveries);
+        received.sort();
+        assert_eq!(received, ["added a@5", "added b@5", "added c@5", "added d@5", "synced"], "each node once");
     }
 }
 
@@ -192,8 +193,8 @@ fn b099_repeated_reads_return_the_same_result() {
     let informer = factory.informer(spec()).unwrap();
     let index = informer.label_index("l");
     let lister = informer.lister();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b", "c"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b", "c"]);
     let web = lister.namespace("web");
     let own = informer.own_writes();
     let selector = "l in (x,)".parse().unwrap();
@@ -252,10 +253,10 @@ fn b102_stripped_managed_fields_are_absent_and_their_change_is_still_an_update()
     let strip = |object: DynamicObject| Ok(object.without(&["metadata", "managedFields"]));
     let [whole, stripped] =
         [spec().namespace("web"), spec().transform(strip)].map(|spec| factory.informer(spec).unwrap());
-    let hand = |drive| Hand { drive, last: None, paused: None, now: Time::ZERO };
-    let mut hands: Vec<_> = factory.take_unstarted().into_iter().map(hand).collect();
-    let told = Arc::new(Mutex::new(Vec::new()));
-    let log = Arc::clone(&told);
+    let wrap = |drive| TestDriver { drive, last: None, paused: None, now: Time::ZERO };
+    let mut drivers: Vec<_> = factory.take_unstarted().into_iter().map(wrap).collect();
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let log = Arc::clone(&received);
     let (_registration, mut handler) = stripped.handler(HandlerOptions::default(), move |event: &Notification<_>| {
         let of = |object: &Obj<DynamicObject>| (object.version().to_string(), object.json().to_string());
         log.lock().push((event.old().map(of), of(event.object())));
@@ -265,15 +266,15 @@ fn b102_stripped_managed_fields_are_absent_and_their_change_is_still_an_update()
             format!(r#""uid":"u-a","managedFields":[{{"manager":"{manager}","fieldsV1":"{}"}}]"#, "f".repeat(1_000));
         object("a", version, "").replace(r#""uid":"u-a""#, &fields)
     };
-    for hand in &mut hands {
-        hand.tell(IoEvent::Start);
-        hand.answer_list("5", &[managed("5", "kubectl")]);
+    for driver in &mut drivers {
+        driver.process(IoEvent::Start);
+        driver.respond_to_list("5", &[managed("5", "kubectl")]);
         let event = format!("{{\"type\":\"MODIFIED\",\"object\":{}}}\n", managed("6", "controller"));
-        hand.tell(IoEvent::Body(hand.last.expect("a watch is open"), event.as_bytes()));
+        driver.process(IoEvent::Body(driver.last.expect("a watch is open"), event.as_bytes()));
     }
     while let Step::Delivered = handler.step() {}
     let plain = |version: &str| (version.to_string(), object("a", version, ""));
-    assert_eq!(*told.lock(), [(None, plain("5")), (Some(plain("5")), plain("6"))]);
+    assert_eq!(*received.lock(), [(None, plain("5")), (Some(plain("5")), plain("6"))]);
     let kept = |informer: &InformerHandle<DynamicObject>| informer.lister().get(&key("a")).unwrap().json().len();
     assert_eq!(kept(&whole) - kept(&stripped), managed("6", "controller").len() - object("a", "6", "").len());
 }
@@ -283,10 +284,10 @@ fn indexes_equal_a_full_scan_beyond_one_read_batch() {
     const OBJECTS: usize = 9_000;
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     let items: Vec<_> = (0..OBJECTS).map(|n| object(&format!("n{n}"), "5", &n.to_string())).collect();
-    hand.answer_list("5", &items);
+    driver.respond_to_list("5", &items);
     let lister = informer.lister();
     let answers = || {
         let selectors = ["l", "l>100", "l<8990", "l>5,l<8000", "l>8990", "l!=7,l>2", "l=8"];

@@ -8,19 +8,19 @@ fn flagged() -> HandlerOptions {
     HandlerOptions::default().with_recreated(Recreated::Flagged)
 }
 
-impl Hand {
+impl TestDriver {
     /// Sends a watch event with this object.
     fn event(&mut self, kind: &str, object: &str) {
         let id = self.last.expect("a watch is open");
-        self.tell(IoEvent::Body(id, format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").as_bytes()));
+        self.process(IoEvent::Body(id, format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").as_bytes()));
     }
 
     /// Expires the watch, and responds to the relist with `items`.
     fn relist(&mut self, version: &str, items: &[String]) {
         self.event("ERROR", r#"{"kind":"Status","reason":"Expired","code":410}"#);
         self.now = self.now + Duration::from_secs(2);
-        self.tell(IoEvent::Tick);
-        self.answer_list(version, items);
+        self.process(IoEvent::Tick);
+        self.respond_to_list(version, items);
     }
 }
 
@@ -30,24 +30,24 @@ fn recreation_is_one_flagged_update_on_request_and_otherwise_two_changes() {
     let informer = factory.informer(spec()).unwrap();
     let (_split, mut split) = informer.channel(HandlerOptions::default());
     let (_flagged, mut flagged) = informer.channel(flagged());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
-    assert_eq!((told(&mut split).len(), told(&mut flagged).len()), (3, 3), "two objects, and synced");
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
+    assert_eq!((drain_events(&mut split).len(), drain_events(&mut flagged).len()), (3, 3), "two objects, and synced");
 
-    hand.event("ADDED", &incarnation("a", "u2", "7"));
-    assert_eq!(told(&mut split), ["deleted web/a@5 (final state unknown)", "added web/a@7"]);
-    assert_eq!(told(&mut flagged), ["updated web/a@7 (was 5, recreated)"]);
+    driver.event("ADDED", &incarnation("a", "u2", "7"));
+    assert_eq!(drain_events(&mut split), ["deleted web/a@5 (final state unknown)", "added web/a@7"]);
+    assert_eq!(drain_events(&mut flagged), ["updated web/a@7 (was 5, recreated)"]);
 
-    hand.relist("20", &[incarnation("a", "u3", "11"), incarnation("b", "u-b", "12")]);
+    driver.relist("20", &[incarnation("a", "u3", "11"), incarnation("b", "u-b", "12")]);
     let relisted = ["deleted web/a@7 (final state unknown)", "added web/a@11", "updated web/b@12 (was 5)"];
-    assert_eq!(told(&mut split), relisted);
-    assert_eq!(told(&mut flagged), ["updated web/a@11 (was 7, recreated)", "updated web/b@12 (was 5)"]);
+    assert_eq!(drain_events(&mut split), relisted);
+    assert_eq!(drain_events(&mut flagged), ["updated web/a@11 (was 7, recreated)", "updated web/b@12 (was 5)"]);
 
-    hand.event("DELETED", &incarnation("a", "u3", "21"));
-    hand.event("ADDED", &incarnation("a", "u4", "22"));
+    driver.event("DELETED", &incarnation("a", "u3", "21"));
+    driver.event("ADDED", &incarnation("a", "u4", "22"));
     let seen = ["deleted web/a@21", "added web/a@22"];
     assert_eq!(
-        (told(&mut split), told(&mut flagged)),
+        (drain_events(&mut split), drain_events(&mut flagged)),
         (seen.map(str::to_string).into(), seen.map(str::to_string).into())
     );
 }
@@ -68,11 +68,11 @@ fn filtered_recreation_depends_on_which_of_the_two_objects_match() {
         let factory = factory();
         let informer = factory.informer(spec()).unwrap();
         let mut events = Events::filtered(&informer, flagged(), keep);
-        let mut hand = Hand::take(&factory);
-        hand.list(&[]);
-        hand.event("ADDED", &labelled("u1", "6", before));
-        hand.event("ADDED", &labelled("u2", "9", after));
-        let told = std::iter::from_fn(|| events.next_within(Duration::ZERO).map(|event| event.to_string()));
-        assert_eq!(told.collect::<Vec<_>>(), expected, "{before:?} to {after:?}");
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&[]);
+        driver.event("ADDED", &labelled("u1", "6", before));
+        driver.event("ADDED", &labelled("u2", "9", after));
+        let received = std::iter::from_fn(|| events.next_within(Duration::ZERO).map(|event| event.to_string()));
+        assert_eq!(received.collect::<Vec<_>>(), expected, "{before:?} to {after:?}");
     }
 }

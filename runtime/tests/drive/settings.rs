@@ -18,7 +18,7 @@ fn with_defaults(defaults: &InformerDefaults) -> FactoryCore {
 /// The path, label selector, field selector and page size of the first request.
 fn first_request(factory: &FactoryCore, spec: InformerSpec<DynamicObject>) -> String {
     factory.informer(spec).unwrap();
-    let request = Hand::take(factory).tell(IoEvent::Start).0.remove(0);
+    let request = TestDriver::take(factory).process(IoEvent::Start).0.remove(0);
     let query = ["labelSelector", "fieldSelector", "limit"].map(|name| request.query_value(name).unwrap_or("-"));
     format!("{} {}", request.path, query.join(" "))
 }
@@ -77,8 +77,8 @@ fn settings_without_effect_are_reported() {
 fn settings_that_an_existing_informer_cannot_adopt_are_reported() {
     let (factory, reports) = reporting();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     factory.informer(spec().preloaded(informer.saved().unwrap()).preloaded(informer.saved().unwrap())).unwrap();
     assert_reports(&reports(), &["earlier saved state is ignored", "keeps its own cache"]);
 
@@ -96,10 +96,10 @@ fn repeated_mutation_checks_all_run() {
         let (factory, reports) = reporting();
         let spec = spec().transform(|_| Ok(<[AtomicU32; 2]>::default()));
         let informer = factory.informer(spec.check_mutations(check(0)).check_mutations(check(1))).unwrap();
-        let mut hand = Hand::take(&factory);
-        hand.list(&["a"]);
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&["a"]);
         informer.lister().get(&key("a")).unwrap()[at].store(1, Ordering::Relaxed);
-        hand.update(6..=6);
+        driver.update(6..=6);
         assert_reports(&reports(), &["web/a"]);
 
         let spec = FedSpec::of(Resource::namespaced("example.com", "v1", "cells", "Cell"));
@@ -145,12 +145,12 @@ fn resync_comes_from_the_spec_then_the_resource_then_the_factory() {
     ] {
         let factory = with_defaults(defaults);
         let (_registration, mut events) = factory.informer(spec).unwrap().channel(HandlerOptions::default());
-        let mut hand = Hand::take(&factory);
-        hand.list(&["a"]);
-        told(&mut events);
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&["a"]);
+        drain_events(&mut events);
         let first = (1..6).find(|second| {
-            hand.tell_at(Time::ZERO + seconds(*second), IoEvent::Tick);
-            told(&mut events) == ["resync web/a@5"]
+            driver.process_at(Time::ZERO + seconds(*second), IoEvent::Tick);
+            drain_events(&mut events) == ["resync web/a@5"]
         });
         assert_eq!(first, expected);
     }
@@ -172,6 +172,6 @@ fn default_transforms_surround_those_of_the_spec() {
     factory.informer(traced()).unwrap();
     let shared = factory.informer(traced().with_defaults(&defaults)).unwrap();
     assert!(matches!(factory.informer(traced().without_defaults()), Err(Error::Conflict(_))));
-    Hand::take(&factory).list(&["a"]);
+    TestDriver::take(&factory).list(&["a"]);
     assert_eq!(*shared.lister().get(&key("a")).unwrap(), "json, spec, typed");
 }

@@ -44,18 +44,18 @@ fn stopping_one_informer_cancels_only_its_request_and_handlers() {
 fn b060_request_after_a_stop_creates_a_new_informer_with_any_options() {
     let factory = factory();
     let first = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     first.request_stop();
     let second = factory.informer(spec().strict()).unwrap();
     assert!(!second.has_synced() && second.lister().is_empty() && first.lister().len() == 1);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(first.is_stopped() && !second.is_stopped());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     assert_eq!((first.lister().len(), second.lister().len()), (1, 2));
     first.request_stop();
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(!second.is_stopped(), "the one that was stopped does not stop its successor");
 }
 
@@ -76,9 +76,9 @@ fn informer_stopped_before_its_start_never_runs() {
 fn informer_stopped_before_its_first_poll_sends_nothing() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     informer.request_stop();
-    let (sent, deadline) = hand.tell(IoEvent::Start);
+    let (sent, deadline) = driver.process(IoEvent::Start);
     assert!(sent.is_empty() && deadline.is_none() && informer.is_stopped());
 }
 
@@ -93,14 +93,14 @@ fn leased_informer_stops_with_its_last_lease() {
     let second = lease();
     let third = first.clone();
     let watched = InformerHandle::clone(&first);
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     drop(first);
     drop(second);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(!third.is_stopped());
     drop(third);
-    hand.tell(IoEvent::Tick);
+    driver.process(IoEvent::Tick);
     assert!(watched.is_stopped());
     let again = lease();
     assert!(again.lister().is_empty(), "it is a fresh one");
@@ -128,11 +128,11 @@ fn last_lease_does_not_stop_an_informer_that_was_also_requested_without_one() {
 fn b129_calls_on_a_stopped_informer_return_at_once_and_its_cache_stays_readable() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     informer.request_stop();
-    hand.tell(IoEvent::Tick);
-    drop(hand);
+    driver.process(IoEvent::Tick);
+    drop(driver);
     let (registration, mut deliveries) = informer.channel(HandlerOptions::default());
     assert!(matches!(deliveries.try_next(), Next::Closed));
     drop(deliveries);
@@ -149,18 +149,18 @@ fn b129_calls_on_a_stopped_informer_return_at_once_and_its_cache_stays_readable(
 fn b134_informer_requested_after_the_start_is_reported_and_started_by_the_next() {
     let factory = factory();
     factory.informer(spec()).unwrap();
-    let mut first = Hand::take(&factory);
+    let mut first = TestDriver::take(&factory);
     first.list(&["a"]);
     factory.wait_synced(Duration::ZERO).unwrap();
     factory.informer(other()).unwrap();
     let error = factory.wait_synced(Duration::ZERO).unwrap_err().to_string();
     assert_eq!(
         error,
-        "an informer is not synced in time: pods in namespace \"other\": not started; call start() after asking for an \
+        "an informer is not synced in time: pods in namespace \"other\": not started; call start() after requesting an \
          informer"
     );
-    let mut second = Hand::take(&factory);
-    let (sent, _) = second.tell(IoEvent::Start);
+    let mut second = TestDriver::take(&factory);
+    let (sent, _) = second.process(IoEvent::Start);
     assert_eq!(sent[0].target(), "/api/v1/namespaces/other/pods?limit=500&resourceVersion=0");
     assert!(factory.take_unstarted().is_empty(), "nothing is started twice");
 }
@@ -170,28 +170,28 @@ fn informer_with_a_dead_driver_is_reported_and_replaced_on_request() {
     let factory = factory();
     for synced in [false, true] {
         let (informer, lease) = factory.lease(spec()).unwrap();
-        let mut hand = Hand::take(&factory);
+        let mut driver = TestDriver::take(&factory);
         if synced {
-            hand.list(&["a"]);
+            driver.list(&["a"]);
             factory.wait_synced(Duration::ZERO).unwrap();
         }
-        drop(hand); // as a panic would
+        drop(driver); // as a panic would
         assert!(informer.is_stopped() && informer.has_synced() == synced);
         let [dead] = &factory.lagging()[..] else { panic!("one is dead") };
-        assert!(dead.dead && dead.to_string().starts_with("pods: its driver ended by a panic"), "{dead}");
+        assert!(dead.dead && dead.to_string().starts_with("pods: its driver panicked"), "{dead}");
         let error = factory.wait_synced(std::time::Duration::from_secs(60)).unwrap_err().to_string();
-        assert!(error.contains("ask the factory for the informer again"), "{error}");
+        assert!(error.contains("request the informer again"), "{error}");
 
         // Other options are accepted, because the dead informer cannot conflict with them.
         let fresh = factory.informer(spec().strict()).unwrap();
         assert!(!fresh.is_stopped() && !fresh.has_synced());
         drop(lease);
-        let mut hand = Hand::take(&factory);
-        hand.list(&["a", "b"]);
+        let mut driver = TestDriver::take(&factory);
+        driver.list(&["a", "b"]);
         factory.wait_synced(Duration::ZERO).unwrap();
         assert_eq!((versions(&fresh).len(), versions(&informer).len()), (2, usize::from(synced)));
         fresh.request_stop();
-        hand.tell(IoEvent::Tick);
+        driver.process(IoEvent::Tick);
         assert!(fresh.is_stopped() && factory.lagging().is_empty());
     }
 }
@@ -202,10 +202,10 @@ fn stopping_the_unsynced_informer_completes_wait_synced() {
     let _good = factory.informer(spec()).unwrap();
     let bad = factory.informer(other()).unwrap();
     let mut drives = factory.take_unstarted();
-    let mut started: Vec<Hand> =
-        drives.drain(..).map(|drive| Hand { drive, last: None, paused: None, now: Time::ZERO }).collect();
+    let mut started: Vec<TestDriver> =
+        drives.drain(..).map(|drive| TestDriver { drive, last: None, paused: None, now: Time::ZERO }).collect();
     started[0].list(&["a"]);
-    started[1].tell(IoEvent::Start);
+    started[1].process(IoEvent::Start);
     std::thread::scope(|scope| {
         let waiter = scope.spawn(|| factory.wait_synced(std::time::Duration::from_secs(60)));
         bad.request_stop();

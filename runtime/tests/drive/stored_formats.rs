@@ -66,11 +66,11 @@ fn labels<T: Object<Meta = LossyObjectMeta>>(informer: &InformerHandle<T>) -> [S
 fn current_file() -> String {
     let factory = factory();
     let informer = factory.informer(typed()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.list(&[]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&[]);
     for name in ["a", "b"] {
         let event = format!(r#"{{"type":"ADDED","object":{}}}"#, with_extra_field(&object(name, "5", "x")));
-        hand.tell(IoEvent::Body(hand.last.unwrap(), event.as_bytes()));
+        driver.process(IoEvent::Body(driver.last.unwrap(), event.as_bytes()));
     }
     informer.saved().unwrap().lines(|pod| Ok(serde_json::to_string(pod)?)).map(|line| line.unwrap() + "\n").collect()
 }
@@ -92,9 +92,9 @@ fn first_list<T: Object<Meta = LossyObjectMeta>>(
         Ok(object)
     });
     let (factory, informer) = open(spec, file);
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
-    hand.answer_list("5", items);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    driver.respond_to_list("5", items);
     (labels(&informer).concat(), decoded.lock().clone())
 }
 

@@ -62,16 +62,16 @@ fn stream_waits_is_woken_and_ends() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut events = Polled::new(EventStream::new(&informer, HandlerOptions::default()));
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     assert!(events.poll().is_pending() && events.poll().is_pending());
-    hand.list(&["a"]);
+    driver.list(&["a"]);
     assert_eq!(events.woken(), 1, "one task is woken once, however often it polled");
     assert_eq!(lines(events.all()), ["added web/a@5"]);
     assert!(events.stream.registration().has_synced());
-    hand.watch("DELETED", "a", 6, "");
+    driver.watch("DELETED", "a", 6, "");
     assert_eq!(lines(events.all()), ["deleted web/a@6"]);
-    hand.tell(IoEvent::Stop);
-    drop(hand);
+    driver.process(IoEvent::Stop);
+    drop(driver);
     assert!(matches!(events.poll(), Poll::Ready(None)) && matches!(events.poll(), Poll::Ready(None)));
 }
 
@@ -79,12 +79,12 @@ fn stream_waits_is_woken_and_ends() {
 fn dropped_next_loses_nothing_and_dropped_stream_releases_its_waker_and_handler() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let mut events = EventStream::new(&informer, HandlerOptions::default());
     let count: Arc<Count> = Arc::default();
     let waker = Waker::from(Arc::clone(&count));
     assert!(pin!(events.next()).poll(&mut Context::from_waker(&waker)).is_pending());
-    hand.list(&["a"]);
+    driver.list(&["a"]);
     assert_eq!(
         lines(Polled::new(events.with_synced()).all().into_iter().filter_map(notification).collect()),
         ["added web/a@5"]
@@ -96,7 +96,7 @@ fn dropped_next_loses_nothing_and_dropped_stream_releases_its_waker_and_handler(
     assert!(pin!(other.next()).poll(&mut Context::from_waker(&waker)).is_pending());
     drop(other);
     assert!(registration.was_removed() && registration.is_finished());
-    hand.watch("DELETED", "a", 6, "");
+    driver.watch("DELETED", "a", 6, "");
     assert_eq!(count.0.load(Ordering::SeqCst), woken);
     drop(waker);
     assert_eq!(Arc::strong_count(&count), 1, "no waker is left behind");
@@ -111,9 +111,9 @@ fn busy_stream_yields_to_other_tasks() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let mut events = Polled::new(EventStream::new(&informer, HandlerOptions::default()));
-    let mut hand = Hand::take(&factory);
+    let mut driver = TestDriver::take(&factory);
     let names: Vec<_> = (0..200).map(|n| format!("n{n}")).collect();
-    hand.list(&names.iter().map(String::as_str).collect::<Vec<_>>());
+    driver.list(&names.iter().map(String::as_str).collect::<Vec<_>>());
     let mut in_a_row = vec![0];
     while in_a_row.iter().sum::<u32>() < 200 {
         let woken = events.woken();
@@ -137,11 +137,11 @@ fn filtered_stream_reports_objects_that_start_or_stop_matching() {
     let informer = factory.informer(spec()).unwrap();
     let keep = |pod: &Obj<DynamicObject>| pod.json().contains("\"in\"");
     let mut events = Polled::new(EventStream::filtered(&informer, HandlerOptions::default(), keep).with_synced());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
-    hand.watch("MODIFIED", "a", 6, "in");
-    hand.watch("MODIFIED", "a", 7, "out");
-    let told: Vec<_> = events.all().iter().map(|delivery| format!("{delivery:?}")).collect();
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    driver.watch("MODIFIED", "a", 6, "in");
+    driver.watch("MODIFIED", "a", 7, "out");
+    let received: Vec<_> = events.all().iter().map(|delivery| format!("{delivery:?}")).collect();
     let want = ["Synced", "Notification(added web/a@6 by Watch)", "Notification(deleted web/a@6 by Watch)"];
-    assert_eq!(told, want);
+    assert_eq!(received, want);
 }

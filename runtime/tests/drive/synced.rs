@@ -5,24 +5,24 @@ use super::*;
 const FORBIDDEN: &str = r#"{"kind":"Status","reason":"Forbidden","message":"no list for \"ci\"","code":403}"#;
 
 /// One manual driver for each unstarted informer.
-fn hands(factory: &FactoryCore) -> Vec<Hand> {
-    let hand = |drive| Hand { drive, last: None, paused: None, now: Time::ZERO };
-    factory.take_unstarted().into_iter().map(hand).collect()
+fn drivers(factory: &FactoryCore) -> Vec<TestDriver> {
+    let driver = |drive| TestDriver { drive, last: None, paused: None, now: Time::ZERO };
+    factory.take_unstarted().into_iter().map(driver).collect()
 }
 
 /// Responds to the last request with a failure.
-fn refuse(hand: &mut Hand, code: u16, body: &str) {
-    let id = hand.last.expect("a request was sent");
-    hand.tell(IoEvent::Head(id, &Head::new(code)));
-    hand.tell(IoEvent::Body(id, body.as_bytes()));
-    hand.tell(IoEvent::End(id, &End::Closed));
+fn refuse(driver: &mut TestDriver, code: u16, body: &str) {
+    let id = driver.last.expect("a request was sent");
+    driver.process(IoEvent::Head(id, &Head::new(code)));
+    driver.process(IoEvent::Body(id, body.as_bytes()));
+    driver.process(IoEvent::End(id, &End::Closed));
 }
 
 /// Skips the backoff, and returns the target of the next request.
-fn after_backoff(hand: &mut Hand) -> String {
-    let (_, deadline) = hand.tell(IoEvent::Tick);
-    hand.now = deadline.expect("it is tried again").at;
-    let (sent, _) = hand.tell(IoEvent::Tick);
+fn after_backoff(driver: &mut TestDriver) -> String {
+    let (_, deadline) = driver.process(IoEvent::Tick);
+    driver.now = deadline.expect("it is tried again").at;
+    let (sent, _) = driver.process(IoEvent::Tick);
     sent[0].target()
 }
 
@@ -31,15 +31,15 @@ fn b100_forbidden_namespace_is_reported_while_the_other_is_served() {
     let factory = factory();
     let web = factory.informer(spec().namespace("web")).unwrap();
     let other = factory.informer(spec().namespace("other")).unwrap();
-    let [mut served, mut forbidden] = <[Hand; 2]>::try_from(hands(&factory)).ok().expect("there are two");
+    let [mut served, mut forbidden] = <[TestDriver; 2]>::try_from(drivers(&factory)).ok().expect("there are two");
     let paths: Vec<_> = [&mut served, &mut forbidden]
-        .map(|hand| hand.tell(IoEvent::Start).0.iter().map(Request::target).collect::<Vec<_>>())
+        .map(|driver| driver.process(IoEvent::Start).0.iter().map(Request::target).collect::<Vec<_>>())
         .concat()
         .iter()
         .map(|target| target.split('?').next().unwrap().to_string())
         .collect();
     assert_eq!(paths, ["/api/v1/namespaces/web/pods", "/api/v1/namespaces/other/pods"]);
-    served.answer_list("5", &[object("a", "5", "")]);
+    served.respond_to_list("5", &[object("a", "5", "")]);
     refuse(&mut forbidden, 403, FORBIDDEN);
     let error = factory.wait_synced(Duration::ZERO).unwrap_err().to_string();
     assert!(error.contains("pods in namespace \"other\"") && !error.contains("\"web\""), "{error}");
@@ -50,18 +50,18 @@ fn b100_forbidden_namespace_is_reported_while_the_other_is_served() {
 fn b113_wait_synced_explains_a_forbidden_list_and_succeeds_once_it_is_allowed() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     for _ in 0..3 {
-        refuse(&mut hand, 403, FORBIDDEN);
+        refuse(&mut driver, 403, FORBIDDEN);
         let error = factory.wait_synced(Duration::ZERO).unwrap_err().to_string();
         for part in ["pods", "list", "403", "no list for \"ci\""] {
             assert!(error.contains(part), "{part:?} is missing: {error}");
         }
         assert!(!informer.has_synced());
-        assert!(after_backoff(&mut hand).starts_with("/api/v1/pods?"), "it keeps retrying");
+        assert!(after_backoff(&mut driver).starts_with("/api/v1/pods?"), "it keeps retrying");
     }
-    hand.answer_list("5", &[object("a", "5", "")]);
+    driver.respond_to_list("5", &[object("a", "5", "")]);
     factory.wait_synced(Duration::ZERO).unwrap();
     assert!(informer.has_synced());
 }
@@ -73,8 +73,8 @@ fn b114_unsynced_informer_does_not_block_others() {
     let bad = factory.informer(spec().namespace("other")).unwrap();
     let log = Log::default();
     let (registration, mut handler) = log.add(&good, Overflow::default());
-    let [mut works, mut fails] = <[Hand; 2]>::try_from(hands(&factory)).ok().expect("there are two");
-    fails.tell(IoEvent::Start);
+    let [mut works, mut fails] = <[TestDriver; 2]>::try_from(drivers(&factory)).ok().expect("there are two");
+    fails.process(IoEvent::Start);
     refuse(&mut fails, 500, "");
     works.list(&["a"]);
     run(&mut handler);
@@ -94,8 +94,8 @@ fn b115_synced_stays_true_during_a_relist_and_the_phase_shows_it() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (registration, mut handler) = Log::default().add(&informer, Overflow::default());
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
     run(&mut handler);
     let mut phases = vec![informer.phase()];
     let mut synced = || {
@@ -103,14 +103,14 @@ fn b115_synced_stays_true_during_a_relist_and_the_phase_shows_it() {
         assert!(informer.has_synced() && registration.has_synced());
         phases.push(informer.phase());
     };
-    refuse(&mut hand, 410, r#"{"kind":"Status","reason":"Expired","code":410}"#);
+    refuse(&mut driver, 410, r#"{"kind":"Status","reason":"Expired","code":410}"#);
     synced();
-    assert!(after_backoff(&mut hand).contains("resourceVersion=5"));
+    assert!(after_backoff(&mut driver).contains("resourceVersion=5"));
     synced();
-    refuse(&mut hand, 500, "");
+    refuse(&mut driver, 500, "");
     synced();
-    after_backoff(&mut hand);
-    hand.answer_list("9", &[object("b", "8", "")]);
+    after_backoff(&mut driver);
+    driver.respond_to_list("9", &[object("b", "8", "")]);
     synced();
     assert_eq!(phases, [Phase::Watching, Phase::Backoff, Phase::Listing, Phase::Backoff, Phase::Watching]);
     assert_eq!(versions(&informer), ["web/b@8"]);
@@ -129,10 +129,10 @@ fn b116_informer_syncs_with_its_list_and_a_handler_after_its_last_initial_call()
         assert!(!inside.get().unwrap().has_synced(), "a call about the first list has not returned");
     });
     me.set(registration.clone()).unwrap();
-    let mut hand = Hand::take(&factory);
-    hand.tell(IoEvent::Start);
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
     assert!(!informer.has_synced());
-    hand.answer_list("5", &["a", "b", "c"].map(|name| object(name, "5", "")));
+    driver.respond_to_list("5", &["a", "b", "c"].map(|name| object(name, "5", "")));
     assert!(informer.has_synced() && informer.lister().len() == 3 && !registration.has_synced());
     run(&mut handler);
     assert_eq!((calls.load(Ordering::Relaxed), registration.panics()), (3, 0));
@@ -144,13 +144,13 @@ fn b117_empty_list_syncs_and_later_objects_are_not_initial() {
     let factory = factory();
     let informer = factory.informer(spec()).unwrap();
     let (registration, mut deliveries) = informer.channel(HandlerOptions::default());
-    let mut hand = Hand::take(&factory);
-    hand.list(&[]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&[]);
     assert!(informer.has_synced());
     assert!(matches!(deliveries.try_next(), Next::Delivery(Lent::Synced)));
     deliveries.synced(None, |_| {});
     assert!(registration.has_synced());
-    hand.watch("ADDED", "a", 6, "");
+    driver.watch("ADDED", "a", 6, "");
     let Next::Delivery(Lent::Notification(first)) = deliveries.try_next() else { panic!("expected a notification") };
     assert!(matches!(first, Notification::Added { initial: false, cause: Cause::Watch, .. }), "{first:?}");
 }
@@ -165,10 +165,10 @@ fn b118_change_during_initial_delivery_neither_syncs_the_handler_nor_is_initial(
         let initial = matches!(event, Notification::Added { initial: true, .. });
         sink.lock().push((event.key().name().to_string(), initial));
     });
-    let mut hand = Hand::take(&factory);
-    hand.list(&["a", "b"]);
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a", "b"]);
     assert_eq!(handler.step(), Step::Delivered);
-    hand.watch("ADDED", "c", 6, "");
+    driver.watch("ADDED", "c", 6, "");
     assert!(!registration.has_synced());
     run(&mut handler);
     assert!(registration.has_synced());

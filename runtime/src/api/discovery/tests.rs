@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 /// Runs a discovery, and also returns the paths that it requested.
 fn discover(server: impl Fn(&ApiRequest) -> (u16, Value)) -> Result<(Discovery, Vec<String>), Error> {
-    let (mut requests, mut paths) = (DiscoveryRequests::default(), Vec::new());
+    let mut requests = DiscoveryRequests::default();
+    let mut paths = Vec::new();
     while let Some(operation) = requests.operation() {
         let (code, body) = server(&operation.request);
         paths.push(operation.request.target.clone());

@@ -12,7 +12,9 @@ fn event_with(name: &str, type_: &'static str, note: &str) -> Event {
 
 /// Runs a job in virtual time. The first requests fail with `codes`. Returns "second method series.count" for each request.
 fn drain(queue: &Arc<EventQueue>, now: &mut Instant, codes: &[u16]) -> Vec<String> {
-    let (start, mut job, mut requests) = (*now, queue.job().unwrap(), Vec::new());
+    let start = *now;
+    let mut job = queue.job().unwrap();
+    let mut requests = Vec::new();
     assert!(queue.job().is_none(), "one job at a time");
     while let Some(step) = job.step(*now) {
         match step {
@@ -34,7 +36,8 @@ fn drain(queue: &Arc<EventQueue>, now: &mut Instant, codes: &[u16]) -> Vec<Strin
 
 #[test]
 fn repeated_events_form_a_series_with_few_writes() {
-    let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+    let queue = EventQueue::new("test", "");
+    let mut now = Instant::now();
     for (repeats, expected) in [(1, "0 POST null"), (1, "0 PATCH 2"), (98, "10 PATCH 100")] {
         (0..repeats).for_each(|_| queue.record(event(""), now));
         assert_eq!(drain(&queue, &mut now, &[]), [expected]);
@@ -51,7 +54,8 @@ fn repeated_events_form_a_series_with_few_writes() {
 #[test]
 fn event_writes_are_retried_a_bounded_number_of_times_unless_rejected() {
     for (codes, requests, dropped) in [(&[503, 409][..], 3, 0), (&[403], 1, 1), (&[503; 20], 12, 1)] {
-        let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+        let queue = EventQueue::new("test", "");
+        let mut now = Instant::now();
         queue.record(event(""), now);
         assert_eq!((drain(&queue, &mut now, codes).len(), queue.dropped()), (requests, dropped));
     }
@@ -59,7 +63,8 @@ fn event_writes_are_retried_a_bounded_number_of_times_unless_rejected() {
 
 #[test]
 fn event_queue_is_bounded_and_survives_a_cancelled_job() {
-    let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+    let queue = EventQueue::new("test", "");
+    let mut now = Instant::now();
     for round in 1..=3 {
         (0..=MAX_PENDING).for_each(|index| queue.record(event(&format!("{round} {index}")), now));
         assert!(matches!(queue.job().unwrap().step(now), Some(EventStep::Write(_))));
@@ -70,7 +75,8 @@ fn event_queue_is_bounded_and_survives_a_cancelled_job() {
 
 #[test]
 fn distinct_events_are_limited_per_object_and_type() {
-    let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+    let queue = EventQueue::new("test", "");
+    let mut now = Instant::now();
     let flood = |ids: std::ops::Range<u32>, now| {
         ids.for_each(|id| queue.record(event_with("a", "Warning", &format!("request id {id}")), now));
     };
@@ -87,7 +93,9 @@ fn distinct_events_are_limited_per_object_and_type() {
 
 #[test]
 fn abandoned_events_are_counted_and_the_queue_stays_usable() {
-    let (queues, queue, mut now) = (EventQueues::default(), EventQueue::new("test", ""), Instant::now());
+    let queues = EventQueues::default();
+    let queue = EventQueue::new("test", "");
+    let mut now = Instant::now();
     queues.register(&queue);
     ["a", "b"].into_iter().for_each(|name| queue.record(event(name), now));
     let mut job = queue.job().unwrap();
@@ -101,7 +109,8 @@ fn abandoned_events_are_counted_and_the_queue_stays_usable() {
 
 #[test]
 fn ended_series_are_freed_and_unwritten_ones_are_kept() {
-    let (queue, mut now) = (EventQueue::new("test", ""), Instant::now());
+    let queue = EventQueue::new("test", "");
+    let mut now = Instant::now();
     queue.record(event("written"), now);
     drain(&queue, &mut now, &[]);
     queue.record(event("unwritten"), now);

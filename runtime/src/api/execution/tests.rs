@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// second at which each request was sent, and the result.
 fn run(settings: &ClientSettings, verb: Verb, responses: &[(u16, &str)]) -> (Vec<u64>, Result<Vec<u8>, Error>) {
     let start = Instant::now();
-    let (mut now, mut sent) = (start, Vec::new());
+    let mut now = start;
+    let mut sent = Vec::new();
     let mut execution = Execution::new(Operation::raw(verb, "/x").unwrap(), settings, now);
     let mut drive = || {
         loop {
@@ -102,7 +103,8 @@ fn request_scope_fences_and_observes_only_the_calls_inside_it() {
 
 /// Runs an operation in virtual time. Returns the number of requests and the result.
 fn run_with<R>(operation: Operation<R>, respond: impl Fn(u32) -> Result<Response, Fault>) -> (u32, Result<R, Error>) {
-    let (mut now, mut sent) = (Instant::now(), 0);
+    let mut now = Instant::now();
+    let mut sent = 0;
     let mut execution = Execution::new(operation, &ClientSettings::default(), now);
     loop {
         match execution.step(now).unwrap() {

@@ -1,4 +1,4 @@
-//! Own writes beside the watch that tells of them: a read never goes back behind one, and a wait for one ends.
+//! Own writes racing with their watch events: a read is never older than a write, and a wait for a write ends.
 
 use super::OwnWrites;
 use crate::error::Error;
@@ -17,16 +17,16 @@ fn key() -> Key {
     Key::new("", "a")
 }
 
-/// What the view shows of the key, by a look-up and by a list, which come one after the other.
+/// Reads the key with `get`, and then with `list`.
 fn reads(own: &OwnWrites<u32>) -> [Option<u32>; 2] {
     let one = own.get(&key()).map(|object| *object);
     let list = own.list();
-    assert!(list.len() <= 1, "of a key there is one object");
+    assert!(list.len() <= 1, "a key has at most one object");
     [one, list.first().map(|object| **object)]
 }
 
 #[test]
-fn whoever_has_written_never_reads_what_was_before_it_whenever_the_watch_tells_of_it() {
+fn read_after_put_is_never_older_whenever_the_event_arrives() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
@@ -38,15 +38,18 @@ fn whoever_has_written_never_reads_what_was_before_it_whenever_the_watch_tells_o
         let read = [reads(&own), reads(&own)].concat();
         assert!(read[0] >= Some(2) && read.is_sorted(), "{read:?}");
         watch.join().unwrap();
-        let told = [settles.join().unwrap(), own.settle()].concat();
-        assert!(told.len() == usize::from(held) && told.iter().all(|told| told.how == How::CaughtUp), "{told:?}");
+        let settled = [settles.join().unwrap(), own.settle()].concat();
+        assert!(
+            settled.len() == usize::from(held) && settled.iter().all(|write| write.how == How::CaughtUp),
+            "{settled:?}"
+        );
         assert_eq!((reads(&own), own.len()), ([Some(3); 2], 0));
     });
 }
 
-/// Neither a late answer nor a late event brings the deleted one back, and the next of its name is shown.
+/// Neither a late response nor a late event restores the deleted object.
 #[test]
-fn whoever_has_deleted_an_object_never_reads_it_again_and_reads_the_next_one_of_its_name() {
+fn deleted_object_stays_hidden_and_its_recreation_is_shown() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
@@ -56,7 +59,7 @@ fn whoever_has_deleted_an_object_never_reads_it_again_and_reads_the_next_one_of_
             feeder.apply(Change::Applied(Obj::new(key(), Uid::new("next"), Version::new("3"), 3))).unwrap();
         });
         own.deleted(key(), Uid::new("u"), Version::new("2")).unwrap();
-        assert_eq!(own.put(object("a", 1)), Ok(false), "the answer to an earlier write comes late");
+        assert_eq!(own.put(object("a", 1)), Ok(false), "a late response to an earlier write is ignored");
         let read = [reads(&own), reads(&own)].concat();
         assert!(read.is_sorted() && read.iter().all(|n| n.is_none_or(|n| n == 3)), "{read:?}");
         watch.join().unwrap();
@@ -65,7 +68,7 @@ fn whoever_has_deleted_an_object_never_reads_it_again_and_reads_the_next_one_of_
 }
 
 #[test]
-fn whoever_waits_for_a_write_finds_it_or_that_it_is_gone() {
+fn wait_for_a_write_finds_the_object_or_its_deletion() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
@@ -80,9 +83,9 @@ fn whoever_waits_for_a_write_finds_it_or_that_it_is_gone() {
     });
 }
 
-/// The informer is stopped alone; what was taken before that is found.
+/// Only the informer is stopped, not its factory.
 #[test]
-fn whoever_waits_for_a_write_beside_a_stop_finds_it_exactly_if_it_came_before() {
+fn wait_racing_with_stop_succeeds_only_for_an_accepted_write() {
     seldom(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
@@ -99,7 +102,7 @@ fn whoever_waits_for_a_write_beside_a_stop_finds_it_exactly_if_it_came_before() 
 }
 
 #[test]
-fn a_look_at_the_cache_and_one_at_the_own_writes_are_not_one() {
+fn detects_cache_and_overlay_read_separately() {
     finds(|| {
         let (_factory, informer, feeder) = fed();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();

@@ -151,15 +151,15 @@ fn concurrent_starts_both_see_the_informer_as_started() {
     seldom(|| {
         let factory = Arc::new(factory());
         let other = Arc::clone(&factory);
-        let ask_and_start = |factory: &FactoryCore| {
+        let request_and_start = |factory: &FactoryCore| {
             factory.informer(spec()).unwrap();
             // Dropping the driver would stop the informer.
             factory.take_unstarted().into_iter().for_each(std::mem::forget);
             let waits = factory.check_synced();
             assert!(matches!(waits, Ok(Some(_))), "{waits:?}");
         };
-        let other = spawn(move || ask_and_start(&other));
-        ask_and_start(&factory);
+        let other = spawn(move || request_and_start(&other));
+        request_and_start(&factory);
         other.join().unwrap();
     });
 }

@@ -13,14 +13,14 @@ use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Time;
 
 /// Lends an informer's driver to one thread at a time.
-pub(crate) struct Seat<T> {
-    pub(super) state: Mutex<SeatState<T>>,
+pub(crate) struct DriverSlot<T> {
+    pub(super) state: Mutex<SlotState<T>>,
     /// Notified when the driver is returned while a feeder waits.
     pub(super) free: Condvar,
     pub(super) shared: Arc<Shared>,
 }
 
-pub(super) struct SeatState<T> {
+pub(super) struct SlotState<T> {
     /// `None` while a thread has the driver, so that callbacks run outside this lock.
     pub(super) driver: Option<Box<InformerDriver<T>>>,
     /// Feeders that wait for the driver. Notifying is a system call even if there is none.
@@ -35,9 +35,9 @@ pub(super) struct SeatState<T> {
     adapter_deadline: Option<Time>,
 }
 
-/// Exclusive use of the driver. Dropping it returns the driver to the seat.
+/// Exclusive use of the driver. Dropping it returns the driver to the slot.
 pub(super) struct Turn<'a, T: Send + Sync + 'static> {
-    seat: &'a Seat<T>,
+    slot: &'a DriverSlot<T>,
     /// `None` only during the drop.
     driver: Option<Box<InformerDriver<T>>>,
     /// The driver's next deadline, if this thread has run it.
@@ -50,14 +50,14 @@ pub(super) struct Turn<'a, T: Send + Sync + 'static> {
     _section: Section,
 }
 
-impl<T: Send + Sync + 'static> Seat<T> {
+impl<T: Send + Sync + 'static> DriverSlot<T> {
     pub(super) fn new(
         mut driver: InformerDriver<T>,
         inner: &Arc<Inner<T>>,
         shared: &Arc<Shared>,
     ) -> (Arc<Self>, FedDrive<T>) {
         let life = driver.take_life();
-        let state = SeatState {
+        let state = SlotState {
             driver: Some(Box::new(driver)),
             waiting: 0,
             wake_on_return: false,
@@ -65,9 +65,9 @@ impl<T: Send + Sync + 'static> Seat<T> {
             broken: false,
             adapter_deadline: None,
         };
-        let seat = Arc::new(Seat { state: Mutex::new(state), free: Condvar::new(), shared: Arc::clone(shared) });
-        let drive = FedDrive { seat: Arc::clone(&seat), inner: Arc::clone(inner), deferred: None, _life: life };
-        (seat, drive)
+        let slot = Arc::new(DriverSlot { state: Mutex::new(state), free: Condvar::new(), shared: Arc::clone(shared) });
+        let drive = FedDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _life: life };
+        (slot, drive)
     }
 
     /// Waits for the driver, unless the lock order forbids that on this thread.
@@ -117,9 +117,9 @@ impl<T: Send + Sync + 'static> Seat<T> {
     }
 
     fn turn(&self, driver: Box<InformerDriver<T>>) -> Turn<'_, T> {
-        let section = lock_order::enter(Held::Seat(driver.subject()));
+        let section = lock_order::enter(Held::ManualDriver(driver.subject()));
         let was_unwinding = std::thread::panicking();
-        Turn { seat: self, driver: Some(driver), due: None, busy: false, was_unwinding, _section: section }
+        Turn { slot: self, driver: Some(driver), due: None, busy: false, was_unwinding, _section: section }
     }
 
     /// Stops the informer because its adapter is gone. If another thread has the driver, that thread stops it.
@@ -135,7 +135,7 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
     }
 
     fn now(&self) -> Time {
-        self.seat.shared.clock.now()
+        self.slot.shared.clock.now()
     }
 
     pub(super) fn list_refusal(&mut self) -> Option<Refusal> {
@@ -181,24 +181,24 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
 
 impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
     fn drop(&mut self) {
-        let seat = self.seat;
+        let slot = self.slot;
         let Some(mut driver) = self.driver.take() else { return };
         let broken = std::thread::panicking() && !self.was_unwinding;
         if broken {
             drop(driver); // this closes its handlers
-            let mut state = seat.state.lock();
+            let mut state = slot.state.lock();
             state.broken = true;
             drop(state);
-            seat.free.notify_all();
-            seat.shared.wake.notify();
+            slot.free.notify_all();
+            slot.shared.wake.notify();
             return;
         }
         driver.pause(self.busy);
-        let mut state = seat.state.lock();
+        let mut state = slot.state.lock();
         if state.ended {
             drop(state);
-            driver.end(seat.shared.clock.now());
-            state = seat.state.lock();
+            driver.end(slot.shared.clock.now());
+            state = slot.state.lock();
         }
         let sooner = self.due.is_some_and(|due| state.adapter_deadline.is_none_or(|deadline| due < deadline));
         if sooner {
@@ -209,10 +209,10 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
         let is_awaited = state.waiting > 0;
         drop(state);
         if is_awaited {
-            seat.free.notify_one();
+            slot.free.notify_one();
         }
         if wake {
-            seat.shared.wake.notify();
+            slot.shared.wake.notify();
         }
     }
 }
@@ -220,7 +220,7 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
 /// The adapter's handle to the driver. It never waits: an event that finds the driver taken is applied at the next
 /// wake-up.
 pub(crate) struct FedDrive<T: Send + Sync + 'static> {
-    seat: Arc<Seat<T>>,
+    slot: Arc<DriverSlot<T>>,
     inner: Arc<Inner<T>>,
     /// The event that could not be delivered because a feeder had the driver.
     deferred: Option<DeferredEvent>,
@@ -250,7 +250,7 @@ impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
         } else {
             self.deferred.unwrap_or(DeferredEvent::Tick)
         };
-        match self.seat.try_take() {
+        match self.slot.try_take() {
             Some(mut turn) => {
                 self.deferred = None;
                 turn.driver_mut().handle(now, event.event());
@@ -260,19 +260,19 @@ impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
     }
 
     fn poll(&mut self, now: Time) -> IoAction {
-        let Some(mut turn) = self.seat.try_take() else { return IoAction::Wait(None) };
+        let Some(mut turn) = self.slot.try_take() else { return IoAction::Wait(None) };
         if let Some(deferred) = self.deferred.take() {
             turn.driver_mut().handle(now, deferred.event());
         }
         let action = turn.driver_mut().poll(now);
         if let IoAction::Wait(deadline) = &action {
-            self.seat.state.lock().adapter_deadline = deadline.map(|deadline| deadline.at);
+            self.slot.state.lock().adapter_deadline = deadline.map(|deadline| deadline.at);
         }
         action
     }
 
     fn rest(&mut self) {
-        if let Some(mut turn) = self.seat.try_take() {
+        if let Some(mut turn) = self.slot.try_take() {
             turn.driver_mut().rest();
         }
     }
@@ -285,6 +285,6 @@ impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
 impl<T: Send + Sync + 'static> Drop for FedDrive<T> {
     /// Stops the informer, because nothing else would close its handlers.
     fn drop(&mut self) {
-        self.seat.end();
+        self.slot.end();
     }
 }

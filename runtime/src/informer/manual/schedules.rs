@@ -1,4 +1,4 @@
-//! [`Seat`]: no request is lost while another thread has the driver.
+//! [`DriverSlot`]: no request is lost while another thread has the driver.
 
 use super::*;
 use crate::config::Config;
@@ -202,7 +202,7 @@ fn feeding_index_function_and_indexing_observer_do_not_deadlock() {
         });
         let work = |two: &Two, this: usize| match this {
             0 => {
-                let feeder = two[1].1.seat.clone();
+                let feeder = two[1].1.slot.clone();
                 let count = Arc::new(crate::sync::atomic::AtomicUsize::new(0));
                 let calls = Arc::clone(&count);
                 two[0].0.index("from a thread", move |n| {
@@ -221,14 +221,14 @@ fn feeding_index_function_and_indexing_observer_do_not_deadlock() {
 }
 
 #[test]
-fn detects_observer_waiting_for_a_seat_without_the_lock_order_check() {
+fn detects_observer_waiting_for_a_driver_without_the_lock_order_check() {
     finds(|| {
         let (_factory, two) = two(|two, this| {
-            let seat = &two[1 - this].1.seat;
-            let mut state = seat.state.lock();
+            let slot = &two[1 - this].1.slot;
+            let mut state = slot.state.lock();
             while state.driver.is_none() {
                 state.waiting += 1;
-                state = seat.free.wait(state);
+                state = slot.free.wait(state);
                 state.waiting -= 1;
             }
         });

@@ -35,7 +35,7 @@ fn event(version: u32) -> Commit<DynamicObject> {
 /// Commits and notifies waiters, as a driver does.
 fn commit(inner: &Inner<DynamicObject>, version: u32) {
     drop(inner.store.commit(event(version)));
-    inner.status.store_moved();
+    inner.status.notify_store_changed();
 }
 
 /// Like `CatchUp::wait`, without a deadline.
@@ -85,7 +85,7 @@ fn waiter_sees_commits_before_a_stop_and_fails_for_later_versions() {
             commit(&inner, 7);
             inner.end(std::iter::empty());
         });
-        assert!(wait(&pods, "7").is_ok(), "it came before the stop");
+        assert!(wait(&pods, "7").is_ok(), "committed before the stop");
         let Err(Error::Behind(behind)) = wait(&pods, "8") else { panic!("there is no version 8") };
         assert_eq!(behind.why, Why::Stopped);
         driver.join().unwrap();
@@ -98,7 +98,7 @@ fn detects_notify_before_commit() {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
         let driver = spawn(move || {
-            inner.status.store_moved();
+            inner.status.notify_store_changed();
             drop(inner.store.commit(event(7)));
         });
         wait(&pods, "7").unwrap();

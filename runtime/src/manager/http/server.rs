@@ -52,7 +52,8 @@ impl Server {
         route: impl Fn(&str) -> Content + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let listener = bind(address)?;
-        let (address, closing) = (listener.local_addr()?, Arc::new(AtomicBool::new(false)));
+        let address = listener.local_addr()?;
+        let closing = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&closing);
         let acceptor = spawn(move || accept(&listener, &flag, Arc::new(route)))?;
         Ok(Server { address, closing, acceptor: Some(acceptor) })
@@ -112,7 +113,8 @@ fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
             // Its thread is not joined, because it may be blocked in the route.
             close(oldest);
         }
-        let (weak, route) = (Arc::downgrade(&stream), Arc::clone(&route));
+        let weak = Arc::downgrade(&stream);
+        let route = Arc::clone(&route);
         // An error affects only this connection, which is closed.
         open.extend(spawn(move || _ = respond(&stream, &*route)).map(|_| weak));
     }
@@ -122,7 +124,9 @@ fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
 fn respond(mut stream: &TcpStream, route: &Route) -> Result<(), Box<dyn std::error::Error>> {
     stream.set_read_timeout(Some(IO_TIMEOUT))?;
     stream.set_write_timeout(Some(IO_TIMEOUT))?;
-    let (mut reply, mut buffer, mut filled) = (Reply::new()?, vec![0; MAX_HEAD_BYTES], 0);
+    let mut reply = Reply::new()?;
+    let mut buffer = vec![0; MAX_HEAD_BYTES];
+    let mut filled = 0;
     let request = loop {
         match stream.read(&mut buffer[filled..])? {
             0 => return Ok(()),

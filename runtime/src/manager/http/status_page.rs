@@ -28,7 +28,8 @@ const HEAD: &str = concat!(
 );
 
 pub(super) fn render(manager: &ManagerHandle) -> String {
-    let (factory, mut page) = (manager.factory(), Page(HEAD.into()));
+    let factory = manager.factory();
+    let mut page = Page(HEAD.into());
     let controllers = manager.gather(|factory| factory.controllers());
     let statuses: Vec<_> = controllers.iter().map(|controller| (&**controller, controller.status())).collect();
     let shards = manager.0.shard_statuses.lock().clone();
@@ -123,7 +124,8 @@ fn add_rollouts(page: &mut Page, controllers: &[Arc<ControllerCore>]) {
 
 /// The page of one key. `path` is the percent-encoded rest of the URL after `/status/`.
 pub(super) fn render_key(manager: &ManagerHandle, path: &str) -> String {
-    let (path, mut page) = (percent_encoding::percent_decode_str(path).decode_utf8_lossy(), Page(HEAD.into()));
+    let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
+    let mut page = Page(HEAD.into());
     let key = match path.parse::<Key>() {
         Ok(key) => key,
         Err(error) => {

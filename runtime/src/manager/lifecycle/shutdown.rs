@@ -56,7 +56,8 @@ impl ManagerCore {
         });
         self.handle.0.failed.store(result.is_err(), Ordering::Release);
         self.result = result;
-        let (tasks, deadline) = (&self.handle.0.tasks, deadline(now, self.shutdown_timeout));
+        let tasks = &self.handle.0.tasks;
+        let deadline = deadline(now, self.shutdown_timeout);
         tasks.drop_unstarted();
         let until = if tasks.is_running(RunWhen::Leader) { deadline.max(now + ABORT_TIMEOUT) } else { deadline };
         self.phase = Phase::Stopping(Shutdown { stage: Stage::Draining, until, deadline, is_aborted: false });
@@ -67,7 +68,8 @@ impl ManagerCore {
         self.abort();
         _ = guard::call(|| tracing::warn!("aborting: {error}"));
         self.fail(error);
-        let (until, deadline) = (now + ABORT_TIMEOUT, self.shutdown_deadline(now));
+        let until = now + ABORT_TIMEOUT;
+        let deadline = self.shutdown_deadline(now);
         self.phase = Phase::Stopping(Shutdown { stage: Stage::Aborting, until, deadline, is_aborted: true });
         None
     }
@@ -81,7 +83,9 @@ impl ManagerCore {
         if holds_lease && let Some(error) = self.handle.lease_lost() {
             return self.begin_abort(now, error);
         }
-        failure.into_iter().for_each(|error| self.fail(error));
+        if let Some(error) = failure {
+            self.fail(error);
+        }
 
         let poll = Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
         let is_late = now >= until;
@@ -156,7 +160,8 @@ impl ManagerCore {
 
     /// Asks the controllers and the leader tasks to stop. Returns true once they have.
     fn stop_leader_work(&self) -> bool {
-        let (tasks, controllers) = (&self.handle.0.tasks, self.handle.gather(|factory| factory.controllers()));
+        let tasks = &self.handle.0.tasks;
+        let controllers = self.handle.gather(|factory| factory.controllers());
         controllers.iter().for_each(|controller| controller.stop());
         tasks.stop(RunWhen::Leader);
         !tasks.is_running(RunWhen::Leader)
@@ -204,19 +209,25 @@ impl ManagerCore {
 impl Drop for ManagerCore {
     fn drop(&mut self) {
         self.abort();
-        let (shared, factory) = (&self.handle.0, self.handle.factory());
+        let shared = &self.handle.0;
+        let factory = self.handle.factory();
         shared.factory.request_stop();
         // A check may hold a handle, which would keep it alive.
         [&shared.readiness, &shared.liveness].iter().for_each(|checks| checks.clear());
         match self.host.as_ref().filter(|_| !matches!(self.phase, Phase::Stopped) && !shared.tasks.all().is_empty()) {
             None => shared.tasks.all().iter().for_each(|task| task.cancel()),
             Some(host) => {
-                let (tasks, io, changed) = (Arc::clone(&shared.tasks), Arc::clone(host), Arc::clone(factory.changed()));
-                let (clock, deadline) = (factory.clock(), self.shutdown_deadline(factory.clock().instant_now()));
+                let tasks = Arc::clone(&shared.tasks);
+                let io = Arc::clone(host);
+                let changed = Arc::clone(factory.changed());
+                let clock = factory.clock();
+                let deadline = self.shutdown_deadline(factory.clock().instant_now());
                 let stop = async move { tasks.stop_all(&*io, &changed, clock, deadline).await };
                 host.spawn("informer-shutdown", Box::pin(stop));
             }
         }
-        self.host.iter().for_each(|host| host.request_stop());
+        if let Some(host) = &self.host {
+            host.request_stop();
+        }
     }
 }

@@ -150,7 +150,7 @@ fn certificates(field: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
     Ok(found)
 }
 
-const WHAT_BREAKS: &str = "no END line, or no base64 in it";
+const WHAT_BREAKS: &str = "missing END line or invalid base64";
 
 fn private_key(pem: &Secret) -> Result<PrivateKeyDer<'static>, ConfigError> {
     let text = pem.expose();
@@ -166,7 +166,7 @@ fn private_key(pem: &Secret) -> Result<PrivateKeyDer<'static>, ConfigError> {
         } else if !text.contains("PRIVATE KEY-----") {
             "has no block that begins with -----BEGIN PRIVATE KEY-----; put the key there as PEM"
         } else {
-            "is broken (no END line, or no base64 in it); copy the file again"
+            "is broken (missing END line or invalid base64); copy the file again"
         };
         fail(&format!("client-key: {what}"))
     })

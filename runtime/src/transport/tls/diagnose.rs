@@ -31,8 +31,8 @@ pub(crate) fn is_certificate_error(error: &io::Error) -> bool {
 
 /// Explains a failed connection in one line, with a fix if the cause is TLS.
 ///
-/// Takes a [`rustls::Error`] or whatever has one inside ([`io::Error`], an HTTP client's error); anything else is shown
-/// as it is, with its sources.
+/// Finds the [`rustls::Error`] inside a wrapper such as [`io::Error`] or an HTTP client's error. Any other error is shown
+/// unchanged, with its sources.
 ///
 /// ```
 /// use rustls::{AlertDescription, Error};
@@ -44,7 +44,7 @@ pub(crate) fn is_certificate_error(error: &io::Error) -> bool {
 /// );
 /// ```
 pub fn explain(error: &(dyn Error + 'static)) -> String {
-    /// Chains of sources are a few links long; one that loops is cut here.
+    /// Bounds the walk, because a chain of sources can be a cycle.
     const MAX_SOURCES: usize = 16;
 
     let mut text = error.to_string();
@@ -71,7 +71,7 @@ pub fn explain(error: &(dyn Error + 'static)) -> String {
     text
 }
 
-#[allow(clippy::wildcard_enum_match_arm)] // a foreign enum that grows; whatever is new is shown in rustls' own words
+#[allow(clippy::wildcard_enum_match_arm)] // new variants are shown with rustls's own message
 fn explain_tls(error: &rustls::Error) -> String {
     use rustls::Error as E;
     match error {
@@ -84,7 +84,7 @@ fn explain_tls(error: &rustls::Error) -> String {
             "the server does not speak TLS; is it an http:// address, or a proxy?".into()
         }
         E::PeerIncompatible(_) => {
-            format!("the server's TLS is too old or too new for us ({error}); TLS 1.2 and 1.3 work")
+            format!("the server's TLS is incompatible ({error}); TLS 1.2 and 1.3 are supported")
         }
         other => format!("TLS: {other}"),
     }
@@ -130,15 +130,15 @@ fn explain_certificate(error: &CertificateError) -> String {
         }
         C::Revoked => "the server's certificate has been revoked; renew it".into(),
         C::Other(other) if other.0.is::<UnusableIssuer>() => other.0.to_string(),
-        // webpki's words for a certificate that is its own root but says that it is a CA.
+        // webpki's error for a server certificate that is marked as a CA.
         C::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-            "the server shows a CA certificate as its own; give it one that the CA has issued".into()
+            "the server presents a CA certificate as its own; give it one that the CA has issued".into()
         }
         other => format!("the server's certificate was refused: {other}"),
     }
 }
 
-/// The names of a certificate, at most ten of them: some have hundreds.
+/// Lists at most ten names of a certificate, because some have hundreds.
 fn names(presented: &[String]) -> String {
     const MAX_NAMES: usize = 10;
     // webpki writes them as DnsName("a") and IpAddress(10.0.0.1).
@@ -170,17 +170,17 @@ fn explain_alert(alert: AlertDescription) -> String {
         A::BadCertificate | A::UnsupportedCertificate | A::CertificateUnknown | A::DecryptError => {
             format!("{refused} ({alert:?}); have a new one issued by this cluster's CA")
         }
-        A::AccessDenied => format!("{refused}: it has no right to connect; use another user"),
+        A::AccessDenied => format!("{refused}: access denied; use another user"),
         A::HandshakeFailure => "the server aborted the TLS handshake (HandshakeFailure): it may demand a client \
                                 certificate, or a cipher that we do not have"
             .into(),
         A::UnrecognisedName => {
-            "the server does not know the name that we asked for; give its own as tls-server-name".into()
+            "the server does not recognize the requested name; set its name as tls-server-name".into()
         }
         A::NoApplicationProtocol => {
-            "the server speaks none of the HTTP versions that we offer; choose another one (HttpVersion)".into()
+            "the server supports none of the offered HTTP versions; choose another one (HttpVersion)".into()
         }
-        A::ProtocolVersion => "the server's TLS is too old or too new for us; TLS 1.2 and 1.3 work".into(),
+        A::ProtocolVersion => "the server's TLS version is incompatible; TLS 1.2 and 1.3 are supported".into(),
         other => format!("the server aborted TLS: {other:?}"),
     }
 }

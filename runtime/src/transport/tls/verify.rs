@@ -90,7 +90,8 @@ impl Verifier {
                 webpki::Error::UnknownIssuer
             })
         };
-        let (algorithms, usage) = (self.algorithms.all, KeyUsage::server_auth());
+        let algorithms = self.algorithms.all;
+        let usage = KeyUsage::server_auth();
         if EndEntityCert::try_from(leaf).is_ok_and(|leaf| {
             leaf.verify_for_usage(algorithms, &roots.roots, intermediates, now, usage, None, Some(&check)).is_ok()
         }) {

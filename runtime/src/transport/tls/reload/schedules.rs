@@ -39,7 +39,7 @@ fn replace_files(old_are_valid: bool, current: fn(&TlsSource, &Files) -> Arc<Cli
     source.suspect();
     assert!(Arc::ptr_eq(&current(&source, &files), &files.new));
     other.join().unwrap();
-    assert!(Arc::ptr_eq(&current(&source, &files), &files.new), "the old ones are back");
+    assert!(Arc::ptr_eq(&current(&source, &files), &files.new), "the old files were restored");
     let refused = source.failed(&std::io::Error::other("refused"));
     assert_eq!(refused, "refused", "no reload error remains");
 }

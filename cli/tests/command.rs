@@ -75,7 +75,7 @@ fn names(value: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn serve_says_where_it_listens_and_watch_prints_what_it_sees_on_both_runtimes() {
+fn serve_prints_its_address_and_watch_prints_events_on_both_runtimes() {
     let mut served = Running::start(&["serve", "--resource", "configmaps=3:300"]);
     let first = served.line();
     let port = first.strip_prefix("listening on http://127.0.0.1:").expect("the address in the first line");
@@ -85,7 +85,10 @@ fn serve_says_where_it_listens_and_watch_prints_what_it_sees_on_both_runtimes() 
         let arguments =
             ["watch", "configmaps", "--server", &url, "--runtime", runtime, "--output", "json", "--handlers", "2"];
         let mut watch = Running::start(&arguments);
-        let (mut adds, mut synced, mut requests, mut phases) = ([0, 0], [0, 0], 0, Vec::new());
+        let mut adds = [0, 0];
+        let mut synced = [0, 0];
+        let mut requests = 0;
+        let mut phases = Vec::new();
         while synced != [1, 1] || phases.last().is_none_or(|phase| phase != "watching") {
             let line = watch.json();
             let handler = usize::from(line["handler"] == "h1");
@@ -174,7 +177,7 @@ fn bad_input_is_one_clear_error_before_any_request() {
 }
 
 #[test]
-fn a_scenario_ends_with_0_1_or_2() {
+fn scenario_exits_with_0_1_or_2() {
     let sample = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../conformance/scenarios/relist-order.json"));
     let (code, out, error) = finished(&["scenario", sample.to_str().unwrap()]);
     assert_eq!((code, error.as_str()), (Some(0), ""));

@@ -6,8 +6,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-/// Far above what any of this takes: it only ends a test that would hang.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The timeout for waits that should succeed. Only a test that hangs reaches it.
+const LONG: Duration = Duration::from_secs(60);
 
 fn informer(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_informer"));
@@ -23,7 +23,7 @@ impl Server {
         let mut child = informer(&[&["serve"], arguments].concat()).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let url = line.trim().strip_prefix("listening on ").expect("the first line says where").to_string();
+        let url = line.trim().strip_prefix("listening on ").expect("the first line has the address").to_string();
         Server(child, url)
     }
 }
@@ -35,16 +35,16 @@ impl Drop for Server {
     }
 }
 
-/// The exit code and what stood on standard error.
-fn end_of(mut child: Child) -> (Option<i32>, String) {
-    let (tell, told) = mpsc::channel();
+/// Waits for the process, and returns its exit code and standard error.
+fn wait_for_exit(mut child: Child) -> (Option<i32>, String) {
+    let (sender, stderr_text) = mpsc::channel();
     let id = child.id();
     thread::spawn(move || {
         let mut text = String::new();
         child.stderr.take().unwrap().read_to_string(&mut text).unwrap();
-        let _ = tell.send((child.wait().unwrap().code(), text));
+        let _ = sender.send((child.wait().unwrap().code(), text));
     });
-    told.recv_timeout(PATIENCE).unwrap_or_else(|_| {
+    stderr_text.recv_timeout(LONG).unwrap_or_else(|_| {
         signal(id, "KILL");
         panic!("the process did not end")
     })
@@ -63,7 +63,7 @@ fn refused(arguments: &[&str]) -> String {
 
 #[cfg(unix)]
 #[test]
-fn a_reader_that_goes_ends_a_watch_that_has_nothing_to_print() {
+fn closed_stdout_ends_an_idle_watch() {
     let server = Server::start(&["--resource", "pods=3:500"]);
     for runtime in ["tokio", "smol", "blocking"] {
         let arguments = ["watch", "pods", "--server", &server.1, "--runtime", runtime, "--output", "json"];
@@ -72,14 +72,14 @@ fn a_reader_that_goes_ends_a_watch_that_has_nothing_to_print() {
         lines.find(|line| line.contains("\"phase\":\"watching\"")).unwrap();
         lines.find(|line| line.contains("\"synced\"")).unwrap();
         drop(lines);
-        assert_eq!(end_of(watch), (Some(0), String::new()), "{runtime}");
+        assert_eq!(wait_for_exit(watch), (Some(0), String::new()), "{runtime}");
     }
 }
 
 #[cfg(unix)]
 #[test]
-fn a_reader_that_does_not_read_cannot_keep_a_watch_that_was_told_to_stop() {
-    // The line with the store alone is more than a pipe holds.
+fn blocked_stdout_does_not_keep_watch_from_stopping() {
+    // The line that prints the store is larger than a pipe's buffer.
     let server = Server::start(&["--resource", "pods=3000:500"]);
     for runtime in ["tokio", "smol", "blocking"] {
         let arguments = ["watch", "pods", "--server", &server.1, "--runtime", runtime, "--output", "json"];
@@ -87,7 +87,7 @@ fn a_reader_that_does_not_read_cannot_keep_a_watch_that_was_told_to_stop() {
         let mut reader = BufReader::new(watch.stdout.take().unwrap());
         reader.by_ref().lines().map(Result::unwrap).find(|line| line.contains("\"add\"")).unwrap();
         signal(watch.id(), "TERM");
-        let (code, text) = end_of(watch);
+        let (code, text) = wait_for_exit(watch);
         assert_eq!(code, Some(1), "{runtime}: {text}");
         assert!(text.contains("standard output: nobody read it"), "{runtime}: {text}");
     }
@@ -95,44 +95,44 @@ fn a_reader_that_does_not_read_cannot_keep_a_watch_that_was_told_to_stop() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn a_full_disk_is_an_error_and_not_a_clean_end() {
+fn full_disk_is_an_error() {
     let server = Server::start(&["--resource", "pods=3:500"]);
     let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
     let watch = informer(&["watch", "pods", "--server", &server.1]).stdout(full).spawn().unwrap();
-    let (code, text) = end_of(watch);
+    let (code, text) = wait_for_exit(watch);
     assert_eq!(code, Some(1), "{text}");
     assert!(text.contains("standard output: No space left on device"), "{text}");
 }
 
 #[test]
-fn a_token_that_cannot_be_sent_is_refused_before_any_request_and_not_shown() {
+fn invalid_token_is_rejected_before_any_request_and_not_printed() {
     let text = refused(&["watch", "pods", "--server", "http://127.0.0.1:1", "--token", "MARKED\nhost: x"]);
     assert!(text.contains("the token cannot be sent") && !text.contains("MARKED"), "{text}");
 }
 
 #[cfg(unix)]
 #[test]
-fn a_signal_ends_a_server_that_is_still_being_filled() {
-    // Would take gigabytes and most of a minute; it is ended long before.
+fn signal_ends_serve_while_it_creates_its_objects() {
+    // Creating these would take gigabytes and most of a minute. The signal comes long before that.
     let serve = informer(&["serve", "--resource", "pods=10000000:500"]).stdout(Stdio::piped()).spawn().unwrap();
     signal(serve.id(), "TERM");
-    assert_eq!(end_of(serve).0, None, "ended by the signal");
+    assert_eq!(wait_for_exit(serve).0, None, "ended by the signal");
 }
 
 #[test]
-fn a_context_beside_a_server_address_is_refused_and_not_passed_over() {
+fn context_together_with_a_server_address_is_rejected() {
     let text = refused(&["watch", "pods", "--server", "http://127.0.0.1:1", "--context", "x"]);
     assert!(text.contains("--context") && text.contains("cannot be used with"), "{text}");
 }
 
 #[test]
-fn a_namespace_for_what_lives_in_none_is_refused_and_not_passed_over() {
+fn namespace_for_a_cluster_scoped_resource_is_rejected() {
     let text = refused(&["watch", "nodes", "--server", "http://127.0.0.1:1", "--namespace", "web"]);
     assert!(text.contains("nodes are cluster-scoped: omit --namespace"), "{text}");
 }
 
 #[test]
-fn http2_on_threads_is_refused_with_the_way_out() {
+fn http2_on_the_blocking_runtime_is_rejected_with_a_hint() {
     let text = refused(&["watch", "pods", "--server", "http://127.0.0.1:1", "--runtime", "blocking", "--http", "2"]);
     assert!(text.contains("informer-blocking speaks HTTP/1.1 only; choose"), "{text}");
 }

@@ -1,4 +1,4 @@
-//! The server comes back with another certificate.
+//! The server restarts with another certificate.
 
 use crate::harness::{Cluster, cluster, eventually};
 use crate::network::quick;
@@ -17,7 +17,7 @@ fn about_the_certificate(watcher: &Watcher<ConfigMap>) -> Vec<Failure> {
     failures.filter(|failure| failure.message.contains("certificate")).collect()
 }
 
-/// Restarts the server with this certificate, and waits until both informers have refused it twice for this reason.
+/// Restarts the server with this certificate, and waits until each informer has rejected it twice for this reason.
 fn refused(cluster: &Cluster, watchers: &[Watcher<ConfigMap>], certificate: &str, parts: &[&str]) {
     cluster.kill();
     cluster.start_server_as(certificate);
@@ -31,7 +31,7 @@ fn refused(cluster: &Cluster, watchers: &[Watcher<ConfigMap>], certificate: &str
             for part in parts {
                 assert!(text.contains(part), "{}: {part:?} is missing in: {text}", watcher.name);
             }
-            assert_eq!(failure.code, 0, "nobody answered: {text}");
+            assert_eq!(failure.code, 0, "there was no HTTP response: {text}");
         }
         println!("{}", about_the_certificate(watcher)[0]);
     }
@@ -39,7 +39,7 @@ fn refused(cluster: &Cluster, watchers: &[Watcher<ConfigMap>], certificate: &str
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_is_replaced() {
+fn renewed_certificate_is_accepted_and_a_new_ca_is_trusted_once_its_file_is_replaced() {
     let cluster = cluster();
     let namespace = cluster.namespace("rotated");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -47,7 +47,7 @@ fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_
     maps.create("b");
     cluster.trust("ca");
     let watchers = Watcher::synced_pair(&cluster.config("ca-file"), Some(&namespace), spec);
-    // The same authority.
+    // A certificate from the same CA.
     cluster.kill();
     cluster.start_server_as("server-renewed");
     maps.delete("a");
@@ -55,7 +55,7 @@ fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_
         watcher.agrees_with(&cluster.admin());
         assert_eq!(about_the_certificate(watcher), [], "{}", watcher.name);
     }
-    // Another one.
+    // A certificate from another CA.
     refused(
         &cluster,
         &watchers,
@@ -63,15 +63,15 @@ fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_
         &["configmaps", "issued by an unknown CA", "certificate-authority"],
     );
     for watcher in &watchers {
-        assert!(watcher.informer().has_synced(), "{}: it stays so", watcher.name);
+        assert!(watcher.informer().has_synced(), "{}: the informer stays synced", watcher.name);
     }
     cluster.trust("other-ca");
-    // What reads the file now trusts the new authority only.
+    // Clients that read the CA file now trust only the new CA.
     Collection::by(&cluster, "ca-file", &CONFIG_MAPS, &namespace, map_template()).create("between");
     for watcher in &watchers {
         watcher.agrees_with(&cluster.endpoint("ca-file"));
     }
-    // And back again.
+    // Back to the first CA.
     cluster.kill();
     cluster.start_server();
     cluster.trust("ca");
@@ -89,7 +89,7 @@ fn a_renewed_certificate_is_no_event_and_a_new_authority_is_known_once_its_file_
 
 #[test]
 #[ignore = "needs a real API server, and is slow"]
-fn slow_a_certificate_for_another_host_is_never_connected_to() {
+fn slow_certificate_for_another_host_is_always_rejected() {
     let cluster = cluster();
     let namespace = cluster.namespace("elsewhere");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -98,9 +98,9 @@ fn slow_a_certificate_for_another_host_is_never_connected_to() {
     let parts = ["configmaps", r#"not for "127.0.0.1" but for elsewhere.example.com"#, "tls-server-name"];
     refused(&cluster, &watchers, "server-elsewhere", &parts);
     for watcher in &watchers {
-        assert_eq!(watcher.cached().len(), 1, "{}: what is cached stays", watcher.name);
+        assert_eq!(watcher.cached().len(), 1, "{}: the cache is kept", watcher.name);
     }
-    // Under the name that the certificate has, it is a server like any other.
+    // The server is accepted under the name in its certificate.
     let renamed = cluster.config("admin").with_server_name("elsewhere.example.com");
     let named = Watcher::synced_pair(&renamed, Some(&namespace), spec);
     for watcher in named {

@@ -48,9 +48,10 @@ fn workload(label: &str, pod: Value) -> Value {
 }
 
 fn definition(kind: &str) -> Value {
-    let (plural, any) =
-        (resource(kind).plural, json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}));
-    let (mut condition, mut status) = (any.clone(), any.clone());
+    let plural = resource(kind).plural;
+    let any = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+    let mut condition = any.clone();
+    let mut status = any.clone();
     (condition["required"], condition["properties"]) = (json!(["type"]), json!({"type": {"type": "string"}}));
     status["properties"]["conditions"] = json!({
         "type": "array", "items": condition,

@@ -1,5 +1,5 @@
-//! The simulated server beside the real one: the same requests in the same order, and the same answers but for what
-//! differs from run to run (uids, times, versions, tokens) and for what [`DIFFERENCES`] names.
+//! Sends the same requests to the simulated server and the real one. The responses must match, except for values that
+//! vary between runs (uids, times, versions, tokens) and the entries of [`DIFFERENCES`].
 
 #[path = "compare/deleting.rs"]
 mod deleting;
@@ -17,8 +17,8 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// Where the two differ: the row, the place in what [`normal`] makes of its answer, and why that is so. Each entry must
-/// be true: one that no longer differs fails the test.
+/// The known differences: the row, the location in its [`normal`] response, and the reason. An entry that no longer
+/// differs fails the test.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("create, broken JSON", "/body/message", GO_JSON),
     ("token that is none", "/body/message", GO_JSON),
@@ -40,18 +40,18 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
 const GO_JSON: &str = "the words of Go's JSON decoder";
 const STORAGE: &str = "the real one adds the internal words of its storage: code, key in etcd";
 
-/// One request. `{name}` stands for what an earlier row kept, or for a path of [`prelude`].
+/// One request. `{name}` is replaced by a value that an earlier row saved, or by a path from [`prelude`].
 struct Row {
     name: &'static str,
-    /// Method and target, or one of the words of [`Side::act`].
+    /// Method and target, or one of the commands of [`Side::act`].
     ask: &'static str,
     body: String,
-    /// What later rows need: a name, and the place in the body.
+    /// Values to save for later rows: a name, and the location in the response body.
     keep: Vec<(&'static str, &'static str)>,
     shown: Shown,
 }
 
-/// What counts of objects: the real server fills in defaults.
+/// Which parts of objects are compared. The real server fills in defaults, so they cannot always be compared whole.
 #[derive(Clone, Copy)]
 enum Shown {
     All,
@@ -91,7 +91,7 @@ impl Row {
         self
     }
 
-    /// Keeps the version of the object, or of the list, that comes back.
+    /// Saves the resource version of the returned object or list.
     fn version(self, name: &'static str) -> Self {
         self.keep(name, "/metadata/resourceVersion")
     }
@@ -221,7 +221,7 @@ fn reading() -> Vec<Row> {
     ]
 }
 
-/// Pods: the fields that field selectors may name, and a status of their own.
+/// Pods: the fields that field selectors support, and the status subresource.
 fn pods() -> Vec<Row> {
     let pod = |name: &str, node: &str| {
         format!(
@@ -309,7 +309,7 @@ fn writing() -> Vec<Row> {
     ]
 }
 
-/// Which version an update is of, where the type insists on it and where it does not.
+/// Updates with and without a resource version, on types that require one and types that do not.
 fn versions() -> Vec<Row> {
     let lease = |metadata: &str| format!(r#"{{"metadata": {{"name": "v"{metadata}}}}}"#);
     vec![
@@ -475,7 +475,7 @@ struct Side<'a> {
 }
 
 impl Side<'_> {
-    /// What the row led to, in a form that both servers should agree on.
+    /// Runs a row, and returns its result in a form that both servers should agree on.
     fn act(&mut self, row: &Row) -> Value {
         let ask = self.fill(row.ask, true);
         let body = self.fill(&row.body, false);
@@ -487,7 +487,7 @@ impl Side<'_> {
                         cluster.kill();
                         cluster.start_server();
                     }
-                    Which::Simulated(served) => served.restart().expect("the port is ours"),
+                    Which::Simulated(served) => served.restart().expect("the port is still free"),
                 }
                 return Value::Null;
             }
@@ -505,7 +505,7 @@ impl Side<'_> {
                 self.endpoint.must(method, target, &body);
             }),
             [method, target] => self.endpoint.ask(method, target, &body),
-            _ => panic!("{}: {ask:?} is no request", row.name),
+            _ => panic!("{}: {ask:?} is not a valid request", row.name),
         };
         for (name, place) in &row.keep {
             let json = answer.json();
@@ -552,7 +552,7 @@ impl Side<'_> {
     }
 }
 
-/// An answer without what differs from run to run.
+/// Returns a response without the values that vary between runs.
 fn normal(answer: &Answer) -> Value {
     let mut head = json!({"status": answer.status});
     for name in ["content-type", "retry-after"] {
@@ -562,7 +562,7 @@ fn normal(answer: &Answer) -> Value {
     }
     let lines: Result<Vec<Value>, _> = answer.body.lines().map(serde_json::from_str).collect();
     let is_event = |value: &Value| value.get("type").is_some() && value.get("object").is_some();
-    // A Status is JSON over many lines, a watch one event a line.
+    // A Status is multi-line JSON; a watch has one event per line.
     let body = match (serde_json::from_str::<Value>(&answer.body), lines) {
         (Ok(body), _) if !is_event(&body) => masked("", body),
         (_, Ok(events)) => {
@@ -596,7 +596,7 @@ fn masked(name: &str, value: Value) -> Value {
     }
 }
 
-/// Of each object in it, what is shown is left.
+/// Reduces each object in `value` to the parts that `shown` selects.
 fn strip(value: &mut Value, shown: Shown) {
     match value {
         Value::Object(fields) => {
@@ -612,7 +612,7 @@ fn strip(value: &mut Value, shown: Shown) {
     }
 }
 
-/// A text without numbers, uids and generated names.
+/// Masks the numbers, uids and generated names in a string.
 fn words_masked(text: &str) -> String {
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '-';
     let mut out = String::new();
@@ -635,7 +635,7 @@ fn words_masked(text: &str) -> String {
     out
 }
 
-/// Takes what is at `place` out of a value.
+/// Removes the member at `place` from a value.
 fn take(value: &mut Value, place: &str) -> Option<Value> {
     if place.is_empty() {
         return Some(value.take());
@@ -673,7 +673,7 @@ fn differing(place: &str, real: Option<&Value>, simulated: Option<&Value>, out: 
 
 #[test]
 #[ignore = "needs a real API server"]
-fn the_simulated_server_answers_as_the_real_one_does() {
+fn simulated_server_responds_like_the_real_one() {
     let cluster = cluster();
     cluster.namespace("compare");
     let mut server = Server::new(informer_sim::Config::default());
@@ -686,17 +686,18 @@ fn the_simulated_server_answers_as_the_real_one_does() {
     let simulated = Endpoint(Config::from_url(&url).unwrap());
     let mut simulated = Side { which: Which::Simulated(served), endpoint: simulated, kept: prelude() };
 
-    // Half of the time is waiting for watches to end.
+    // About half of the run time is spent waiting for watches to end.
     let rows = rows();
     let (real, simulated): (Vec<Value>, Vec<Value>) = std::thread::scope(|scope| {
         let real = scope.spawn(|| rows.iter().map(|row| real.act(row)).collect());
         let simulated = rows.iter().map(|row| simulated.act(row)).collect();
-        (real.join().expect("the real server answers"), simulated)
+        (real.join().expect("the real server responds"), simulated)
     });
     let mut unequal = String::new();
     for (row, (mut theirs, mut ours)) in rows.iter().zip(real.into_iter().zip(simulated)) {
         for (_, place, why) in DIFFERENCES.iter().filter(|(name, ..)| *name == row.name) {
-            let (a, b) = (take(&mut theirs, place), take(&mut ours, place));
+            let a = take(&mut theirs, place);
+            let b = take(&mut ours, place);
             if a == b {
                 _ = writeln!(unequal, "{}: {place:?} does not differ any more ({why})", row.name);
             }

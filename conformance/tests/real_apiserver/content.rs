@@ -75,7 +75,8 @@ fn definition(color: &Value) -> String {
 #[ignore = "needs a real API server"]
 fn new_default_reaches_the_cache_by_relist_and_after_preload() {
     let cluster = cluster();
-    let (admin, path) = (cluster.admin(), GADGETS.path(Some(&cluster.namespace(NAMESPACE))));
+    let admin = cluster.admin();
+    let path = GADGETS.path(Some(&cluster.namespace(NAMESPACE)));
     admin.must("POST", DEFINITIONS, &definition(&json!({"type": "string"})));
     for (name, spec) in [("unset", json!({})), ("set", json!({"color": "<grün> & \"red\""}))] {
         let gadget =

@@ -8,7 +8,7 @@ use informer_runtime::informer::InformerSpec;
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_definition_that_goes_takes_its_objects_along_and_comes_back_with_others() {
+fn deleted_crd_removes_its_objects_and_a_reinstalled_one_is_watched_again() {
     let cluster = cluster();
     let namespace = cluster.namespace("definition");
     define_widgets(&cluster);
@@ -24,12 +24,12 @@ fn a_definition_that_goes_takes_its_objects_along_and_comes_back_with_others() {
         widgets.deleted.extend(before.iter().map(|(key, (uid, _))| (key.clone(), uid.clone())));
         for watcher in &watchers {
             watcher.agrees_with(&cluster.admin());
-            eventually(&format!("{} is told that there is no such resource", watcher.name), || {
+            eventually(&format!("{} reports the missing resource", watcher.name), || {
                 let failures = watcher.failures();
                 let missing = failures.iter().any(|failure| failure.code == 404);
                 if missing { Ok(()) } else { Err(format!("{failures:?}")) }
             });
-            // It has been synced, and stays so.
+            // An informer that has synced stays synced.
             watcher.synced(PATIENCE).unwrap();
         }
         define_widgets(&cluster);

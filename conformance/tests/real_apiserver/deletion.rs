@@ -1,8 +1,8 @@
-//! What a [`Deletion`] says of an object, and what [`OwnWrites`] shows after it, beside what became of the object: one table
-//! for the real server and the simulated one.
+//! Compares what a [`Deletion`] reports, and what [`OwnWrites`] then shows, with the object's state on the server. The
+//! real server and the simulated one run the same table.
 //!
-//! The cache stands still while the object is deleted, as one does whose watch is behind; so what is shown is the answer's
-//! doing, and not the watch's.
+//! The cache is frozen during the delete, as if its watch were lagging. Anything that `OwnWrites` shows therefore comes
+//! from the response and not from the watch.
 
 use crate::harness::{PATIENCE, cluster, eventually};
 use crate::http::Endpoint;
@@ -28,21 +28,21 @@ const THINGS: Resource = Resource::namespaced("deletion.example.com", "v1", "thi
 const DEFINITIONS: Resource =
     Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
 
-/// What somebody else does after the cache was read.
+/// What another client does after the cache was read.
 #[derive(Clone, Copy)]
 enum Meanwhile {
     Nothing,
     Changes,
-    /// With these options.
+    /// Deletes the object with these options.
     Deletes(&'static str),
     Recreates,
 }
 
-/// What the deletion asks for to be true.
+/// The preconditions of the delete.
 #[derive(Clone, Copy)]
 enum If {
     Anything,
-    /// The incarnation and the version that were seen.
+    /// The uid and the version that were cached.
     AsSeen,
     SameIncarnation,
     AnotherIncarnation,
@@ -55,13 +55,15 @@ struct Case {
     meanwhile: Meanwhile,
     only_if: If,
     options: DeleteOptions,
-    /// Sent in the place of all that the client would say, if it is not empty: options that it does not know.
+    /// If not empty, replaces the request body. This sends options that the client does not support.
     instead: &'static str,
     expected: &'static str,
 }
 
 fn case(name: &'static str, resource: Resource, object: Value, expected: &'static str) -> Case {
-    let (meanwhile, only_if, options) = (Meanwhile::Nothing, If::Anything, DeleteOptions::default());
+    let meanwhile = Meanwhile::Nothing;
+    let only_if = If::Anything;
+    let options = DeleteOptions::default();
     Case { name, resource, object, meanwhile, only_if, options, instead: "", expected }
 }
 
@@ -219,7 +221,7 @@ fn cases() -> Vec<Case> {
             "waits, marked, grace 9223372036; shows it marked; is there, marked",
         )
         .options(within(9_223_372_036)),
-        // What changes nothing of its time is not looked at any further.
+        // The server ignores the rest of a delete that does not shorten the grace period.
         case(
             "a Pod that stops already, its dependents first",
             PODS,
@@ -280,7 +282,7 @@ fn cases() -> Vec<Case> {
             .meanwhile(Deletes("")),
         case("gone already, custom", THINGS, plain(), "refused, 404 NotFound; shows it as it was; is not there")
             .meanwhile(Deletes("")),
-        // Of a definition the marked one is the answer also where it goes a moment later.
+        // Deleting a CRD returns the object with a deletion timestamp, even if it disappears a moment later.
         case(
             "a definition",
             DEFINITIONS,
@@ -320,16 +322,16 @@ impl Side {
         self.endpoint.must("POST", &Side::collection(resource), &object.to_string());
     }
 
-    /// What the case led to.
+    /// Runs a case and describes its result.
     fn play(&self, name: &str, case: &Case) -> String {
         let resource = &case.resource;
         let target = format!("{}/{name}", Side::collection(resource));
-        // It is there since the beginning.
+        // The definition was created during setup.
         if *resource != DEFINITIONS {
             self.make(resource, name, &case.object);
         }
         let key = Key::new(if resource.namespaced { NAMESPACE } else { "" }, name);
-        let client = Client::connect(self.config.clone()).expect("the configuration is good");
+        let client = Client::connect(self.config.clone()).expect("the configuration is valid");
         let (seen, own) = self.read(&client, resource, &key);
 
         match case.meanwhile {
@@ -355,7 +357,7 @@ impl Side {
         let answer = if case.instead.is_empty() {
             client.api_of::<DynamicObject>(resource.clone()).delete(&key, options)
         } else {
-            let request = ApiRequest::delete(resource, &key, options).expect("objects can be called so");
+            let request = ApiRequest::delete(resource, &key, options).expect("the name is valid");
             let answer = self.endpoint.ask("DELETE", &request.target, case.instead);
             request.read_deletion(answer.status, answer.body.as_bytes())
         };
@@ -366,7 +368,7 @@ impl Side {
         led_to
     }
 
-    /// The object as a cache has it that stands still from then on.
+    /// Reads the object into a cache that is not updated afterwards.
     fn read(&self, client: &Client, resource: &Resource, key: &Key) -> (Obj<DynamicObject>, OwnWrites<DynamicObject>) {
         let factory = Factory::new(client.clone());
         let spec = InformerSpec::<DynamicObject>::of(resource.clone());
@@ -392,7 +394,7 @@ impl Side {
     }
 }
 
-/// What the answer says, and what is shown then.
+/// Describes the response, and what `OwnWrites` shows after it.
 fn outcome(
     answer: Result<Deletion<DynamicObject>, Error>,
     seen: &Obj<DynamicObject>,
@@ -405,7 +407,7 @@ fn outcome(
         Err(other) => panic!("{key}: {other}"),
         Ok(deletion) => {
             said += if deletion.is_gone() { "gone" } else { "waits" };
-            assert_eq!(deletion.uid(), Some(&seen.uid().to_uid()), "{key}: it says which one it was");
+            assert_eq!(deletion.uid(), Some(&seen.uid().to_uid()), "{key}: the response has the object's uid");
             match deletion.object() {
                 None => {
                     said += ", a Status";
@@ -413,7 +415,10 @@ fn outcome(
                 }
                 Some(object) => {
                     let version = deletion.version().expect("an object has a version");
-                    assert!(seen.version().to_version().is_before(version), "{key}: {deletion:?} is news of {seen:?}");
+                    assert!(
+                        seen.version().to_version().is_before(version),
+                        "{key}: {deletion:?} is newer than {seen:?}"
+                    );
                     said += &marks(object);
                 }
             }
@@ -421,13 +426,13 @@ fn outcome(
             let waiting = deletion.object().filter(|_| !gone).map(metadata).unwrap_or_default();
             let finalizers = waiting["finalizers"].as_array().cloned().unwrap_or_default();
             let seconds = waiting["deletionGracePeriodSeconds"].as_u64().filter(|&seconds| seconds > 0);
-            assert_eq!(json!(deletion.finalizers()), json!(finalizers), "{key}: it says what holds it");
+            assert_eq!(json!(deletion.finalizers()), json!(finalizers), "{key}: the response lists the finalizers");
             assert_eq!(
                 deletion.grace_period(),
                 seconds.map(Duration::from_secs),
-                "{key}: it says how long it may stop"
+                "{key}: the response has the grace period"
             );
-            assert_eq!(own.answered(seen, deletion), Ok(true), "{key}: the cache, which stands still, does not know");
+            assert_eq!(own.answered(seen, deletion), Ok(true), "{key}: the frozen cache is unchanged");
             assert_eq!(own.list().iter().any(|object| object.key() == *key), !gone, "{key}: a list shows the same");
         }
     }
@@ -441,7 +446,7 @@ fn outcome(
 }
 
 fn metadata(object: &DynamicObject) -> Value {
-    let object: Value = serde_json::from_str(object.json()).expect("it was decoded");
+    let object: Value = serde_json::from_str(object.json()).expect("the object was decoded");
     object["metadata"].clone()
 }
 
@@ -460,7 +465,7 @@ fn marks(object: &DynamicObject) -> String {
     marks
 }
 
-fn plays_the_table(config: Config) {
+fn run_all_cases(config: Config) {
     let side = Side::new(config);
     let mut wrong = String::new();
     for (at, case) in cases().iter().enumerate() {
@@ -475,16 +480,16 @@ fn plays_the_table(config: Config) {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn the_real_server_does_what_its_answer_to_a_deletion_is_taken_for() {
+fn delete_responses_match_the_real_servers_state() {
     let cluster = cluster();
     cluster.namespace(NAMESPACE);
-    plays_the_table(cluster.config("admin"));
+    run_all_cases(cluster.config("admin"));
 }
 
 #[test]
-fn the_simulated_server_does_the_same() {
+fn delete_responses_match_the_simulated_servers_state() {
     let mut server = Server::new(informer_sim::Config::default());
     server.register_common();
     let served = Served::start(server, "127.0.0.1:0".parse().expect("an address")).expect("a port is free");
-    plays_the_table(Config::from_url(&served.url()).expect("a URL"));
+    run_all_cases(Config::from_url(&served.url()).expect("a URL"));
 }

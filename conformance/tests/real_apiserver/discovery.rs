@@ -18,7 +18,8 @@ fn every_watchable_name_resolves_and_syncs() {
         while let Some(operation) = requests.operation() {
             requests.record(Ok(cluster.admin().ask("GET", &operation.request().target, "").body.into())).unwrap();
         }
-        let (legacy, aggregated) = (requests.finish(), client.discover().unwrap());
+        let legacy = requests.finish();
+        let aggregated = client.discover().unwrap();
         aggregated.resolve("widgets.e2e.example.com").map_err(|error| error.to_string())?;
         let [one, other] = [&legacy, &aggregated].map(|discovery| {
             let entries =

@@ -1,4 +1,4 @@
-//! A replica whose watches are late takes over. The history of each child must show no step back.
+//! A replica with lagging watches takes over. No child may be rolled back at any point in its history.
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::late_watches::LateWatches;
@@ -35,7 +35,8 @@ fn start(
     (sharded, waits): (bool, bool),
     external: &Names,
 ) -> Replica {
-    let (proxy, reconciled) = (LateWatches::to(cluster.config("admin"), namespace), Names::default());
+    let proxy = LateWatches::to(cluster.config("admin"), namespace);
+    let reconciled = Names::default();
     let log = Arc::clone(&reconciled);
     let observer = FactoryOptions::observed(Arc::new(move |observed| {
         if let Observed::Reconcile(finished) = observed {
@@ -56,12 +57,15 @@ fn start(
         .informer_with(InformerSpec::<Secret>::new().namespace(namespace).without_managed_fields())
         .lister();
     let maps = manager.factory().informer_with(InformerSpec::<ConfigMap>::new().namespace(namespace));
-    let (external, scope) = (Arc::clone(external), namespace.to_string());
+    let external = Arc::clone(external);
+    let scope = namespace.to_string();
     // A shard's first list would be held too if it were a streaming list.
     let spec =
         move || InformerSpec::<DynamicObject>::of(App::resource()).namespace(&scope).strategy(ListStrategy::Paged);
     let setup = move |apps: Informer<DynamicObject>| {
-        let (secrets, settings, external) = (secrets.clone(), maps.lister(), Arc::clone(&external));
+        let secrets = secrets.clone();
+        let settings = maps.lister();
+        let external = Arc::clone(&external);
         let controller = Controller::new(apps).named("test").read_own_writes(Duration::from_secs(1));
         controller.watches_fn(&maps, |map| [Key::new(map.key().namespace(), "changed")]).start(move |key, cx| {
             let Some(app) = cx.get(&key).filter(|app| app.metadata().deletion_timestamp.is_none()) else {
@@ -80,7 +84,8 @@ fn start(
         });
     };
     let example = example_operator::threads::Operator::new(manager.factory(), namespace);
-    let (scope, factory) = (namespace.to_string(), manager.factory().clone());
+    let scope = namespace.to_string();
+    let factory = manager.factory().clone();
     let typed = move || InformerSpec::new().namespace(&scope).strategy(ListStrategy::Paged);
     if sharded {
         let sharding = |name| Sharding::new(name, 1).identity(identity).timing(lease, renew, retry);
@@ -106,7 +111,8 @@ fn identities() -> [&'static str; 2] {
 
 /// Returns what went wrong.
 fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
-    let (admin, mut config) = (cluster.admin(), cluster.config("admin"));
+    let admin = cluster.admin();
+    let mut config = cluster.config("admin");
     let namespace = format!("failover-{sharded}-{waits}");
     config.namespace = namespace.clone();
     let mut fixtures = example_operator::cluster::Cluster::connect(config).unwrap();
@@ -136,7 +142,8 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
     };
 
     admin.must("POST", &maps, r#"{"metadata": {"name": "settings"}, "data": {"value": "v1"}}"#);
-    let (external, [first, second]) = (Names::default(), identities());
+    let external = Names::default();
+    let [first, second] = identities();
     let leader = start(cluster, &namespace, first, (sharded, waits), &external);
     for name in ["changed", "deleted"] {
         set_app(name, "v1");
@@ -234,7 +241,8 @@ fn read_own_writes_sees_an_eviction_and_a_collection_delete() {
     proxy.hold();
     let (sender, seen) = std::sync::mpsc::channel();
     let running = Controller::new(pods).when_fn(|_| false).read_own_writes(100 * PATIENCE).start(move |key, cx| {
-        let (pods, count) = (cx.client().api::<Pod>(), cx.lister().len());
+        let pods = cx.client().api::<Pod>();
+        let count = cx.lister().len();
         sender.send(count)?;
         match count {
             3 => pods.evict(&key, DeleteOptions::default())?,
@@ -251,7 +259,8 @@ fn read_own_writes_sees_an_eviction_and_a_collection_delete() {
 #[ignore = "needs a real API server"]
 fn annotating_a_dead_holders_lease_does_not_prevent_takeover() {
     let cluster = cluster();
-    let (admin, namespace) = (cluster.admin(), cluster.namespace("annotated-lease"));
+    let admin = cluster.admin();
+    let namespace = cluster.namespace("annotated-lease");
     let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
     let names = ["lock", "lock-key-1-shard-0", "lock-key-1-member-0"];
     for name in names {
@@ -264,7 +273,9 @@ fn annotating_a_dead_holders_lease_does_not_prevent_takeover() {
     let mut manager = Manager::new(Client::connect(cluster.config("admin")).unwrap(), options).unwrap();
     let sharding = Sharding::new("lock", 1).namespace(&namespace).identity(identities()[1]);
     manager.sharded(sharding, move || InformerSpec::<Pod>::new().namespace(&namespace), |_, _| {}).unwrap();
-    let (handle, run, mut round) = (manager.handle(), spawn(|| manager.run()), 0);
+    let handle = manager.handle();
+    let run = spawn(|| manager.run());
+    let mut round = 0;
     until("both takeovers", || {
         round += 1;
         let patch = json!({"metadata": {"annotations": {"round": round.to_string()}}}).to_string();

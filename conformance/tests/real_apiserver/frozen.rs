@@ -1,4 +1,5 @@
-//! The server stands still (SIGSTOP) for longer than the deadlines: the kernel takes connections, and nothing answers.
+//! The server is frozen with SIGSTOP for longer than the timeouts. The kernel accepts connections, but nothing
+//! responds.
 
 use crate::harness::{cluster, eventually};
 use crate::network::impatient;
@@ -12,15 +13,15 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 use std::sync::atomic::Ordering;
 
-/// Text that does not compress, not even beside the others, so that a list is long on the wire, too.
+/// Returns text that does not compress, even across objects, so that a gzipped list is still large.
 fn noise(rng: &mut Rng) -> String {
     (0..500).map(|_| format!("{:016x}", rng.next())).collect()
 }
 
-/// Three pairs of informers: on a watch, in the middle of a list, and in the middle of a streaming list.
+/// The freeze hits three groups of informers: during a watch, during a paged list, and during a streaming list.
 #[test]
 #[ignore = "needs a real API server"]
-fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_repeat() {
+fn frozen_server_causes_timeouts_but_no_partial_list_or_repeated_event() {
     let cluster = cluster();
     let namespace = cluster.namespace("frozen-inside");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -32,7 +33,8 @@ fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_re
     let spec = || InformerSpec::<ConfigMap>::new().tuning(impatient());
     let watching = Watcher::synced_pair(&cluster.config("admin"), Some(&namespace), spec);
     let proxy = Proxy::to(cluster.address());
-    // More than TLS and the head, less than the list; what is on its way already does not arrive.
+    // More than the TLS handshake and the response head, but less than the list. Bytes already in flight are withheld
+    // too.
     proxy.set(Network::StallAfter(20_000));
     let pair = |strategy| {
         let spec = || spec().strategy(strategy);
@@ -40,7 +42,8 @@ fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_re
     };
     let newest = cluster.newest_strategy();
     let newest_phase = if newest == ListStrategy::Streaming { Phase::Streaming } else { Phase::Listing };
-    let (listing, streaming) = (pair(ListStrategy::Paged), pair(newest));
+    let listing = pair(ListStrategy::Paged);
+    let streaming = pair(newest);
     eventually("all lists have begun", || {
         let stalls = proxy.struck().stalls.load(Ordering::Relaxed);
         let say = |watcher: &Watcher<ConfigMap>| format!("{}: {:?}", watcher.name, watcher.log());
@@ -50,7 +53,7 @@ fn a_server_that_stands_still_is_given_up_shows_nothing_and_goes_on_without_a_re
     cluster.freeze();
     for watcher in &watching {
         watcher.fails(reason::DEADLINE, 2);
-        assert_eq!(watcher.cached().len(), 40, "{}: what is cached can be read all the time", watcher.name);
+        assert_eq!(watcher.cached().len(), 40, "{}: the cache stays readable", watcher.name);
     }
     for (pair, phase) in [(&listing, Phase::Listing), (&streaming, newest_phase)] {
         for watcher in pair {

@@ -1,4 +1,4 @@
-//! Raw requests: one connection each, over TLS or not, the answer read to its end.
+//! Raw HTTP requests, with or without TLS. Each uses its own connection and reads the whole response.
 
 use informer_runtime::Config;
 use serde_json::Value;
@@ -6,13 +6,13 @@ use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// Longer than any answer here takes: the server itself gives up on a list after a minute.
+/// Longer than any response takes, because the server itself aborts a list after a minute.
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// A server as one user sees it.
+/// A server's address and one user's credentials.
 pub(crate) struct Endpoint(pub(crate) Config);
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -37,7 +37,7 @@ impl Endpoint {
         self.try_ask_and(method, target, body, || {})
     }
 
-    /// The same; `then` runs when the answer has begun.
+    /// Like [`Self::try_ask`], and calls `then` once the response has begun.
     fn try_ask_and(&self, method: &str, target: &str, body: &str, then: impl FnOnce()) -> io::Result<Answer> {
         let (method, kind) = match method {
             "PATCH" => ("PATCH", "application/merge-patch+json"),
@@ -69,17 +69,17 @@ impl Endpoint {
         parse(&raw)
     }
 
-    /// The same for a server that is known to be there.
+    /// Like [`Self::try_ask`], but panics if the server cannot be reached.
     pub(crate) fn ask(&self, method: &str, target: &str, body: &str) -> Answer {
         self.try_ask(method, target, body).unwrap_or_else(|error| panic!("{method} {target}: {error}"))
     }
 
-    /// A watch, which is read to its end; `then` runs once it stands.
+    /// Reads a watch to its end, and calls `then` once it is established.
     pub(crate) fn watch_and(&self, target: &str, then: impl FnOnce()) -> Answer {
         self.try_ask_and("GET", target, "", then).unwrap_or_else(|error| panic!("GET {target}: {error}"))
     }
 
-    /// The same for a request that must succeed.
+    /// Like [`Self::ask`], but panics unless the request succeeds.
     pub(crate) fn must(&self, method: &str, target: &str, body: &str) -> Value {
         let answer = self.ask(method, target, body);
         assert!((200..300).contains(&answer.status), "{method} {target}: {} {}", answer.status, answer.body);
@@ -95,7 +95,7 @@ fn exchange(stream: &mut (impl Read + Write), request: &str, then: impl FnOnce()
     raw.truncate(read);
     then();
     match stream.read_to_end(&mut raw) {
-        // Whether it is whole is seen by its framing.
+        // The framing shows whether the response is complete.
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof && !raw.is_empty() => Ok(raw),
         Err(error) => Err(error),
         Ok(_) => Ok(raw),
@@ -103,7 +103,7 @@ fn exchange(stream: &mut (impl Read + Write), request: &str, then: impl FnOnce()
 }
 
 fn parse(raw: &[u8]) -> io::Result<Answer> {
-    let cut = || io::Error::new(io::ErrorKind::UnexpectedEof, "the answer is cut off");
+    let cut = || io::Error::new(io::ErrorKind::UnexpectedEof, "the response is truncated");
     let mut headers = [httparse::EMPTY_HEADER; 64];
     let mut response = httparse::Response::new(&mut headers);
     let httparse::Status::Complete(at) = response.parse(raw).map_err(io::Error::other)? else { return Err(cut()) };

@@ -1,4 +1,4 @@
-//! Many kinds at once, as a controller of a platform has them.
+//! Many kinds at once, as in a large platform controller.
 
 use crate::harness::{PATIENCE, cluster, eventually};
 use crate::http::Endpoint;
@@ -42,8 +42,8 @@ const KINDS: [Resource; 32] = [
     Resource::cluster("storage.k8s.io", "v1", "storageclasses", "StorageClass"),
 ];
 
-/// Threads and sockets of this process, where the system can say.
-fn held() -> Option<(usize, usize)> {
+/// Counts this process's threads and sockets, if the system reports them.
+fn count_resources() -> Option<(usize, usize)> {
     let threads = std::fs::read_dir("/proc/self/task").ok()?.count();
     let files = std::fs::read_dir("/proc/self/fd").ok()?.flatten();
     let is_socket = |file: &std::fs::DirEntry| {
@@ -52,9 +52,9 @@ fn held() -> Option<(usize, usize)> {
     Some((threads, files.filter(is_socket).count()))
 }
 
-/// Waits until threads and sockets are as few as before.
-fn are_gone(before: Option<(usize, usize)>) {
-    eventually("threads and sockets are gone", || match (before, held()) {
+/// Waits until the numbers of threads and sockets are back to their earlier level.
+fn wait_until_released(before: Option<(usize, usize)>) {
+    eventually("threads and sockets are gone", || match (before, count_resources()) {
         (Some((threads, sockets)), Some(now)) if now.0 > threads || now.1 > sockets => {
             Err(format!("{before:?}, {now:?}"))
         }
@@ -75,14 +75,14 @@ fn agree(server: &Endpoint, informers: &[InformerHandle<DynamicObject>]) {
             if on_server == cached { Ok(()) } else { Err(format!("{on_server:#?} but {cached:#?}")) }
         });
     }
-    println!("{} kinds with {objects} objects, {:?} threads and sockets", informers.len(), held());
+    println!("{} kinds with {objects} objects, {:?} threads and sockets", informers.len(), count_resources());
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn thirty_kinds_sync_at_once_on_tokio_and_leave_nothing_behind() {
+fn thirty_kinds_sync_on_tokio_and_leak_nothing() {
     let cluster = cluster();
-    let before = held();
+    let before = count_resources();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async {
         let client = informer_tokio::Client::connect(cluster.config("admin")).unwrap();
@@ -96,14 +96,14 @@ fn thirty_kinds_sync_at_once_on_tokio_and_leave_nothing_behind() {
         factory.stop(PATIENCE).await.unwrap();
     });
     drop(runtime);
-    are_gone(before);
+    wait_until_released(before);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn thirty_kinds_sync_at_once_on_threads_and_leave_nothing_behind() {
+fn thirty_kinds_sync_on_threads_and_leak_nothing() {
     let cluster = cluster();
-    let before = held();
+    let before = count_resources();
     let client = informer_blocking::Client::connect(cluster.config("admin")).unwrap();
     let factory = informer_blocking::Factory::new(client);
     let spec = |resource: Resource| InformerSpec::<DynamicObject>::of(resource);
@@ -114,5 +114,5 @@ fn thirty_kinds_sync_at_once_on_threads_and_leave_nothing_behind() {
     agree(&cluster.admin(), &handles);
     factory.stop(PATIENCE).unwrap();
     drop((handles, informers, factory));
-    are_gone(before);
+    wait_until_released(before);
 }

@@ -1,4 +1,4 @@
-//! kubectl beside us: what it changes, we see; what it reads, we have.
+//! Informers see the changes that kubectl makes, and cache what kubectl reads.
 
 use crate::harness::cluster;
 use crate::watcher::{View, Watcher};
@@ -19,7 +19,7 @@ fn kubectl(kubeconfig: &Path, namespace: &str, arguments: &[&str]) -> String {
 
 #[test]
 #[ignore = "needs a real API server and kubectl"]
-fn what_kubectl_does_is_seen_and_what_it_reads_is_what_we_have() {
+fn kubectl_changes_are_seen_and_its_reads_match_the_cache() {
     let cluster = cluster();
     let namespace = cluster.namespace("kubectl");
     let kubeconfig = cluster.kubeconfig("admin");
@@ -45,7 +45,7 @@ fn what_kubectl_does_is_seen_and_what_it_reads_is_what_we_have() {
         watcher.agrees_with(&cluster.admin());
         assert_eq!(watcher.cached(), listed, "{}", watcher.name);
         for seen in watcher.seen() {
-            // To set a label to what it is changes nothing, so the server tells nobody.
+            // Setting a label to its current value changes nothing, so the server sends no event.
             assert_eq!(seen.story("kubectl/b"), ["added", "updated"], "{}", watcher.name);
             assert_eq!(seen.story("kubectl/a"), ["added", "updated"], "{}", watcher.name);
             assert_eq!(seen.story("kubectl/c"), ["added", "deleted"], "{}", watcher.name);

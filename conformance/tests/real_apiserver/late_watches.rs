@@ -79,7 +79,8 @@ fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
         requests.len() - 1
     };
 
-    let (config, server) = (&state.upstream, &state.upstream.server);
+    let config = &state.upstream;
+    let server = &state.upstream.server;
     let socket = TcpStream::connect((server.host(), server.port()))?;
     socket.set_nodelay(true).and(client.set_nodelay(true))?;
     let mut upstream: Box<dyn Stream> = match config.tls_config().unwrap() {
@@ -93,7 +94,8 @@ fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
     let head = format!("{}\r\nconnection: close\r\nauthorization: {}\r\n\r\n", head.join("\r\n"), token.expose());
     upstream.write_all(&[head.as_bytes(), &body].concat())?;
 
-    let (is_watch, mut chunk) = (request.contains("watch=true") && !request.contains("/leases"), [0; 16_384]);
+    let is_watch = request.contains("watch=true") && !request.contains("/leases");
+    let mut chunk = [0; 16_384];
     while let length @ 1.. = upstream.read(&mut chunk)? {
         while is_watch && index < state.held_below.load(SeqCst) {
             sleep(Duration::from_millis(5));

@@ -52,7 +52,8 @@ macro_rules! start {
         let spec = InformerSpec::<DynamicObject>::of(CONFIG_MAPS).tuning(tuning);
         let (maps, namespaces) = factory.multi_namespace(spec, (0..COUNT).map(tenant)).unwrap();
         let seen = Arc::new(Mutex::new(Seen::default()));
-        let (by_handler, by_reconciler) = (Arc::clone(&seen), Arc::clone(&seen));
+        let by_handler = Arc::clone(&seen);
+        let by_reconciler = Arc::clone(&seen);
         maps.handle(move |event| {
             if event.cause() == Cause::NamespaceRemoved {
                 by_handler.lock().unwrap().removed.push(event.key().to_key());

@@ -1,4 +1,4 @@
-//! A network that refuses, resets, closes, stalls, drips, holds back and cuts, under changes all the time.
+//! Continuous changes over a network that refuses, resets, closes, stalls, slows, delays and cuts connections.
 
 use crate::harness::{cluster, eventually};
 use crate::proxy::{Network, Proxy};
@@ -15,10 +15,11 @@ use std::time::{Duration, Instant};
 
 const MS: fn(u64) -> Duration = Duration::from_millis;
 
-/// How long changes go on under each fault, at least.
+/// The minimum time for which changes continue under each fault.
 const PHASE: Duration = Duration::from_millis(800);
 
-/// Deadlines that would take minutes, in seconds, and waits of one or two; the first steps stay as they are.
+/// Shortens the timeouts from minutes to seconds, and caps the backoff as [`quick`] does. Its first steps are
+/// unchanged.
 pub(crate) fn impatient() -> Tuning {
     let mut tuning = quick();
     tuning.connect = MS(1_500);
@@ -26,12 +27,12 @@ pub(crate) fn impatient() -> Tuning {
     tuning.watch_head = MS(2_000);
     tuning.list_silence = MS(2_000);
     tuning.watch_silence = MS(2_000);
-    // The real server sends a bookmark a minute: it would be taken for one that sends none.
+    // The real server sends one bookmark a minute, so with these timeouts it would seem to send none.
     tuning.unbookmarked_streams = u32::MAX;
     tuning
 }
 
-/// Waits of one or two seconds at most, for tests that are not about how long they are.
+/// Caps the backoff at a second or two, for tests that are not about its length.
 pub(crate) fn quick() -> Tuning {
     let mut tuning = Tuning::default();
     tuning.refused_cap = MS(800);
@@ -43,7 +44,7 @@ fn spec() -> InformerSpec<ConfigMap> {
     InformerSpec::new().tuning(impatient())
 }
 
-/// Objects that come, change, go and come again, as a seed has it.
+/// Creates, updates, deletes and recreates objects in a seeded order.
 struct Churn {
     maps: Collection,
     alive: BTreeSet<String>,
@@ -73,18 +74,18 @@ impl Churn {
         }
     }
 
-    /// Goes on for a while, and until `is_enough`.
+    /// Makes changes for the minimum time, and then until `is_enough`.
     fn until(&mut self, what: &str, is_enough: impl Fn() -> bool) {
         let began = Instant::now();
         eventually(what, || {
             self.step();
             sleep(MS(20));
-            if began.elapsed() >= PHASE && is_enough() { Ok(()) } else { Err("it never struck".into()) }
+            if began.elapsed() >= PHASE && is_enough() { Ok(()) } else { Err("the fault was never triggered".into()) }
         });
     }
 }
 
-/// All faults in an order that the seed chooses, with the numbers that belong to them.
+/// Returns all faults, with an order and parameters that the seed chooses.
 fn schedule(rng: &mut Rng) -> Vec<Network> {
     let mut faults = vec![
         Network::Refusing,
@@ -95,7 +96,7 @@ fn schedule(rng: &mut Rng) -> Vec<Network> {
         Network::Coalescing(MS(100 + rng.below(700))),
         Network::CutAt(MS(1_000)),
     ];
-    // Fisher and Yates.
+    // Fisher-Yates shuffle.
     for at in (1..faults.len()).rev() {
         faults.swap(at, rng.below(at as u64 + 1) as usize);
     }
@@ -123,14 +124,15 @@ fn survives(namespace: &str, seed: u64, rounds: usize) {
             };
             let more =
                 |before: &[usize], reason: &str| count(reason).iter().zip(before).all(|(now, before)| now > before);
-            let (late, refused) = (count(reason::DEADLINE), count(reason::REFUSED));
+            let late = count(reason::DEADLINE);
+            let refused = count(reason::REFUSED);
             let struck = proxy.struck();
             let counters = [&struck.resets, &struck.closes, &struck.cuts, &struck.bursts, &struck.drips];
             let before = counters.map(|counter| counter.load(Ordering::Relaxed));
             let struck_twice = |which: usize| counters[which].load(Ordering::Relaxed) >= before[which] + 2;
             proxy.set(network);
             if network == Network::Refusing {
-                // Else the watches that stand are left alone.
+                // Refusing new connections does not affect established watches.
                 proxy.cut();
             }
             churn.until(&format!("{network:?}"), || match network {
@@ -151,11 +153,11 @@ fn survives(namespace: &str, seed: u64, rounds: usize) {
     watchers.into_iter().for_each(Watcher::stop);
     eventually("no connection is left", || {
         let open = proxy.open();
-        if open == 0 { Ok(()) } else { Err(format!("{open} stand")) }
+        if open == 0 { Ok(()) } else { Err(format!("{open} are open")) }
     });
 }
 
-/// The network is good again: everything is right, and nobody was told what was not so.
+/// Repairs the network, and checks that the caches converge and that no handler received a false event.
 fn settle(proxy: &Proxy, watchers: &[Watcher<ConfigMap>], churn: &Churn, cluster: &crate::harness::Cluster) {
     let healed = Instant::now();
     for watcher in watchers {
@@ -168,7 +170,7 @@ fn settle(proxy: &Proxy, watchers: &[Watcher<ConfigMap>], churn: &Churn, cluster
     let requests: usize = watchers.iter().map(Watcher::requests).sum();
     let failures: usize = watchers.iter().map(|watcher| watcher.failures().len()).sum();
     println!(
-        "{} changes, {requests} requests, {} connections, {failures} failures; right {:?} after it healed; {:?}",
+        "{} changes, {requests} requests, {} connections, {failures} failures; converged {:?} after the repair; {:?}",
         churn.changes,
         proxy.accepted(),
         healed.elapsed(),
@@ -179,14 +181,14 @@ fn settle(proxy: &Proxy, watchers: &[Watcher<ConfigMap>], churn: &Churn, cluster
 
 #[test]
 #[ignore = "needs a real API server"]
-fn whatever_the_network_does_the_view_is_right_once_it_is_good_again() {
+fn caches_converge_after_every_network_fault() {
     let seed = std::env::var("INFORMER_FAULT_SEED").ok().map_or(1, |seed| seed.parse().expect("INFORMER_FAULT_SEED"));
     survives("network", seed, 1);
 }
 
 #[test]
 #[ignore = "needs a real API server, and is slow"]
-fn slow_many_schedules_of_network_faults_end_well() {
+fn slow_caches_converge_after_many_schedules_of_network_faults() {
     for seed in 2..12 {
         survives(&format!("network-{seed}"), seed, 2);
     }
@@ -194,7 +196,7 @@ fn slow_many_schedules_of_network_faults_end_well() {
 
 #[test]
 #[ignore = "needs a real API server, and is slow"]
-fn slow_a_network_that_cuts_every_connection_after_a_second_for_a_minute_loses_nothing() {
+fn slow_connections_cut_every_second_for_a_minute_lose_nothing() {
     let cluster = cluster();
     let namespace = cluster.namespace("cut");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -214,7 +216,7 @@ fn slow_a_network_that_cuts_every_connection_after_a_second_for_a_minute_loses_n
 
 #[test]
 #[ignore = "needs a real API server, and is slow"]
-fn slow_a_connection_that_dies_without_a_word_is_found_with_the_default_deadlines() {
+fn slow_silently_dead_connection_is_detected_with_the_default_timeouts() {
     let cluster = cluster();
     let namespace = cluster.namespace("half-open");
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -227,9 +229,9 @@ fn slow_a_connection_that_dies_without_a_word_is_found_with_the_default_deadline
     for _ in 0..20 {
         churn.step();
     }
-    // 150 s of silence, then a new connection, which is not answered either.
+    // The watch times out after 150 s of silence. The next connection gets no response either.
     while watchers.iter().zip(&requests).any(|(watcher, before)| watcher.requests() == *before) {
-        assert!(began.elapsed() < Duration::from_secs(200), "the dead watch was not given up");
+        assert!(began.elapsed() < Duration::from_secs(200), "the dead watch did not time out");
         sleep(MS(100));
     }
     println!("the dead watch was given up after {:?}", began.elapsed());

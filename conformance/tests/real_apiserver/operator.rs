@@ -30,7 +30,8 @@ fn operator_converges_through_kills_a_pause_and_a_server_restart() {
     }
     let cluster = cluster();
     let number = |name, default: usize| env::var(name).map_or(default, |value| value.parse().expect(name));
-    let (count, mut rng) = (number("INFORMER_OPERATOR_APPS", 40), Rng::new(number("INFORMER_FAULT_SEED", 1) as u64));
+    let count = number("INFORMER_OPERATOR_APPS", 40);
+    let mut rng = Rng::new(number("INFORMER_FAULT_SEED", 1) as u64);
     let (mut apps, kubeconfig) = install(&cluster, "operator-faults");
     (0..count).for_each(|app| apps.set_app(app, 1).unwrap());
     let mut fleet =
@@ -104,7 +105,8 @@ fn client_go_and_the_manager_share_a_lease_and_never_lead_together() {
 
 /// Applies the manifests, and returns a kubeconfig with a token of the operator's service account.
 pub(crate) fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
-    let (admin, mut config) = (cluster.admin(), cluster.config("admin"));
+    let admin = cluster.admin();
+    let mut config = cluster.config("admin");
     config.namespace = namespace.into();
     let mut apps = Apps::connect(config).unwrap();
     apps.install().unwrap();
@@ -113,7 +115,8 @@ pub(crate) fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
         [include_str!("../../../examples/deploy/rbac.yaml"), include_str!("../../../examples/deploy/operator.yaml")];
     for document in manifests.iter().flat_map(|manifest| manifest.split("\n---\n")) {
         let object: Value = serde_saphyr::from_str(document).unwrap();
-        let (version, kind) = (object["apiVersion"].as_str().unwrap(), object["kind"].as_str().unwrap().to_lowercase());
+        let version = object["apiVersion"].as_str().unwrap();
+        let kind = object["kind"].as_str().unwrap().to_lowercase();
         let root = if version == "v1" { "api" } else { "apis" };
         let dry_run = if kind == "deployment" { "&dryRun=All" } else { "" };
         let path = format!("/{root}/{version}/namespaces/{namespace}/{kind}s?fieldValidation=Strict{dry_run}");

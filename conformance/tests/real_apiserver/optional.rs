@@ -32,7 +32,9 @@ struct Scene {
 impl Scene {
     /// `name` is the namespace, and the first part of the group.
     fn start(cluster: &Cluster, name: &str, user: &str) -> Self {
-        let (admin, namespace, group) = (cluster.admin(), cluster.namespace(name), format!("{name}.test"));
+        let admin = cluster.admin();
+        let namespace = cluster.namespace(name);
+        let group = format!("{name}.test");
         let rule = json!({"apiGroups": ["", "coordination.k8s.io", group], "resources": ["*"], "verbs": ["*"]});
         let rbac = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}");
         admin.must(
@@ -61,8 +63,10 @@ impl Scene {
         let options = options.factory(FactoryOptions::observed(Arc::new(observer)));
         let manager = Manager::new(Client::connect(config).unwrap(), options).unwrap();
         let spec = |resource| InformerSpec::<DynamicObject>::of(resource).namespace(&namespace);
-        let (factory, kind) = (manager.factory(), Resource::dynamic(&group, "v1", "monitors", "Monitor", true));
-        let (monitors, log) = (factory.informer_with(spec(kind.clone()).optional()), Arc::clone(&history));
+        let factory = manager.factory();
+        let kind = Resource::dynamic(&group, "v1", "monitors", "Monitor", true);
+        let monitors = factory.informer_with(spec(kind.clone()).optional());
+        let log = Arc::clone(&history);
         monitors.handle(move |event| {
             if !matches!(event, Notification::Updated { .. }) {
                 let verb = if matches!(event, Notification::Added { .. }) { "added" } else { "deleted" };
@@ -133,7 +137,8 @@ impl Scene {
     #[track_caller]
     fn expect(&self, lines: &[&str]) {
         until("the history grows", || self.history.lock().unwrap().len() >= lines.len());
-        let (mut found, mut expected) = (std::mem::take(&mut *self.history.lock().unwrap()), lines.to_vec());
+        let mut found = std::mem::take(&mut *self.history.lock().unwrap());
+        let mut expected = lines.to_vec();
         found.sort_unstable();
         expected.sort_unstable();
         assert_eq!(found, expected);

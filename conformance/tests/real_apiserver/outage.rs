@@ -1,4 +1,4 @@
-//! How soon after the server we are back.
+//! How soon informers recover after the server does.
 
 use crate::harness::{PATIENCE, cluster};
 use crate::sync::{CONFIG_MAPS, map_template};
@@ -10,15 +10,15 @@ use std::net::TcpStream;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-/// The longest wait after a refused connection: three seconds and as much of jitter.
+/// The longest backoff after a refused connection: three seconds, plus up to three of jitter.
 const BOUND: Duration = Duration::from_secs(6);
 
-/// What a busy machine may add: to a timer, to a thread, to the observer.
+/// Allowance for a busy machine delaying timers, threads and the observer.
 const MARGIN: Duration = Duration::from_secs(2);
 
 #[test]
 #[ignore = "needs a real API server"]
-fn an_outage_is_over_for_us_six_seconds_after_it_is_over_for_the_server() {
+fn informers_recover_within_six_seconds_of_the_server() {
     let cluster = cluster();
     let namespace = cluster.namespace("outage");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -27,10 +27,11 @@ fn an_outage_is_over_for_us_six_seconds_after_it_is_over_for_the_server() {
     let watchers = Watcher::synced_pair(&cluster.config("admin"), Some(&namespace), InformerSpec::<ConfigMap>::new);
     cluster.kill();
     for watcher in &watchers {
-        // The third wait is the longest.
+        // The backoff reaches its cap at the third delay.
         watcher.fails(reason::REFUSED, 3);
     }
-    let (address, began) = (cluster.address(), Instant::now());
+    let address = cluster.address();
+    let began = Instant::now();
     let listens_since = thread::scope(|scope| {
         let listens = scope.spawn(|| {
             while TcpStream::connect(address).is_err() {
@@ -53,12 +54,12 @@ fn an_outage_is_over_for_us_six_seconds_after_it_is_over_for_the_server() {
         let log = watcher.log();
         let after = |what: &dyn Fn(&Logged) -> bool| {
             let found = log.iter().find(|(at, logged)| *at >= listens_since && what(logged));
-            found.map(|(at, _)| at.duration_since(listens_since)).expect("it was seen")
+            found.map(|(at, _)| at.duration_since(listens_since)).expect("the event was observed")
         };
         let contact = after(&|logged| matches!(logged, Logged::Request(_)));
         let answered = after(&|logged| matches!(logged, Logged::Phase(Phase::Watching)));
         println!(
-            "{}: after the server listens: asked {contact:?}, answered {answered:?}, right {right:?}",
+            "{}: after the server listens: first request {contact:?}, first response {answered:?}, converged {right:?}",
             watcher.name
         );
         let failures = watcher.failures();

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// A program that takes longer than this hangs.
-const PROGRAM_PATIENCE: Duration = Duration::from_secs(600);
+/// A program that runs longer than this is taken to hang.
+const PROGRAM_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The command or an example, from the same build as this test.
 fn program(path: &str, arguments: &[&str]) -> Command {
@@ -30,17 +30,17 @@ fn program(path: &str, arguments: &[&str]) -> Command {
     command
 }
 
-/// Waits for its end, and ends it if it hangs.
-fn ended(child: &mut Child, patience: Duration) -> Option<std::process::ExitStatus> {
-    let until = Instant::now() + patience;
+/// Waits for the process to exit, and kills it if it hangs.
+fn ended(child: &mut Child, timeout: Duration) -> Option<std::process::ExitStatus> {
+    let until = Instant::now() + timeout;
     while Instant::now() < until {
-        if let Some(status) = child.try_wait().expect("it is our child") {
+        if let Some(status) = child.try_wait().expect("the process is our child") {
             return Some(status);
         }
         sleep(Duration::from_millis(50));
     }
-    child.kill().expect("it is our child");
-    child.wait().expect("it is our child");
+    child.kill().expect("the process is our child");
+    child.wait().expect("the process is our child");
     None
 }
 
@@ -48,26 +48,27 @@ fn runs_twice(controller: &str) {
     prints_twice(controller, "each with the text and the uid of its widget");
 }
 
-/// Runs the example twice: the second run must not trip over what the first one left.
+/// Runs the example twice. The second run must cope with the objects that the first one left.
 fn prints_twice(example: &str, success: &str) {
     let cluster = cluster();
     let kubeconfig = cluster.kubeconfig("admin");
-    let kubeconfig = kubeconfig.to_str().expect("the path is text");
+    let kubeconfig = kubeconfig.to_str().expect("the path is UTF-8");
     for run in 1..=2 {
         let mut command = program(&format!("examples/{example}"), &[]);
         let mut child = command.args(["--kubeconfig", kubeconfig]).stdout(Stdio::piped()).spawn().expect("cargo runs");
         let lines = collect(&mut child);
-        let status = ended(&mut child, PROGRAM_PATIENCE);
+        let status = ended(&mut child, PROGRAM_TIMEOUT);
         let lines = lines.lock().unwrap().join("\n");
         assert!(status.is_some_and(|status| status.success()), "{example}, run {run}: {status:?}: {lines}");
         assert!(lines.contains(success), "{example}, run {run}: {lines}");
     }
 }
 
-/// Its standard output, as it comes.
+/// Collects the process's standard output as it arrives.
 fn collect(child: &mut Child) -> Arc<Mutex<Vec<String>>> {
     let lines = Arc::new(Mutex::new(Vec::new()));
-    let (out, into) = (child.stdout.take().expect("it is piped"), Arc::clone(&lines));
+    let out = child.stdout.take().expect("stdout is piped");
+    let into = Arc::clone(&lines);
     std::thread::spawn(move || {
         for line in BufReader::new(out).lines().map_while(Result::ok) {
             into.lock().unwrap().push(line);
@@ -78,13 +79,13 @@ fn collect(child: &mut Child) -> Arc<Mutex<Vec<String>>> {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn the_controller_on_tokio_does_its_job_twice() {
+fn controller_on_tokio_runs_twice() {
     runs_twice("controller_tokio");
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn the_controller_on_threads_does_its_job_twice() {
+fn controller_on_threads_runs_twice() {
     runs_twice("controller_threads");
 }
 
@@ -112,11 +113,11 @@ fn watches(runtime: &str) {
     let count = |kind: &str| {
         let lines = lines.lock().unwrap();
         let parsed = lines.iter().map(|line| {
-            serde_json::from_str::<Value>(line).unwrap_or_else(|error| panic!("no JSON ({error}): {line}"))
+            serde_json::from_str::<Value>(line).unwrap_or_else(|error| panic!("invalid JSON ({error}): {line}"))
         });
         parsed.filter(|line| line["type"] == kind).count()
     };
-    let until = Instant::now() + PROGRAM_PATIENCE;
+    let until = Instant::now() + PROGRAM_TIMEOUT;
     while count("synced") == 0 {
         assert!(Instant::now() < until, "not synced: {:?}", lines.lock().unwrap());
         assert_eq!(child.try_wait().unwrap(), None, "it ended: {:?}", lines.lock().unwrap());
@@ -129,7 +130,7 @@ fn watches(runtime: &str) {
         let counts = [count("add"), count("update"), count("delete")];
         if counts == [4, 1, 1] { Ok(()) } else { Err(format!("{counts:?}")) }
     });
-    // On Unix cargo has become the program, so the signal reaches it.
+    // On Unix, cargo execs the program, so the signal reaches it.
     assert!(Command::new("kill").args(["-TERM", &child.id().to_string()]).status().unwrap().success());
     let status = ended(&mut child, PATIENCE);
     assert_eq!(status.and_then(|status| status.code()), Some(0), "{status:?}: {:?}", lines.lock().unwrap());
@@ -146,13 +147,13 @@ fn watches(runtime: &str) {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn the_command_watches_on_tokio_until_it_is_ended() {
+fn watch_command_runs_on_tokio() {
     watches("tokio");
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn the_command_watches_on_threads_until_it_is_ended() {
+fn watch_command_runs_on_threads() {
     watches("blocking");
 }
 

@@ -117,7 +117,8 @@ fn without_null_timestamps(object: Value) -> Value {
 #[ignore = "needs a real API server"]
 fn sparse_objects_of_all_kinds_equal_their_json() {
     let cluster = cluster();
-    let (admin, namespace) = (cluster.admin(), cluster.namespace("protobuf"));
+    let admin = cluster.admin();
+    let namespace = cluster.namespace("protobuf");
     let factories = [ListStrategy::Paged, cluster.newest_strategy()]
         .map(|strategy| factory(&cluster, InformerDefaults::new().strategy(strategy)));
     let discovery = factories[0].client().discover().unwrap();
@@ -139,10 +140,8 @@ fn sparse_objects_of_all_kinds_equal_their_json() {
             let json = factory.informer_with(InformerSpec::<DynamicObject>::of(resource.clone()).namespace(&namespace));
             sync(factory);
             eventually(&resource.plural, || {
-                let (protobuf, json) = (
-                    by_key(&protobuf.lister(), |whole| whole.0.clone()),
-                    by_key(&json.lister(), |object| without_null_timestamps(json!(object))),
-                );
+                let protobuf = by_key(&protobuf.lister(), |whole| whole.0.clone());
+                let json = by_key(&json.lister(), |object| without_null_timestamps(json!(object)));
                 if protobuf == json { Ok(()) } else { Err(format!("\n{}\n{}", json!(protobuf), json!(json))) }
             });
         }
@@ -163,11 +162,14 @@ fn sparse_objects_of_all_kinds_equal_their_json() {
 #[ignore = "needs a real API server"]
 fn compact_pods_work_with_indexes_controllers_and_saved_state() {
     let cluster = cluster();
-    let (admin, namespace) = (cluster.admin(), cluster.namespace("compact"));
-    let (path, key) = (Pod::resource().path(Some(&namespace)), Key::new(&namespace, "a"));
+    let admin = cluster.admin();
+    let namespace = cluster.namespace("compact");
+    let path = Pod::resource().path(Some(&namespace));
+    let key = Key::new(&namespace, "a");
     let spec = || InformerSpec::<Compact<Pod>>::new().namespace(&namespace).without_managed_fields();
     let first = factory(&cluster, InformerDefaults::new().namespace(&namespace));
-    let (typed, compact) = (first.informer::<Pod>(), first.informer_with(spec()));
+    let typed = first.informer::<Pod>();
+    let compact = first.informer_with(spec());
     assert!(
         first.try_informer(spec().json_only()).is_err()
             && first.try_informer(InformerSpec::<Compact<Pod>>::new()).is_err()
@@ -204,8 +206,8 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
         let after = lister.get(&key).unwrap();
         assert_eq!((Obj::ptr_eq(&before, &after), &after.unpack()), (is_kept, &expected));
     }
-    let (next, whole) =
-        (factory(&cluster, InformerDefaults::new()), InformerSpec::<Compact<Pod>>::new().namespace(&namespace));
+    let next = factory(&cluster, InformerDefaults::new());
+    let whole = InformerSpec::<Compact<Pod>>::new().namespace(&namespace);
     let saved = whole.read_saved(lines.iter().map(String::as_str), |json| Ok(serde_json::from_str(json)?)).unwrap();
     let lister = next.informer_with(whole.preloaded(saved)).lister();
     sync(&next);
@@ -218,7 +220,8 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
 #[ignore = "needs a real API server"]
 fn custom_resources_work_compact_and_metadata_only() {
     let cluster = cluster();
-    let (admin, parts) = (cluster.admin(), Resource::cluster("forms.example.com", "v1", "parts", "Part"));
+    let admin = cluster.admin();
+    let parts = Resource::cluster("forms.example.com", "v1", "parts", "Part");
     let definition = json!({"metadata": {"name": "parts.forms.example.com"}, "spec": {
         "group": parts.group, "scope": "Cluster", "names": {"plural": "parts", "kind": "Part"},
         "versions": [{"name": "v1", "served": true, "storage": true,

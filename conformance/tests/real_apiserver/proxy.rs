@@ -1,8 +1,8 @@
-//! [`Proxy`]: carries bytes between informers and the server, and does to them what networks do.
+//! [`Proxy`]: a TCP proxy between informers and the server that injects network faults.
 //!
-//! It knows nothing of TLS or HTTP, and listens on loopback as the server does, so certificates hold. An acceptor
-//! thread gives each connection two threads, one per direction; only what comes from the server is tampered with.
-//! Faults that count bytes count them per connection, from the moment in which the fault is set.
+//! It does not parse TLS or HTTP, and listens on loopback like the server, so certificates stay valid. An acceptor
+//! thread starts two threads per connection, one for each direction. Only bytes from the server are tampered with.
+//! Faults that count bytes count them per connection, from the moment the fault is set.
 
 use crate::harness::eventually;
 use socket2::SockRef;
@@ -13,40 +13,40 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// How often a thread with nothing to do looks whether something was asked of it.
+/// How often an idle thread checks for changed settings.
 const LOOK: Duration = Duration::from_millis(10);
 
-/// Bytes that are carried at once.
+/// The size of one read.
 const CHUNK: usize = 16 * 1024;
 
-/// Between two bytes of a connection that drips: some two thousand in a second.
+/// The delay between bytes of a dripping connection, which gives about two thousand a second.
 const DRIP: Duration = Duration::from_micros(400);
 
-/// Connections that stand at the same time: each informer needs two at most, so more is a leak, and is turned away.
+/// The limit on open connections. Each informer needs at most two, so reaching it means a leak.
 const MAX_CONNECTIONS: usize = 16;
 
-/// What the network does.
+/// The fault that the proxy injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Network {
-    /// It carries everything.
+    /// No fault.
     Good,
-    /// Nobody listens. Connections that stand, stay.
+    /// New connections are refused. Established ones continue.
     Refusing,
-    /// Connections are reset once so many more bytes have come from the server.
+    /// Connections are reset after this many more bytes from the server.
     ResetAfter(usize),
-    /// The same with a clean end of the stream, in the middle of whatever it is in the middle of.
+    /// Connections are closed cleanly after this many more bytes from the server, even in the middle of a message.
     CloseAfter(usize),
-    /// After so many more bytes from the server nothing passes any more; connections are taken all the same.
+    /// Nothing is forwarded after this many more bytes from the server. New connections are still accepted.
     StallAfter(usize),
-    /// The server's bytes come one at a time.
+    /// The server's bytes are forwarded one at a time.
     Dripping,
-    /// The server's bytes are held back for so long, and come in one burst.
+    /// The server's bytes are delayed for this long, and then sent in one burst.
     Coalescing(Duration),
-    /// Connections end when they are as old as this.
+    /// Connections are closed at this age.
     CutAt(Duration),
 }
 
-/// How often each fault struck.
+/// How often each fault was triggered.
 #[derive(Debug, Default)]
 pub(crate) struct Struck {
     pub(crate) resets: AtomicUsize,
@@ -59,9 +59,9 @@ pub(crate) struct Struck {
 
 struct Shared {
     upstream: SocketAddr,
-    /// And how often it was set.
+    /// The current fault, and the number of times that one was set.
     network: Mutex<(Network, u64)>,
-    /// Connections that began before this was raised last are to end.
+    /// Incrementing this ends all existing connections.
     epoch: AtomicUsize,
     stopping: AtomicBool,
     listens: AtomicBool,
@@ -80,7 +80,7 @@ impl Shared {
     }
 }
 
-/// A network between here and the server.
+/// A TCP proxy in front of the server.
 pub(crate) struct Proxy {
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -88,13 +88,14 @@ pub(crate) struct Proxy {
 }
 
 impl Proxy {
-    /// A good network.
+    /// Starts a proxy with no fault.
     pub(crate) fn to(upstream: SocketAddr) -> Self {
-        // Below the ephemeral range, as the server itself: no outgoing connection takes the port while nobody listens.
+        // Like the server's port, this one is below the ephemeral range, so no outgoing connection takes it while the
+        // listener is closed.
         let candidates = 10_000 + (std::process::id() % 5_000) as u16..20_000;
         let listener = candidates.into_iter().find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok());
         let listener = listener.expect("a free port below the ephemeral range");
-        let address = listener.local_addr().expect("it is bound");
+        let address = listener.local_addr().expect("the listener is bound");
         let shared = Arc::new(Shared {
             upstream,
             network: Mutex::new((Network::Good, 0)),
@@ -110,38 +111,38 @@ impl Proxy {
         Proxy { address, shared, acceptor: Some(acceptor) }
     }
 
-    /// Where informers connect.
+    /// The address that informers connect to.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Changes the network; whether it listens is settled on return.
+    /// Sets the fault. Returns once the listener has been opened or closed to match.
     pub(crate) fn set(&self, network: Network) {
         let mut now = self.shared.network.lock().unwrap_or_else(PoisonError::into_inner);
         *now = (network, now.1 + 1);
         drop(now);
         let wanted = network != Network::Refusing;
-        eventually("the proxy listens, or does not", || {
+        eventually("the listener matches the fault", || {
             if self.shared.listens.load(Ordering::Relaxed) == wanted { Ok(()) } else { Err(format!("{network:?}")) }
         });
     }
 
-    /// Ends the connections that stand.
+    /// Ends all established connections.
     pub(crate) fn cut(&self) {
         self.shared.epoch.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How often each fault struck.
+    /// How often each fault was triggered.
     pub(crate) fn struck(&self) -> &Struck {
         &self.shared.struck
     }
 
-    /// Connections that were taken.
+    /// The number of connections accepted so far.
     pub(crate) fn accepted(&self) -> usize {
         self.shared.accepted.load(Ordering::Relaxed)
     }
 
-    /// Connections that stand.
+    /// The number of open connections.
     pub(crate) fn open(&self) -> usize {
         self.shared.open.load(Ordering::Relaxed)
     }
@@ -151,7 +152,7 @@ impl Drop for Proxy {
     fn drop(&mut self) {
         self.shared.stopping.store(true, Ordering::Relaxed);
         if let Some(acceptor) = self.acceptor.take() {
-            // A proxy that panicked has failed the test by what it did not carry.
+            // A panic in the proxy has already failed the test, because it stopped the traffic.
             drop(acceptor.join());
         }
     }
@@ -174,7 +175,7 @@ fn accept(shared: &Arc<Shared>, address: SocketAddr, mut listener: Option<TcpLis
         match listener.accept() {
             Ok((client, _)) => {
                 shared.accepted.fetch_add(1, Ordering::Relaxed);
-                // A server that is down resets what comes: dropped unread.
+                // If the server is down, dropping the client's socket unread resets it.
                 let Ok(server) = TcpStream::connect(shared.upstream) else { continue };
                 assert!(shared.open.fetch_add(1, Ordering::Relaxed) < MAX_CONNECTIONS, "connections leak");
                 Connection::start(shared, client, server);
@@ -192,7 +193,7 @@ struct Connection {
     server: TcpStream,
     since: Instant,
     epoch: usize,
-    /// Nothing passes, in either direction.
+    /// Set while nothing is forwarded in either direction.
     stalled: AtomicBool,
     over: AtomicBool,
 }
@@ -210,13 +211,15 @@ impl Connection {
             stream.set_nodelay(true).expect("a socket option");
             stream.set_read_timeout(Some(LOOK)).expect("a socket option");
         }
-        let (stalled, over) = (AtomicBool::new(false), AtomicBool::new(false));
+        let stalled = AtomicBool::new(false);
+        let over = AtomicBool::new(false);
         let epoch = shared.epoch.load(Ordering::Relaxed);
-        let (shared, since) = (Arc::clone(shared), Instant::now());
+        let shared = Arc::clone(shared);
+        let since = Instant::now();
         let up = Arc::new(Connection { shared, client, server, since, epoch, stalled, over });
         let down = Arc::clone(&up);
-        thread::spawn(move || up.carry_up());
-        thread::spawn(move || down.carry_down());
+        thread::spawn(move || up.forward_up());
+        thread::spawn(move || down.forward_down());
     }
 
     fn is_over(&self) -> bool {
@@ -224,24 +227,24 @@ impl Connection {
         is_cut || self.over.load(Ordering::Relaxed) || self.shared.is_stopping()
     }
 
-    /// Both directions end; what is not read yet is lost.
+    /// Ends both directions. Unread bytes are lost.
     fn end(&self) {
         self.over.store(true, Ordering::Relaxed);
         for stream in [&self.client, &self.server] {
-            // It may have ended from the other side.
+            // The peer may have closed the socket already.
             drop(stream.shutdown(Shutdown::Both));
         }
     }
 
-    /// The client learns by a reset: its socket is closed with nothing left to send.
+    /// Ends the connection so that the client sees a reset: its socket is closed with nothing left to send.
     fn reset(&self) {
         SockRef::from(&self.client).set_linger(Some(Duration::ZERO)).expect("a socket option");
         self.over.store(true, Ordering::Relaxed);
         drop(self.server.shutdown(Shutdown::Both));
     }
 
-    /// From the client to the server.
-    fn carry_up(&self) {
+    /// Forwards from the client to the server.
+    fn forward_up(&self) {
         let mut buffer = vec![0; CHUNK];
         while !self.is_over() {
             if self.stalled.load(Ordering::Relaxed) {
@@ -259,8 +262,8 @@ impl Connection {
         }
     }
 
-    /// From the server to the client, through the network as it is.
-    fn carry_down(&self) {
+    /// Forwards from the server to the client, and applies the current fault.
+    fn forward_down(&self) {
         let mut buffer = vec![0; CHUNK];
         let mut held = Vec::new();
         let mut held_since = None;
@@ -337,14 +340,14 @@ impl Connection {
             }
         }
         if !self.over.load(Ordering::Relaxed) {
-            // What the server said last still reaches the client, unless the network kept it.
+            // Flush the delayed bytes, unless a fault has ended the connection.
             drop((&self.client).write_all(&held));
             self.end();
         }
     }
 }
 
-/// Nothing came while we listened.
+/// True if a read timed out.
 fn is_idle(error: &std::io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
 }

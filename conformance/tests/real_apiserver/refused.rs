@@ -1,4 +1,4 @@
-//! What a user is told when the server, or we, say no.
+//! The errors that a user sees when the server or the client rejects a connection or a request.
 
 use crate::harness::{cluster, eventually};
 use crate::sync::CONFIG_MAPS;
@@ -7,7 +7,7 @@ use informer_core::{DynamicObject, Resource};
 use informer_runtime::informer::InformerSpec;
 use std::time::Duration;
 
-/// What `synced` says once something has failed.
+/// Returns the error of `synced` after the first failure.
 fn failure_of<T: Send + Sync + 'static>(watcher: &Watcher<T>) -> String {
     eventually(&format!("{} fails", watcher.name), || {
         // A rejected streaming list is followed at once by a paged list. Wait for that one to fail too.
@@ -19,7 +19,8 @@ fn failure_of<T: Send + Sync + 'static>(watcher: &Watcher<T>) -> String {
     error.to_string()
 }
 
-/// Starts informers as `user`, and checks that the error of `synced` names what it must, in one line, on both runtimes.
+/// Starts informers as `user` on each runtime, and checks that the error of `synced` is one line with the expected
+/// text.
 fn refused(user: &str, resource: &Resource, parts: &[&str]) {
     let cluster = cluster();
     let spec = || InformerSpec::<DynamicObject>::of(resource.clone());
@@ -38,13 +39,13 @@ fn refused(user: &str, resource: &Resource, parts: &[&str]) {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_token_that_is_unknown() {
+fn unknown_token_is_reported() {
     refused("wrong-token", &CONFIG_MAPS, &["configmaps", "401 Unauthorized", "check the token"]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_user_without_rights() {
+fn token_without_permissions_is_reported() {
     refused(
         "nobody",
         &CONFIG_MAPS,
@@ -59,44 +60,44 @@ fn a_user_without_rights() {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_certificate_without_rights() {
+fn client_certificate_without_permissions_is_reported() {
     refused("nobody-cert", &CONFIG_MAPS, &["configmaps", "403 Forbidden", r#"User "nobody-by-certificate""#]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn nobody_at_all() {
+fn missing_credentials_are_reported() {
     refused("anonymous", &CONFIG_MAPS, &["configmaps", "403 Forbidden", r#"User "system:anonymous""#]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_resource_that_is_not_there() {
+fn unknown_resource_is_reported() {
     let gadgets = Resource::namespaced("nowhere.example.com", "v1", "gadgets", "Gadget");
     refused("admin", &gadgets, &["gadgets", "404 NotFound", "check that the resource is installed", "(here: gadgets)"]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_certificate_that_has_expired() {
+fn expired_client_certificate_is_reported() {
     refused("expired-cert", &CONFIG_MAPS, &["configmaps", "401 Unauthorized", "client certificate"]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_certificate_of_another_authority() {
+fn client_certificate_from_another_ca_is_reported() {
     refused("foreign-cert", &CONFIG_MAPS, &["configmaps", "401 Unauthorized", "client certificate"]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_server_that_is_not_who_it_should_be() {
+fn untrusted_server_is_reported() {
     refused("wrong-ca", &CONFIG_MAPS, &["configmaps", "certificate", "certificate-authority"]);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_server_that_is_not_there() {
+fn unreachable_server_is_reported() {
     let cluster = cluster();
     cluster.kill();
     let config = cluster.config("admin");

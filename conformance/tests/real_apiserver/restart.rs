@@ -1,4 +1,4 @@
-//! The server goes away and comes back: killed, ended, stopped where it stands, with its history compacted meanwhile.
+//! The server is killed, terminated or frozen, and returns, in one case with its history compacted.
 
 use crate::harness::{cluster, eventually};
 use crate::network::quick;
@@ -15,7 +15,7 @@ fn spec() -> InformerSpec<ConfigMap> {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn nothing_is_lost_or_invented_when_the_server_restarts() {
+fn server_restart_loses_and_invents_no_change() {
     let cluster = cluster();
     let (namespace, other) = (cluster.namespace("restart"), cluster.namespace("restart-other"));
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -25,7 +25,7 @@ fn nothing_is_lost_or_invented_when_the_server_restarts() {
     }
     let watchers = Watcher::synced_pair(&cluster.config("admin"), Some(&namespace), spec);
     for round in 0..3 {
-        // Right before: whether these events still arrive is chance, whether they are known in the end is not.
+        // Changes just before the restart. Their events may be lost, but the caches must end up with them.
         maps.create(&format!("before-{round}"));
         maps.change("old-1", &format!("before-{round}"));
         maps.delete(&format!("old-{}", 10 + round));
@@ -33,7 +33,7 @@ fn nothing_is_lost_or_invented_when_the_server_restarts() {
         maps.delete(&format!("brief-{round}"));
         maps.delete("old-2");
         maps.create("old-2");
-        // The informers see nothing of this one, so their versions are older than the new watch cache.
+        // The informers get no event for this change, so their versions are older than the new watch cache.
         elsewhere.create(&format!("unseen-{round}"));
         if round == 1 {
             cluster.terminate();
@@ -41,7 +41,7 @@ fn nothing_is_lost_or_invented_when_the_server_restarts() {
             cluster.kill();
         }
         cluster.start_server();
-        // Right after.
+        // Changes just after the restart.
         maps.create(&format!("after-{round}"));
         maps.change("old-3", &format!("after-{round}"));
         maps.delete(&format!("old-{}", 15 + round));
@@ -54,13 +54,13 @@ fn nothing_is_lost_or_invented_when_the_server_restarts() {
     for watcher in watchers {
         for seen in watcher.seen() {
             maps.explains(&watcher.name, &seen);
-            // These were known before they went, so their end must have been told.
+            // These were cached before they were deleted, so their deletion must have been reported.
             for name in ["old-10", "old-11", "old-12", "old-15", "old-16", "old-17"] {
                 assert_eq!(seen.story(&format!("{namespace}/{name}")), ["added", "deleted"], "{}", watcher.name);
             }
         }
         let expired = watcher.failures().iter().filter(|failure| failure.code == 410).count();
-        println!("{}: {expired} watches were told 410", watcher.name);
+        println!("{}: {expired} watches received a 410", watcher.name);
         assert!(expired > 0, "{}: {:?}", watcher.name, watcher.failures());
         watcher.stop();
     }
@@ -68,7 +68,7 @@ fn nothing_is_lost_or_invented_when_the_server_restarts() {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn nothing_is_lost_or_invented_when_history_is_compacted_while_the_informer_is_cut_off() {
+fn compaction_during_a_partition_loses_and_invents_no_change() {
     let cluster = cluster();
     let namespace = cluster.namespace("compaction");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -79,7 +79,7 @@ fn nothing_is_lost_or_invented_when_history_is_compacted_while_the_informer_is_c
     for watcher in &watchers {
         watcher.cut_off(true);
     }
-    // Ends the watches that stand.
+    // Ends the established watches.
     cluster.kill();
     cluster.start_server();
     maps.delete("old-1");
@@ -91,7 +91,7 @@ fn nothing_is_lost_or_invented_when_history_is_compacted_while_the_informer_is_c
         maps.delete(name);
     }
     cluster.compact();
-    // Its watch cache would remember what etcd has forgotten.
+    // Restart the server, because its watch cache still has the history that etcd has compacted.
     cluster.kill();
     cluster.start_server();
     maps.create("newest");
@@ -118,7 +118,7 @@ fn nothing_is_lost_or_invented_when_history_is_compacted_while_the_informer_is_c
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_server_that_takes_connections_and_does_not_answer_is_waited_for() {
+fn unresponsive_server_blocks_neither_cache_reads_nor_a_stop() {
     let cluster = cluster();
     let namespace = cluster.namespace("frozen");
     let mut maps = Collection::new(&cluster, &CONFIG_MAPS, &namespace, map_template());
@@ -132,12 +132,12 @@ fn a_server_that_takes_connections_and_does_not_answer_is_waited_for() {
         let error = watcher.synced(Duration::from_secs(1)).unwrap_err().to_string();
         assert!(error.contains(r#"configmaps in namespace "frozen": no response yet"#), "{}: {error}", watcher.name);
     }
-    // What is cached can be read all the time.
+    // The cache stays readable.
     for watcher in &old {
         assert_eq!(watcher.cached().len(), 2, "{}", watcher.name);
         assert_eq!(watcher.informer().phase(), Phase::Watching, "{}", watcher.name);
     }
-    // One that stops must not wait for the server.
+    // Stopping an informer must not wait for the server.
     let given_up = Watcher::pair(&config, Some(&namespace), InformerSpec::<ConfigMap>::new).unwrap();
     given_up.into_iter().for_each(Watcher::stop);
     cluster.thaw();

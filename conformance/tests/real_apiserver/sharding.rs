@@ -40,9 +40,12 @@ fn replica(kubeconfig: String, run: String) {
         let all = manager.factory().informer_with(spec());
         let setup = move |maps: Informer<Compact<ConfigMap>>, _| {
             Controller::new(maps).watches(&all, itself()).workers(OBJECTS / 2).start(move |key, cx| {
-                let (subject, process, start) = (format!("{by} {key}"), std::process::id(), SystemTime::now());
+                let subject = format!("{by} {key}");
+                let process = std::process::id();
+                let start = SystemTime::now();
                 thread::sleep(Duration::from_millis(300));
-                let (found, cached) = (cx.get(&key).is_some(), cx.lister().len());
+                let found = cx.get(&key).is_some();
+                let cached = cx.lister().len();
                 let reconcile = Reconcile { subject, process, start, end: SystemTime::now(), found, cached };
                 if !cx.is_cancelled() {
                     println!("\n{}", json!(reconcile));
@@ -72,7 +75,8 @@ fn spawn(cluster: &Cluster, run: &str, history: &History) -> Child {
     command.env("SHARDING_KUBECONFIG", cluster.kubeconfig("admin")).env("SHARDING_RUN", run);
     command.envs(cluster.has_feature("WatchList").then_some(("SHARDING_STREAMS", "1")));
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    let (output, history) = (BufReader::new(child.stdout.take().unwrap()), Arc::clone(history));
+    let output = BufReader::new(child.stdout.take().unwrap());
+    let history = Arc::clone(history);
     thread::spawn(move || {
         for line in output.lines().map_while(Result::ok) {
             history.lock().unwrap().extend(serde_json::from_str::<Reconcile>(&line).ok());
@@ -83,7 +87,8 @@ fn spawn(cluster: &Cluster, run: &str, history: &History) -> Child {
 
 /// Waits until `replicas` have reconciled every object in every controller anew, and each has taken part.
 fn await_coverage(history: &History, objects: usize, replicas: &[&Child]) {
-    let (since, live) = (SystemTime::now(), replicas.iter().map(|child| child.id()).collect::<BTreeSet<_>>());
+    let since = SystemTime::now();
+    let live = replicas.iter().map(|child| child.id()).collect::<BTreeSet<_>>();
     eventually("every key is reconciled", || {
         let history = history.lock().unwrap();
         let (subjects, processes): (BTreeSet<_>, BTreeSet<_>) =

@@ -1,4 +1,4 @@
-//! First lists and live changes, of built-in types and custom resources, for every kind of credentials.
+//! Initial lists and later changes of built-in types and custom resources, with each kind of credentials.
 
 use crate::harness::{Cluster, cluster, eventually};
 use crate::watcher::{Collection, Watcher};
@@ -7,7 +7,7 @@ use informer_runtime::informer::InformerSpec;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::{Value, json};
 
-/// A custom resource as a type of one's own.
+/// A custom resource with a user-defined type.
 #[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Widget {
     metadata: LossyObjectMeta,
@@ -52,7 +52,7 @@ pub(crate) fn define_widgets(cluster: &Cluster) {
     let admin = cluster.admin();
     eventually("widgets are served", || {
         admin.ask("POST", DEFINITIONS, &definition.to_string());
-        // One that was deleted and is on its way out still serves.
+        // A CRD that is being deleted is still served.
         let installed = admin.ask("GET", &format!("{DEFINITIONS}/widgets.e2e.example.com"), "");
         if installed.status != 200 || installed.json().pointer("/metadata/deletionTimestamp").is_some() {
             return Err(installed.body);
@@ -70,7 +70,7 @@ pub(crate) fn map_template() -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"size": "3"}})
 }
 
-/// Objects are there, then one more comes, changes twice and goes; an old one goes, too.
+/// Starts with some objects. Then creates one more, changes it twice and deletes it, and deletes an initial one.
 fn follow<T: Send + Sync + 'static>(
     cluster: &Cluster,
     user: &str,
@@ -85,7 +85,7 @@ fn follow<T: Send + Sync + 'static>(
     for name in ["a", "b", "c"] {
         objects.create(name);
     }
-    // A Pod is marked with the time of its deletion before it goes.
+    // A Pod gets a deletion timestamp before it is removed.
     let end: &[&str] = if *resource == Pod::resource() { &["updated", "deleted"] } else { &["deleted"] };
     let mut watchers = Watcher::synced_pair(&cluster.config(user), Some(namespace), &spec);
     for watcher in &watchers {
@@ -113,7 +113,7 @@ fn follow<T: Send + Sync + 'static>(
         let codes: Vec<_> = watcher.failures().iter().map(|failure| failure.code).collect();
         let expected: &[u16] = if cluster.has_feature("WatchList") { &[] } else { &[422] };
         assert_eq!(codes, expected, "{} as {user}: {:?}", watcher.name, watcher.failures());
-        // One that comes late is told the same state.
+        // A handler that is added later receives the same state.
         watcher.add_handler();
         watcher.agrees_with(&cluster.admin());
     }
@@ -152,7 +152,7 @@ fn built_in_types_sync_and_follow_with_a_client_certificate() {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_custom_resource_syncs_and_follows_as_a_type_of_ones_own() {
+fn custom_resource_syncs_and_follows_as_a_user_defined_type() {
     let cluster = cluster();
     define_widgets(&cluster);
     let spec = InformerSpec::<Widget>::new;
@@ -163,7 +163,7 @@ fn a_custom_resource_syncs_and_follows_as_a_type_of_ones_own() {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn a_custom_resource_syncs_and_follows_as_json() {
+fn custom_resource_syncs_and_follows_as_json() {
     let cluster = cluster();
     define_widgets(&cluster);
     let spec = || InformerSpec::<DynamicObject>::of(Widget::resource());

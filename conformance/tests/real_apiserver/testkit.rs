@@ -56,7 +56,8 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
         let client = Client::connect(cluster.as_service_account("default/app-operator")?.config()).unwrap();
         let options = ManagerOptions::new().handle_signals(false).leader_election(LeaderElection::new("app-operator"));
         let manager = Manager::new(client, options).unwrap();
-        let (factory, handle) = (manager.factory().clone(), manager.handle());
+        let factory = manager.factory().clone();
+        let handle = manager.handle();
         example_operator::threads::setup(&factory, "default");
         let thread = std::thread::spawn(|| manager.run());
         let result = cluster.wait_idle(&factory);
@@ -105,8 +106,8 @@ fn deletions_that_need_garbage_collection_fail() {
         cluster.apply(&map(&format!("{name}-child"), json!({"ownerReferences": owners}))).unwrap();
     };
     let factory: Factory = cluster.factory().unwrap();
-    let (_informer, maps) =
-        (factory.informer_of::<DynamicObject>(MAPS), factory.client().api_of::<DynamicObject>(MAPS));
+    let _informer = factory.informer_of::<DynamicObject>(MAPS);
+    let maps = factory.client().api_of::<DynamicObject>(MAPS);
 
     family("a", &[]);
     assert_fails(cluster.delete("configmaps", "a"), "default/a-child stays after its owner was deleted");

@@ -1,6 +1,6 @@
-//! [`Watcher`]: one informer on one of the runtimes, and two handlers that write down what they are told.
+//! [`Watcher`]: one informer on one of the runtimes, with two handlers that record their notifications.
 //!
-//! Every test runs its story once, with watchers on every runtime looking on.
+//! Each test makes its changes once, while a watcher on every runtime observes them.
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 use crate::http::Endpoint;
@@ -18,15 +18,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The least time in which an informer may have sent two requests on average: the first step of the backoff, and the
-/// pace of watches that end well.
+/// The smallest average interval allowed for two requests. It is the first backoff step, and the pace of watches that
+/// end normally.
 const STEP: Duration = Duration::from_millis(800);
 
-/// Requests that may follow each other at once, in all: a failed streaming list is followed by pages, a version that is
-/// expired or lies in the future by a list of the newest state.
+/// The total number of extra requests that may follow without a delay. A failed streaming list is followed by a paged
+/// one, and an expired or future version by a list of the newest state.
 const AT_ONCE: f64 = 4.0;
 
-/// How far the observer's clock may be behind the machine's, on a machine that does more than this.
+/// How late the observer's timestamps may be on a busy machine.
 const OBSERVED_LATE: Duration = Duration::from_secs(1);
 
 /// uid and version of each key.
@@ -39,16 +39,16 @@ enum RuntimeName {
     Blocking,
 }
 
-/// One of the runtimes, with the words that tests need of it.
+/// A factory of one of the runtimes, with the operations that tests need.
 enum Running<T> {
     Tokio(tokio::runtime::Runtime, informer_tokio::Factory, informer_tokio::Informer<T>),
     Smol(informer_smol::Factory, informer_smol::Informer<T>),
     Blocking(informer_blocking::Factory, informer_blocking::Informer<T>),
 }
 
-/// An informer that is looked at.
+/// An informer under observation.
 pub(crate) struct Watcher<T: Send + Sync + 'static> {
-    /// For messages.
+    /// Used in assertion messages.
     pub(crate) name: String,
     running: Running<T>,
     resource: Resource,
@@ -58,7 +58,7 @@ pub(crate) struct Watcher<T: Send + Sync + 'static> {
     cut_off: Arc<Mutex<bool>>,
 }
 
-/// What an informer did, as its observer was told.
+/// An action of an informer, as reported to its observer.
 #[derive(Clone, Debug)]
 pub(crate) enum Logged {
     /// A request, with path and query.
@@ -67,26 +67,26 @@ pub(crate) enum Logged {
     Phase(Phase),
 }
 
-/// What one handler was told.
+/// The notifications that one handler received.
 #[derive(Default)]
 pub(crate) struct Seen {
-    /// What it believes to exist.
+    /// The objects that exist according to those notifications.
     pub(crate) view: View,
     /// `added`, `updated` or `deleted`, key and uid.
     pub(crate) events: Vec<(&'static str, String, String)>,
-    /// Deletions that were missed: key and uid of what was known last.
+    /// Deletions whose final state is unknown: the key and the last known uid.
     pub(crate) missed: Vec<(String, String)>,
-    /// The newest version of each key, over all of its incarnations.
+    /// The newest version of each key, across all of its uids.
     newest: BTreeMap<String, u128>,
-    /// How often the informer had said that the server was set back.
+    /// How many restores the informer had reported.
     restored: usize,
-    /// What no handler may be told.
+    /// Notifications that were invalid.
     faults: Vec<String>,
 }
 
 impl Seen {
-    /// Checks that the notification can follow what came before (added, updates, deleted, and again; no version goes
-    /// back), and takes it. `restored` counts how often it was said that the server was set back.
+    /// Records a notification, and checks that it may follow the earlier ones: an add, updates and a delete, in that
+    /// order, with versions that never decrease. `restored` is the number of restores that the informer has reported.
     fn take<T>(&mut self, notification: &Notification<T>, restored: usize) {
         let identity = |object: &Obj<T>| (object.uid().to_string(), object.version().to_string());
         let key = notification.key().to_string();
@@ -102,7 +102,7 @@ impl Seen {
             Notification::Deleted { .. } => "deleted",
             other => panic!("unknown notification {other:?}"),
         };
-        // Versions that were given out before a restore are given out again after it: they say nothing across one.
+        // The server reuses versions after a restore, so they cannot be compared across one.
         if std::mem::replace(&mut self.restored, restored) != restored {
             self.newest.clear();
         }
@@ -111,15 +111,15 @@ impl Seen {
             self.faults.push(format!("{notification:?}: an update from {known:?} to {now:?}"));
         }
         let version =
-            now.1.parse().unwrap_or_else(|error| panic!("{notification:?}: a version without order: {error}"));
+            now.1.parse().unwrap_or_else(|error| panic!("{notification:?}: the version cannot be ordered: {error}"));
         let is_missed = matches!(notification, Notification::Deleted { final_state_known: false, .. });
         if is_missed {
-            // It repeats what was known, and says nothing of the server.
+            // This notification repeats the last known object, so its version says nothing about the server.
             self.missed.push((key.clone(), now.0.clone()));
         } else {
             let newest = self.newest.entry(key.clone()).or_insert(version);
             if version < *newest {
-                self.faults.push(format!("{notification:?}: it went back to {version} from {newest}"));
+                self.faults.push(format!("{notification:?}: the version went back from {newest} to {version}"));
             }
             *newest = version.max(*newest);
         }
@@ -131,7 +131,7 @@ impl Seen {
         self.events.push((kind, key, now.0));
     }
 
-    /// How often each incarnation was reported as deleted.
+    /// How often each key and uid was reported as deleted.
     pub(crate) fn deletions(&self) -> BTreeMap<(String, String), usize> {
         let mut deletions = BTreeMap::new();
         for (_, key, uid) in self.events.iter().filter(|(kind, ..)| *kind == "deleted") {
@@ -140,7 +140,7 @@ impl Seen {
         deletions
     }
 
-    /// What was said about one key.
+    /// The kinds of notification for one key, in order.
     pub(crate) fn story(&self, key: &str) -> Vec<&'static str> {
         self.events.iter().filter(|(_, of, _)| of == key).map(|(kind, ..)| *kind).collect()
     }
@@ -151,7 +151,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl<T: Send + Sync + 'static> Watcher<T> {
-    /// One informer on each runtime, started.
+    /// Starts one informer on each runtime.
     pub(crate) fn pair(
         config: &Config,
         namespace: Option<&str>,
@@ -169,7 +169,8 @@ impl<T: Send + Sync + 'static> Watcher<T> {
     ) -> Result<Self, Error> {
         let log = Arc::new(Mutex::new(Vec::new()));
         let cut_off = Arc::new(Mutex::new(false));
-        let (told, asked) = (Arc::clone(&log), Arc::clone(&cut_off));
+        let entries = Arc::clone(&log);
+        let is_cut_off = Arc::clone(&cut_off);
         let mut options = FactoryOptions::observed(Arc::new(move |observed| {
             let logged = match observed {
                 Observed::Request(request) => Logged::Request(request.target()),
@@ -177,14 +178,11 @@ impl<T: Send + Sync + 'static> Watcher<T> {
                 Observed::Notice { notice: Notice::Phase(phase), .. } => Logged::Phase(*phase),
                 Observed::Notice { .. } | Observed::HandlerPanic { .. } | Observed::Reconcile(_) | _ => return,
             };
-            lock(&told).push((Instant::now(), logged));
+            lock(&entries).push((Instant::now(), logged));
         }));
-        options.gate =
-            Some(Arc::new(
-                move |_| {
-                    if *lock(&asked) { Err(std::io::Error::other("the test cut the network")) } else { Ok(()) }
-                },
-            ));
+        options.gate = Some(Arc::new(move |_| {
+            if *lock(&is_cut_off) { Err(std::io::Error::other("the test cut the network")) } else { Ok(()) }
+        }));
         let spec = match namespace {
             Some(namespace) => spec.namespace(namespace),
             None => spec,
@@ -228,7 +226,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         Ok(watcher)
     }
 
-    /// The same, with the first list in the caches.
+    /// Like [`Self::pair`], and waits until they have synced.
     pub(crate) fn synced_pair(
         config: &Config,
         namespace: Option<&str>,
@@ -243,7 +241,8 @@ impl<T: Send + Sync + 'static> Watcher<T> {
 
     pub(crate) fn add_handler(&mut self) {
         let seen = Arc::new(Mutex::new(Seen::default()));
-        let (writer, log) = (Arc::clone(&seen), Arc::clone(&self.log));
+        let writer = Arc::clone(&seen);
+        let log = Arc::clone(&self.log);
         let handler = move |notification: &Notification<T>| {
             let restored = failures(&lock(&log)).filter(|failure| failure.reason == reason::WENT_BACKWARDS).count();
             lock(&writer).take(notification, restored);
@@ -272,12 +271,12 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         }
     }
 
-    /// From now on (or no more) every connection is refused; those that stand, stay.
+    /// Starts or stops refusing new connections. Established ones continue.
     pub(crate) fn cut_off(&self, cut_off: bool) {
         *lock(&self.cut_off) = cut_off;
     }
 
-    /// What failed so far.
+    /// The failures so far.
     pub(crate) fn failures(&self) -> Vec<Failure> {
         failures(&lock(&self.log)).cloned().collect()
     }
@@ -292,7 +291,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         });
     }
 
-    /// Everything that it did so far, and when.
+    /// The informer's actions so far, with their times.
     pub(crate) fn log(&self) -> Vec<(Instant, Logged)> {
         lock(&self.log).clone()
     }
@@ -302,17 +301,19 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         lock(&self.log).iter().filter(|(_, logged)| matches!(logged, Logged::Request(_))).count()
     }
 
-    /// Checks that it asked no more often than it may, whatever failed: it kept every wait that it announced, and at no
-    /// time were there more requests than two for each first step of the backoff, later pages of a list not counted.
+    /// Checks the request rate. The informer must have waited for every delay that it announced, and never sent more
+    /// than two requests per first backoff step. Later pages of a list do not count.
     pub(crate) fn asks_within_its_backoff(&self) {
         let log = self.log();
         let is_page = |target: &str| target.contains("&continue=") || target.contains("?continue=");
-        let asked: Vec<Instant> = log
+        let sent: Vec<Instant> = log
             .iter()
             .filter(|(_, logged)| matches!(logged, Logged::Request(target) if !is_page(target)))
             .map(|(at, _)| *at)
             .collect();
-        let (Some(first), Some(last)) = (asked.first(), asked.last()) else { panic!("{}: it never asked", self.name) };
+        let (Some(first), Some(last)) = (sent.first(), sent.last()) else {
+            panic!("{}: it sent no request", self.name)
+        };
         let waits: Duration = log
             .iter()
             .filter(|(at, _)| at < last)
@@ -320,8 +321,8 @@ impl<T: Send + Sync + 'static> Watcher<T> {
             .sum();
         let asking = last.duration_since(*first);
         assert!(waits <= asking + OBSERVED_LATE, "{}: it announced waits of {waits:?} in {asking:?}", self.name);
-        for (at, from) in asked.iter().enumerate() {
-            for (more, to) in asked[at + 1..].iter().enumerate() {
+        for (at, from) in sent.iter().enumerate() {
+            for (more, to) in sent[at + 1..].iter().enumerate() {
                 let span = to.duration_since(*from);
                 let may = AT_ONCE + 2.0 * (span + OBSERVED_LATE).div_duration_f64(STEP);
                 let sent = more + 2;
@@ -330,7 +331,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         }
     }
 
-    /// What the handlers were told; without any of them having been told what cannot be.
+    /// Returns what each handler received. Panics if a notification was invalid.
     pub(crate) fn seen(&self) -> Vec<MutexGuard<'_, Seen>> {
         let seen: Vec<_> = self.handlers.iter().map(|(_, seen)| lock(seen)).collect();
         for seen in &seen {
@@ -346,7 +347,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         objects.iter().map(|object| (object.key().to_string(), identity(object))).collect()
     }
 
-    /// Waits until the cache and every handler agree with the server, and nobody was told what cannot be.
+    /// Waits until the cache and every handler agree with the server, and checks that no notification was invalid.
     #[track_caller]
     pub(crate) fn agrees_with(&self, server: &Endpoint) {
         eventually(&format!("{} agrees with the server", self.name), || {
@@ -359,7 +360,7 @@ impl<T: Send + Sync + 'static> Watcher<T> {
         });
     }
 
-    /// Stops it: everything must end.
+    /// Stops the informer, and checks that everything has ended.
     pub(crate) fn stop(self) {
         let stopped = match &self.running {
             Running::Tokio(runtime, factory, _) => runtime.block_on(factory.stop(PATIENCE)),
@@ -406,14 +407,14 @@ fn differences(who: &str, view: &View, true_state: &View) -> Result<(), String> 
     }
 }
 
-/// The newest state as the server has it; nothing if it does not serve the resource.
+/// Lists the server's newest state. The result is empty if the resource is not served.
 pub(crate) fn list(server: &Endpoint, resource: &Resource, namespace: Option<&str>) -> View {
     let answer = server.ask("GET", &resource.path(namespace), "");
     if answer.status == 404 {
         return View::new();
     }
     let list = answer.json();
-    let items = list["items"].as_array().unwrap_or_else(|| panic!("no list: {list}"));
+    let items = list["items"].as_array().unwrap_or_else(|| panic!("not a list: {list}"));
     let text = |item: &Value, name: &str| item["metadata"][name].as_str().unwrap_or_default().to_string();
     let key = |item: &Value| Key::new(&text(item, "namespace"), &text(item, "name")).to_string();
     items.iter().map(|item| (key(item), (text(item, "uid"), text(item, "resourceVersion")))).collect()
@@ -423,9 +424,9 @@ pub(crate) fn list(server: &Endpoint, resource: &Resource, namespace: Option<&st
 pub(crate) struct Collection {
     endpoint: Endpoint,
     path: String,
-    /// The next object without its name.
+    /// The template for new objects, without a name.
     pub(crate) template: Value,
-    /// Every incarnation that this test deleted, as `namespace/name` and uid.
+    /// Every object that this test deleted, as `namespace/name` and uid.
     pub(crate) deleted: Vec<(String, String)>,
 }
 
@@ -434,9 +435,10 @@ impl Collection {
         Collection::by(cluster, "admin", resource, namespace, template)
     }
 
-    /// The same, as another user with all rights.
+    /// Like [`Self::new`], as another user with all permissions.
     pub(crate) fn by(cluster: &Cluster, user: &str, resource: &Resource, namespace: &str, template: Value) -> Self {
-        let (endpoint, path) = (cluster.endpoint(user), resource.path(Some(namespace)));
+        let endpoint = cluster.endpoint(user);
+        let path = resource.path(Some(namespace));
         Collection { endpoint, path, template, deleted: Vec::new() }
     }
 
@@ -459,7 +461,7 @@ impl Collection {
         self.deleted.push((format!("{}/{}", text("namespace"), text("name")), text("uid").to_string()));
     }
 
-    /// Checks that a handler was told of these deletions and no others, and of each once at most.
+    /// Checks that a handler received no deletions but these, and each at most once.
     pub(crate) fn explains(&self, who: &str, seen: &Seen) {
         for (incarnation, times) in seen.deletions() {
             assert!(self.deleted.contains(&incarnation), "{who}: {incarnation:?} was never deleted");

@@ -1,4 +1,4 @@
-//! Whatever is started, used and stopped leaves no byte behind: counted at the allocator (B136, B140).
+//! Starting, using and stopping a factory leaks no memory, as counted by the allocator.
 #![cfg(target_os = "linux")]
 
 #[path = "../../../runtime/tests/heap/mod.rs"]
@@ -18,36 +18,38 @@ fn widgets() -> InformerSpec<Widget> {
     InformerSpec::new().tuning(tuning())
 }
 
-/// An item is done when it comes again.
-fn second_time(item: Item<Widget>) {
+/// Fails an item's first attempt and acknowledges the second.
+fn retry_once(item: Item<Widget>) {
     if item.attempt() == 1 { item.retry("later") } else { item.done() }
 }
 
-/// A reconcile works at the third attempt.
-fn third_time(_: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
+/// A reconcile that succeeds at the third attempt.
+fn succeed_at_third_attempt(_: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
     if cx.attempt() < 3 { Err("not yet".into()) } else { Ok(Outcome::done()) }
 }
 
-/// What the other tests do each by itself, all at once.
+/// Uses every feature at once.
 fn use_everything(url: &str) {
     let factory = Factory::new(client(url));
     let all = factory.informer_with(widgets());
     let maps = factory.informer_of::<DynamicObject>("configmaps".parse().unwrap());
     let leased = factory.lease(widgets().namespace("ns")).unwrap();
 
-    // Indexes of each kind; some go while the informer runs.
+    // Indexes of each kind. Some are removed while the informer runs.
     let sizes = all.index("size", |widget| widget.size);
     all.index("letters", |widget| widget.metadata.name.chars().map(String::from).collect::<Vec<_>>());
     all.index("large", |widget| (widget.size > 1).then_some(true));
     let by_label = all.label_index("size");
 
-    // Handlers of each form.
-    let (told, tells) = mpsc::channel();
-    let callback = all.handle(move |event| told.send(event.object().key().to_key()).unwrap());
+    // Handlers of each kind.
+    let (sender, keys) = mpsc::channel();
+    let callback = all.handle(move |event| sender.send(event.object().key().to_key()).unwrap());
     all.handle_filtered(HandlerOptions::default(), |widget| widget.size % 2 == 0, |_| {});
-    let (events, items) = (all.events(), all.items(ItemOptions::default().limiter(soon())));
-    let consumers = [thread::spawn(move || events.count()), thread::spawn(move || items.map(second_time).count())];
-    let running = Controller::new(all.clone()).owns(&maps).rate_limiter(soon().into()).workers(2).start(third_time);
+    let events = all.events();
+    let items = all.items(ItemOptions::default().limiter(soon()));
+    let consumers = [thread::spawn(move || events.count()), thread::spawn(move || items.map(retry_once).count())];
+    let running =
+        Controller::new(all.clone()).owns(&maps).rate_limiter(soon().into()).workers(2).start(succeed_at_third_attempt);
     factory.start();
     factory.synced(PATIENCE).unwrap();
 
@@ -72,9 +74,9 @@ fn use_everything(url: &str) {
     for n in 0..4 {
         _ = factory.client().api::<Widget>().delete(&key(&format!("w{n}")), DeleteOptions::default()).unwrap();
     }
-    eventually("they are gone", || all.lister().is_empty());
+    eventually("the objects are deleted", || all.lister().is_empty());
     own.settle();
-    assert!(callback.wait_synced(PATIENCE).unwrap() && tells.recv().is_ok());
+    assert!(callback.wait_synced(PATIENCE).unwrap() && keys.recv().is_ok());
     maps.stop(PATIENCE).unwrap();
     factory.stop(PATIENCE).unwrap();
     running.wait(PATIENCE).unwrap();
@@ -82,14 +84,14 @@ fn use_everything(url: &str) {
 }
 
 #[test]
-fn whatever_is_used_leaves_no_byte_no_thread_and_no_socket() {
+fn all_features_together_leak_no_memory_thread_or_socket() {
     alone(|url| leaves_nothing(|| use_everything(url)));
 }
 
 #[test]
-fn a_stop_while_a_factory_lists_leaves_nothing() {
+fn stop_during_a_list_leaks_nothing() {
     alone(|_| {
-        // It accepts, and never answers.
+        // This server accepts connections and never responds.
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         leaves_nothing(|| {
@@ -104,7 +106,7 @@ fn a_stop_while_a_factory_lists_leaves_nothing() {
 }
 
 #[test]
-fn a_stop_during_a_backoff_leaves_nothing() {
+fn stop_during_a_backoff_leaks_nothing() {
     alone(|url| {
         leaves_nothing(|| {
             let factory = Factory::new(client(url));
@@ -114,20 +116,21 @@ fn a_stop_during_a_backoff_leaves_nothing() {
             let nothings = factory.informer_with(nothings);
             nothings.handle(|_| {});
             factory.start();
-            eventually("it failed", || nothings.last_failure().is_some());
+            eventually("a request fails", || nothings.last_failure().is_some());
             factory.stop(PATIENCE).unwrap();
         });
     });
 }
 
 #[test]
-fn a_stop_while_a_handler_is_stalled_leaves_nothing() {
+fn stop_with_a_stalled_handler_leaks_nothing() {
     alone(|url| {
         client(url).api::<Widget>().create("ns", &Widget::new("w", 1)).unwrap();
         leaves_nothing(|| {
             let factory = Factory::new(client(url));
             let all = factory.informer_with(widgets());
-            let ((release, held), (called, is_called)) = (mpsc::channel::<()>(), mpsc::channel());
+            let (release, held) = mpsc::channel::<()>();
+            let (called, is_called) = mpsc::channel();
             all.handle(move |_| {
                 called.send(()).unwrap();
                 held.recv().unwrap_err();
@@ -142,7 +145,7 @@ fn a_stop_while_a_handler_is_stalled_leaves_nothing() {
 }
 
 #[test]
-fn informers_that_are_fed_leave_nothing() {
+fn manually_populated_informers_leak_nothing() {
     alone(|_| {
         leaves_nothing(|| {
             let factory = Factory::offline();
@@ -161,18 +164,18 @@ fn informers_that_are_fed_leave_nothing() {
     });
 }
 
-/// A handler that comes late and goes.
-fn come_and_go(informer: &Informer<Widget>) {
+/// Adds a handler to a running informer, and removes it.
+fn add_and_remove_handlers(informer: &Informer<Widget>) {
     let handler = informer.handle(|_| {});
     assert!(handler.wait_synced(PATIENCE).unwrap());
     handler.remove();
     handler.wait_finished().unwrap();
 }
 
-/// Objects, index values and queue keys of ever new names, own writes, handlers, indexes, failures and items in quarantine:
-/// all of them come and go, and the informer stays.
+/// One informer outlives many objects, index values and queue keys with new names, and many own writes, handlers,
+/// indexes, failures and quarantined objects.
 #[test]
-fn an_informer_does_not_grow_with_what_passes_through_it() {
+fn informer_memory_does_not_grow_under_churn() {
     alone(|url| {
         let factory = Factory::new(client(url));
         let all = factory.informer_with(widgets());
@@ -182,11 +185,14 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
         all.handle_filtered(HandlerOptions::default(), |widget| widget.size % 2 == 0, |_| {});
         let items = all.items(ItemOptions::default().limiter(soon()));
         let source = items.source().clone();
-        thread::spawn(move || items.for_each(second_time));
-        let running = Controller::new(all.clone()).rate_limiter(soon().into()).workers(2).start(third_time);
+        thread::spawn(move || items.for_each(retry_once));
+        let running =
+            Controller::new(all.clone()).rate_limiter(soon().into()).workers(2).start(succeed_at_third_attempt);
         factory.start();
         factory.synced(PATIENCE).unwrap();
-        let (own, mut n, threads) = (all.own_writes(), 10_000, threads());
+        let own = all.own_writes();
+        let mut n = 10_000;
+        let threads = threads();
         does_not_grow(|| {
             n += 1;
             let (good, bad) = (format!("w{n}"), format!("b{n}"));
@@ -194,33 +200,35 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
             own.put(Obj::of(made.clone()).unwrap()).unwrap();
             all.at_least(&version(&made), PATIENCE).unwrap();
             factory.client().api_of::<DynamicObject>(Widget::resource()).create("ns", &unreadable(&bad)).unwrap();
-            eventually("it is in quarantine", || {
+            eventually("the object is quarantined", || {
                 all.read(|store| store.quarantined_key(&format!("ns/{bad}")).is_some())
             });
-            come_and_go(&all);
+            add_and_remove_handlers(&all);
             all.index("late", |widget| widget.size);
             all.remove_index("late").unwrap();
             for name in [good, bad] {
                 let api = factory.client().api_of::<DynamicObject>(Widget::resource());
                 _ = api.delete(&key(&name), DeleteOptions::default()).unwrap();
             }
-            eventually("they are gone", || all.read(|store| store.is_empty() && store.quarantined().count() == 0));
+            eventually("the objects are deleted", || {
+                all.read(|store| store.is_empty() && store.quarantined().count() == 0)
+            });
             own.settle();
             let torn = factory.client().api::<Widget>().create("ns", &Widget::new(TEAR, 0)).unwrap();
-            eventually("it is torn", || factory.client().api::<Widget>().get(&key(TEAR)).is_err());
+            eventually("the watch is interrupted", || factory.client().api::<Widget>().get(&key(TEAR)).is_err());
             all.refresh();
             all.at_least(&version(&torn), PATIENCE).unwrap();
-            eventually("it watches again", || all.phase() == Phase::Watching && all.lister().is_empty());
-            eventually("nothing waits", || running.is_idle() && source.waiting() == 0);
-            eventually("its handler is gone", || heap::threads() <= threads);
+            eventually("the watch is reopened", || all.phase() == Phase::Watching && all.lister().is_empty());
+            eventually("nothing is pending", || running.is_idle() && source.waiting() == 0);
+            eventually("the handler is removed", || heap::threads() <= threads);
         });
         factory.stop(PATIENCE).unwrap();
     });
 }
 
-/// Informers, leases and controllers come and go, and the factory stays; also while it is not started.
+/// One factory outlives many informers, leases and controllers, both before and after its start.
 #[test]
-fn a_factory_does_not_grow_with_what_comes_and_goes() {
+fn factory_memory_does_not_grow_under_churn() {
     alone(|url| {
         for started in [false, true] {
             let factory = Factory::new(client(url));
@@ -235,7 +243,7 @@ fn a_factory_does_not_grow_with_what_comes_and_goes() {
                 let leased = factory.lease(widgets().namespace("ns")).unwrap();
                 let events = (one.events(), leased.events(), maps.events());
                 let handlers = [one.handle(|_| {}), leased.handle(|_| {}), maps.handle(|_| {})];
-                let running = Controller::new(one.clone()).owns(&maps).start(third_time);
+                let running = Controller::new(one.clone()).owns(&maps).start(succeed_at_third_attempt);
                 if started {
                     factory.start();
                     factory.synced(PATIENCE).unwrap();
@@ -245,7 +253,7 @@ fn a_factory_does_not_grow_with_what_comes_and_goes() {
                 running.stop();
                 one.stop(PATIENCE).unwrap();
                 running.wait(PATIENCE).unwrap();
-                eventually("its threads are gone", || heap::threads() <= threads);
+                eventually("the threads have ended", || heap::threads() <= threads);
             });
             factory.stop(PATIENCE).unwrap();
         }

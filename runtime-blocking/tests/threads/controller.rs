@@ -1,80 +1,23 @@
-//! Controllers: children, owners, retries, and one run per key at a time.
+//! Controllers on threads: retries, deadlines, stops, and one reconcile per key at a time.
 
 use crate::support::*;
 use informer_blocking::core::queue::Limiter;
 use informer_blocking::runtime::sync::{Mutex, Signal};
 use informer_blocking::{
-    Controller, DeleteOptions, Error, Factory, FactoryOptions, Key, Observed, Outcome, ReconcileError,
-    generation_changed, resource_version_changed,
+    Controller, Error, Factory, FactoryOptions, Observed, Outcome, ReconcileError, resource_version_changed,
 };
-use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-fn put_widget(served: &informer_sim::Served, name: &str, size: u32) {
-    let json = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": name, "namespace": "ns"}, "spec": {"size": size}});
-    served.with(|server, _| {
-        server.put(&<Widget as informer_blocking::Object>::resource(), &json.to_string()).unwrap();
-    });
-}
-
 #[test]
-fn children_are_created_and_come_back_when_somebody_deletes_them() {
-    let served = serve(server());
-    put_widget(&served, "w", 1);
-    let factory = factory(&served.url());
-    let widgets = factory.informer::<Widget>();
-    let maps = factory.informer::<ConfigMap>();
-    let client = factory.client().clone();
-    let children = maps.lister();
-    let running = Controller::new(widgets).when(generation_changed()).owns(&maps).workers(2).start(move |key, cx| {
-        let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let child = Key::new(key.namespace(), &format!("{}-child", key.name()));
-        if children.get(&child).is_none() {
-            let object = json!({
-                "metadata": {
-                    "name": child.name(),
-                    "ownerReferences": [{
-                        "apiVersion": "example.com/v1", "kind": "Widget", "name": key.name(), "uid": widget.uid().to_string(),
-                        "controller": true,
-                    }],
-                },
-            });
-            match client.api::<ConfigMap>().create(key.namespace(), &object) {
-                Err(error) if error.is_conflict() => {} // the cache has not seen it yet
-                answer => drop(answer?),
-            }
-        }
-        let ready = json!({"status": {"ready": true}});
-        client.api::<Widget>().merge_patch_status(&key, &ready)?;
-        Ok(Outcome::done())
-    });
-    factory.start();
-    let child = "ns/w-child".parse().unwrap();
-    let exists = || served.with(|server, _| server.get(&<ConfigMap as informer_blocking::Object>::resource(), &child));
-    eventually("there is a child", || exists().is_some());
-    eventually("its cache has it", || maps.lister().get(&child).is_some());
-    assert!(factory.client().api::<ConfigMap>().delete(&child, DeleteOptions::default()).unwrap().is_gone());
-    eventually("it is back", || exists().is_some());
-    let widget = factory.client().api::<Widget>().get(&"ns/w".parse().unwrap()).unwrap();
-    assert_eq!(widget.status["ready"], true);
-    eventually("all is quiet", || running.is_idle());
-    running.stop();
-    running.wait(STOP).unwrap();
-    assert!(running.counts().done >= 2);
-    factory.stop(STOP).unwrap();
-    assert_eq!(factory.threads(), 0);
-}
-
-#[test]
-fn a_run_that_fails_or_panics_is_retried_and_one_that_gives_up_is_not() {
-    let served = serve(server());
+fn reconcile_is_retried_after_an_error_or_panic_but_not_after_give_up() {
+    let served = serve();
     for name in ["error", "panic", "hopeless", "later"] {
-        put(&served, name, "1");
+        put(&served, &format!("ns/{name}"), "1");
     }
-    let factory = factory(&served.url());
+    let factory = factory(&served);
     let log = Log::default();
     let writer = log.clone();
     let limiter = Limiter::exponential(Duration::from_millis(1), Duration::from_millis(10));
@@ -94,7 +37,7 @@ fn a_run_that_fails_or_panics_is_retried_and_one_that_gives_up_is_not() {
             }
         });
     factory.start();
-    eventually("all is done", || running.counts().done == 3 && running.is_idle());
+    eventually("all keys are done", || running.counts().done == 3 && running.is_idle());
     let mut lines = log.lines();
     lines.sort_unstable();
     assert_eq!(lines, ["error 1", "error 2", "hopeless 1", "later 1", "later 1", "panic 1", "panic 2", "panic 3"]);
@@ -104,23 +47,26 @@ fn a_run_that_fails_or_panics_is_retried_and_one_that_gives_up_is_not() {
 }
 
 #[test]
-fn no_key_is_run_twice_at_a_time_while_others_run_beside_it() {
-    let served = serve(server());
+fn workers_run_different_keys_concurrently_but_never_the_same_key() {
+    let served = serve();
     for number in 0..8 {
-        put(&served, &format!("m{number}"), "0");
+        put(&served, &format!("ns/m{number}"), "0");
     }
-    let factory = factory(&served.url());
-    let (running_now, most) = (Arc::new(Mutex::new(BTreeSet::new())), Arc::new(AtomicUsize::new(0)));
+    let factory = factory(&served);
+    let running_now = Arc::new(Mutex::new(BTreeSet::new()));
+    let most = Arc::new(AtomicUsize::new(0));
     let together = Arc::new(Signal::new());
-    let (keys, width, meet) = (Arc::clone(&running_now), Arc::clone(&most), Arc::clone(&together));
+    let keys = Arc::clone(&running_now);
+    let width = Arc::clone(&most);
+    let meet = Arc::clone(&together);
     let running = Controller::new(factory.informer::<ConfigMap>()).workers(4).start(move |key, _| {
         let now = {
             let mut keys = keys.lock();
-            assert!(keys.insert(key.clone()), "{key} runs twice at a time");
+            assert!(keys.insert(key.clone()), "{key} is reconciled concurrently");
             keys.len()
         };
         width.fetch_max(now, Ordering::SeqCst);
-        // The first four wait until they are four.
+        // The first four reconciles wait for each other.
         loop {
             let seen = meet.generation();
             if width.load(Ordering::SeqCst) == 4 {
@@ -134,21 +80,21 @@ fn no_key_is_run_twice_at_a_time_while_others_run_beside_it() {
     });
     factory.start();
     for value in 1..50 {
-        put(&served, "m1", &value.to_string());
-        put(&served, "m2", &value.to_string());
+        put(&served, "ns/m1", &value.to_string());
+        put(&served, "ns/m2", &value.to_string());
     }
-    eventually("all is quiet", || running.counts().done >= 8 && running.is_idle());
+    eventually("the controller is idle", || running.counts().done >= 8 && running.is_idle());
     assert_eq!(most.load(Ordering::SeqCst), 4);
     assert_eq!(running.counts().panics, 0);
     factory.stop(STOP).unwrap();
 }
 
 #[test]
-fn a_reconcile_that_hangs_is_told_once_and_holds_up_only_its_own_key() {
-    let served = serve(server());
-    put(&served, "hangs", "1");
-    let told = Log::default();
-    let log = told.clone();
+fn hung_reconcile_is_reported_once_and_blocks_only_its_own_key() {
+    let served = serve();
+    put(&served, "ns/hangs", "1");
+    let reports = Log::default();
+    let log = reports.clone();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Overdue(overdue) = observed {
             log.add(format!("overdue {}", overdue.key));
@@ -156,35 +102,35 @@ fn a_reconcile_that_hangs_is_told_once_and_holds_up_only_its_own_key() {
             log.add(finished.to_string());
         }
     };
-    let factory = Factory::with_options(client(&served.url()), FactoryOptions::observed(Arc::new(observer)));
-    let hands = Mutex::new(BTreeSet::new());
+    let factory = Factory::with_options(client(&served), FactoryOptions::observed(Arc::new(observer)));
+    let in_flight = Mutex::new(BTreeSet::new());
     let (release, wait) = mpsc::channel::<()>();
     let wait = Mutex::new(wait);
     let first = AtomicBool::new(true);
     let maps = factory.informer::<ConfigMap>();
     let controller = Controller::new(maps.clone()).workers(2).reconcile_deadline(Duration::from_millis(5));
     let running = controller.start(move |key, cx| {
-        assert!(hands.lock().insert(key.clone()), "{key} is in two hands");
+        assert!(in_flight.lock().insert(key.clone()), "{key} is reconciled concurrently");
         assert!(cx.deadline().is_some());
         if key.name() == "hangs" && first.swap(false, Ordering::SeqCst) {
             _ = wait.lock().recv();
         }
-        hands.lock().remove(&key);
+        in_flight.lock().remove(&key);
         Ok(Outcome::done())
     });
     factory.start();
-    eventually("it is told", || told.len() == 1);
+    eventually("the overdue reconcile is reported", || reports.len() == 1);
     assert_eq!(running.stuck().iter().map(|run| run.key.to_string()).collect::<Vec<_>>(), ["ns/hangs"]);
 
-    put(&served, "hangs", "2");
-    put(&served, "other", "1");
-    eventually("the other worker goes on", || told.lines().iter().any(|line| line == "ns/other: attempt 1 done"));
-    let hangs = || told.lines().into_iter().filter(|line| line.contains("hangs")).collect::<Vec<_>>();
+    put(&served, "ns/hangs", "2");
+    put(&served, "ns/other", "1");
+    eventually("the other worker continues", || reports.lines().iter().any(|line| line == "ns/other: attempt 1 done"));
+    let hangs = || reports.lines().into_iter().filter(|line| line.contains("hangs")).collect::<Vec<_>>();
     assert_eq!(hangs(), ["overdue ns/hangs"]);
 
     release.send(()).unwrap();
-    eventually("what came meanwhile was run", || running.is_idle() && running.counts().done == 3);
-    eventually("all is told", || hangs().len() == 3);
+    eventually("the change made during the hang is reconciled", || running.is_idle() && running.counts().done == 3);
+    eventually("all reconciles are reported", || hangs().len() == 3);
     assert_eq!(hangs(), ["overdue ns/hangs", "ns/hangs: attempt 1 done", "ns/hangs: attempt 1 done"]);
     assert!(running.stuck().is_empty());
     assert_eq!((running.counts().overdue, running.counts().panics), (1, 0));
@@ -192,17 +138,17 @@ fn a_reconcile_that_hangs_is_told_once_and_holds_up_only_its_own_key() {
 }
 
 #[test]
-fn a_reconcile_that_hangs_is_told_if_no_worker_is_free_and_if_the_factory_stops_meanwhile() {
-    let served = serve(server());
-    put(&served, "m", "1");
-    let told = Log::default();
-    let log = told.clone();
+fn hung_reconcile_is_reported_without_a_free_worker_and_during_a_stop() {
+    let served = serve();
+    put(&served, "ns/m", "1");
+    let reports = Log::default();
+    let log = reports.clone();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Overdue(overdue) = observed {
             log.add(overdue.key.to_string());
         }
     };
-    let factory = Factory::with_options(client(&served.url()), FactoryOptions::observed(Arc::new(observer)));
+    let factory = Factory::with_options(client(&served), FactoryOptions::observed(Arc::new(observer)));
     let (release, wait) = mpsc::channel::<()>();
     let wait = Mutex::new(wait);
     let controller = Controller::new(factory.informer::<ConfigMap>()).workers(1);
@@ -211,45 +157,46 @@ fn a_reconcile_that_hangs_is_told_if_no_worker_is_free_and_if_the_factory_stops_
         Ok(Outcome::done())
     });
     factory.start();
-    eventually("it hangs", || running.counts().reconciles == 1);
+    eventually("the reconcile starts", || running.counts().reconciles == 1);
     running.stop();
-    eventually("it is told", || told.lines() == ["ns/m"]);
+    eventually("the overdue reconcile is reported", || reports.lines() == ["ns/m"]);
     assert!(running.wait(Duration::from_millis(1)).is_err());
     release.send(()).unwrap();
     running.wait(STOP).unwrap();
     factory.stop(STOP).unwrap();
-    assert_eq!(told.len(), 1);
+    assert_eq!(reports.len(), 1);
 }
 
 #[test]
-fn a_controller_says_which_source_it_has_lost_and_nothing_when_its_factory_stops() {
-    let served = serve(server());
-    put(&served, "m", "1");
-    let told = Log::default();
-    let log = told.clone();
+fn controller_reports_a_stopped_source_but_not_a_stopped_factory() {
+    let served = serve();
+    put(&served, "ns/m", "1");
+    let reports = Log::default();
+    let log = reports.clone();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::ControllerStopped { .. } = observed {
             log.add(observed.to_string());
         }
     };
-    let factory = Factory::with_options(client(&served.url()), FactoryOptions::observed(Arc::new(observer)));
-    let (widgets, maps) = (factory.informer::<Widget>(), factory.informer::<ConfigMap>());
+    let factory = Factory::with_options(client(&served), FactoryOptions::observed(Arc::new(observer)));
+    let widgets = factory.informer::<Widget>();
+    let maps = factory.informer::<ConfigMap>();
     let loses = Controller::new(widgets.clone()).owns(&maps).start(|_, _| Ok(Outcome::done()));
     let keeps = Controller::new(widgets).start(|_, _| Ok(Outcome::done()));
     factory.start();
-    eventually("both have begun", || loses.is_idle() && keeps.is_idle());
+    eventually("both controllers have started", || loses.is_idle() && keeps.is_idle());
     maps.request_stop();
     loses.wait(STOP).unwrap();
     assert!(!keeps.is_stopped());
     factory.stop(STOP).unwrap();
-    assert_eq!(told.lines(), ["controller of widgets.example.com stopped: its source configmaps was stopped"]);
+    assert_eq!(reports.lines(), ["controller of widgets.example.com stopped: its source configmaps was stopped"]);
 }
 
 #[test]
-fn run_returns_when_the_factory_stops_and_a_reconciler_cannot_wait_for_that() {
-    let served = serve(server());
-    put(&served, "m", "1");
-    let factory = factory(&served.url());
+fn run_returns_on_factory_stop_which_is_refused_inside_a_reconciler() {
+    let served = serve();
+    put(&served, "ns/m", "1");
+    let factory = factory(&served);
     let maps = factory.informer::<ConfigMap>();
     factory.start();
     let (send, receive) = mpsc::channel();
@@ -260,17 +207,17 @@ fn run_returns_when_the_factory_stops_and_a_reconciler_cannot_wait_for_that() {
             Ok(Outcome::done())
         });
     });
-    let refused = receive.recv_timeout(PATIENCE).unwrap().unwrap_err();
+    let refused = receive.recv_timeout(LONG).unwrap().unwrap_err();
     assert!(matches!(refused, Error::WouldDeadlock { .. }), "{refused}");
     factory.stop(STOP).unwrap();
     thread.join().unwrap();
-    // One that starts after the stop ends at once.
-    let late = Controller::new(factory_informer(&served)).start(|_, _| Ok(Outcome::done()));
+    // A controller that starts after the stop ends at once.
+    let late = Controller::new(orphaned_informer(&served)).start(|_, _| Ok(Outcome::done()));
     late.wait(STOP).unwrap();
     assert_eq!(late.counts().reconciles, 0);
 }
 
-/// An informer whose factory is gone.
-fn factory_informer(served: &informer_sim::Served) -> informer_blocking::Informer<ConfigMap> {
-    factory(&served.url()).informer()
+/// Returns an informer whose factory has been dropped.
+fn orphaned_informer(served: &informer_sim::Served) -> informer_blocking::Informer<ConfigMap> {
+    factory(&served).informer()
 }

@@ -44,14 +44,14 @@ pub(crate) fn get(manager: &ManagerHandle, path: &str) -> (u16, String) {
 
 /// Runs `check` on a leader with one key in each state: done, retrying, given up and undecodable.
 fn with_leader(options: ManagerOptions, check: impl FnOnce(&ManagerHandle, &Served)) {
-    let served = serve(server());
+    let served = serve();
     for (name, size) in [("shop", json!(1)), ("search", json!(2)), ("billing", json!(0)), ("legacy", json!(CONTENT))] {
         let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"namespace": "web", "name": name}, "size": size});
         served.with(|server, _| server.put(&StrictWidget::resource(), &widget.to_string()).unwrap());
-        put_in(&served, "web", name, CONTENT);
+        put(&served, &format!("web/{name}"), CONTENT);
     }
     let election = LeaderElection::new("widget-operator").identity("replica-1");
-    let manager = Manager::new(client(&served.url()), options.leader_election(election)).unwrap();
+    let manager = Manager::new(client(&served), options.leader_election(election)).unwrap();
     let widgets =
         Controller::new(manager.factory().informer::<StrictWidget>()).named("widget").start(|key, cx| {
             match cx.get(&key).unwrap().size {
@@ -62,7 +62,7 @@ fn with_leader(options: ManagerOptions, check: impl FnOnce(&ManagerHandle, &Serv
         });
     // Equal names must not produce duplicate series.
     let others = ["web", "jobs"].map(|namespace| {
-        let maps = manager.factory().informer_with(impatient().namespace(namespace));
+        let maps = manager.factory().informer_with(fast_retries().namespace(namespace));
         Controller::new(maps).named("config \"v2\"").start(|_, _| Ok(Outcome::done()))
     });
     let handle = manager.handle();
@@ -85,8 +85,8 @@ fn run_tool(command: &mut Command) -> String {
 
 #[test]
 fn probes_follow_the_manager_and_the_status_page_is_opt_in() {
-    let served = serve(server());
-    let manager = Manager::new(client(&served.url()), options()).unwrap();
+    let served = serve();
+    let manager = Manager::new(client(&served), options()).unwrap();
     manager.factory().informer::<ConfigMap>();
     let handle = manager.handle();
     let codes = || ["/healthz", "/readyz", "/metrics", "/status"].map(|path| get(&handle, path).0);
@@ -95,7 +95,7 @@ fn probes_follow_the_manager_and_the_status_page_is_opt_in() {
     eventually("ready", || codes() == [200, 200, 200, 404]);
 
     let address = handle.local_addr().unwrap();
-    let error = |options| Manager::new(client(&served.url()), options).unwrap_err().to_string();
+    let error = |options| Manager::new(client(&served), options).unwrap_err().to_string();
     assert!(error(options().listen(address)).starts_with(&format!("cannot listen on {address}")));
     assert!(error(ManagerOptions::new().status_page(true)).contains("require listen()"));
     handle.stop();
@@ -153,9 +153,10 @@ fn probes_respond_while_a_collector_blocks() {
         }
     }
 
-    let (served, mut registry) = (serve(server()), Registry::default());
+    let served = serve();
+    let mut registry = Registry::default();
     registry.register_collector(Box::new(Blocking));
-    let manager = Manager::new(client(&served.url()), options().registry(registry).status_page(true)).unwrap();
+    let manager = Manager::new(client(&served), options().registry(registry).status_page(true)).unwrap();
     let handle = manager.handle();
     let _scrapes = [(); 100].map(|()| {
         let mut stream = TcpStream::connect(handle.local_addr().unwrap()).unwrap();
@@ -170,10 +171,11 @@ fn probes_respond_while_a_collector_blocks() {
 #[test]
 #[cfg(target_os = "linux")]
 fn process_metrics_are_exported_unless_the_registry_has_them() {
-    let (served, mut own) = (serve(server()), Registry::default());
+    let served = serve();
+    let mut own = Registry::default();
     own.register("process_cpu_seconds", "The user's metric", ConstCounter::new(123_456_u64));
     for (registry, cpu) in [(Registry::default(), 0.0..1e5), (own, 123_456.0..123_457.0)] {
-        let manager = Manager::new(client(&served.url()), options().registry(registry)).unwrap();
+        let manager = Manager::new(client(&served), options().registry(registry)).unwrap();
         let (_, metrics) = get(&manager.handle(), "/metrics");
         for (series, range) in [
             ("process_cpu_seconds_total ", cpu),
@@ -199,13 +201,13 @@ fn metrics_pass_promtool() {
 
 #[test]
 fn alert_rules_use_only_exported_metrics_and_labels() {
-    let served = serve(server());
+    let served = serve();
     let options = options().leader_election(LeaderElection::new("operator"));
-    let mut manager = Manager::new(client(&served.url()), options).unwrap();
+    let mut manager = Manager::new(client(&served), options).unwrap();
     let start = |maps, _| {
         _ = Controller::new(maps).field_manager("test").rollout(Rollout::new("v1")).start(|_, _| Ok(Outcome::done()))
     };
-    manager.sharded(Sharding::new("maps", 1), impatient, start).unwrap();
+    manager.sharded(Sharding::new("maps", 1), fast_retries, start).unwrap();
     let handle = manager.handle();
     let run = thread::spawn(|| manager.run());
     eventually("the shard runs", || {
@@ -276,8 +278,8 @@ fn status_page_renders_in_chromium() {
 
 #[test]
 fn probes_name_failing_checks_and_the_status_page_lists_tasks() {
-    let served = serve(server());
-    let manager = Manager::new(client(&served.url()), options().status_page(true)).unwrap();
+    let served = serve();
+    let manager = Manager::new(client(&served), options().status_page(true)).unwrap();
     manager.add_readiness_check("passes", || Ok(()));
     manager.add_readiness_check("data\nbase", || Err(CONTENT.into()));
     manager.add_liveness_check("<loop>", || Err("stalled".into()));
@@ -305,11 +307,11 @@ fn probes_name_failing_checks_and_the_status_page_lists_tasks() {
 
 #[test]
 fn plan_closes_the_listener_before_it_reconciles() {
-    let served = serve(server());
-    put(&served, "a", "1");
+    let served = serve();
+    put(&served, "ns/a", "1");
     // No other test listens on this address, so none can take the port meanwhile.
     let host = if cfg!(target_os = "linux") { [127, 0, 0, 2] } else { [127, 0, 0, 1] };
-    let manager = Manager::new(client(&served.url()), options().listen((host, 0))).unwrap();
+    let manager = Manager::new(client(&served), options().listen((host, 0))).unwrap();
     let handle = manager.handle();
     Controller::new(manager.factory().informer::<ConfigMap>()).supports_plan().start(move |_, _| {
         std::net::TcpListener::bind(handle.local_addr().unwrap())?;

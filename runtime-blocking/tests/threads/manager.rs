@@ -31,22 +31,25 @@ struct Replica {
 
 impl Replica {
     fn start(served: &Served, options: ManagerOptions) -> Self {
-        let unfenced = client(&served.url());
+        let unfenced = client(served);
         let manager = Manager::new(unfenced.clone(), options.handle_signals(false)).unwrap();
-        let (log, unblocked) = (Log::default(), Arc::new(AtomicBool::new(false)));
-        let (lines, flag) = (log.clone(), Arc::clone(&unblocked));
-        Controller::new(manager.factory().informer_with(impatient().namespace("ns"))).start(move |_, cx| {
+        let log = Log::default();
+        let unblocked = Arc::new(AtomicBool::new(false));
+        let lines = log.clone();
+        let flag = Arc::clone(&unblocked);
+        Controller::new(manager.factory().informer_with(fast_retries().namespace("ns"))).start(move |_, cx| {
             lines.add("started");
             eventually("unblocked or cancelled", || flag.load(Ordering::SeqCst) || cx.is_cancelled());
             lines.add(if can_write(&unfenced) { "wrote" } else { "refused" });
             Ok(Outcome::done())
         });
-        let (handle, client) = (manager.handle(), manager.factory().client().clone());
+        let handle = manager.handle();
+        let client = manager.factory().client().clone();
         Replica { handle, client, log, unblocked, thread: Some(thread::spawn(|| manager.run())) }
     }
 
     fn reconciling(served: &Served, options: ManagerOptions) -> Self {
-        put(served, "a", "1");
+        put(served, "ns/a", "1");
         let replica = Replica::start(served, options);
         eventually("the reconcile starts", || replica.log.len() == 1);
         replica
@@ -69,13 +72,13 @@ fn can_write(client: &Client) -> bool {
 }
 
 fn holder(served: &Served) -> Option<String> {
-    let lease = client(&served.url()).api_of::<DynamicObject>(LEASES).get(&Key::new("ns", "lock")).ok()?;
+    let lease = client(served).api_of::<DynamicObject>(LEASES).get(&Key::new("ns", "lock")).ok()?;
     lease.parse::<Value>().unwrap()["spec"]["holderIdentity"].as_str().map(String::from)
 }
 
 #[test]
 fn standby_takes_over_only_after_the_leaders_reconcile_has_ended() {
-    let served = serve(server());
+    let served = serve();
     let mut first = Replica::reconciling(&served, election("first"));
     let mut second = Replica::start(&served, election("second"));
     eventually("the standby reads the Lease", || second.handle.leader().as_deref() == Some("first"));
@@ -97,7 +100,7 @@ fn standby_takes_over_only_after_the_leaders_reconcile_has_ended() {
 
 #[test]
 fn stopped_standby_leaves_the_lease_alone() {
-    let served = serve(server());
+    let served = serve();
     let mut first = Replica::reconciling(&served, election("first"));
     let mut second = Replica::start(&served, election("second").shutdown_timeout(Duration::MAX));
     eventually("the standby reads the Lease", || second.handle.leader().is_some());
@@ -108,9 +111,9 @@ fn stopped_standby_leaves_the_lease_alone() {
 
 #[test]
 fn lost_lease_cancels_the_reconcile_and_refuses_its_writes() {
-    let served = serve(server());
+    let served = serve();
     let mut leader = Replica::reconciling(&served, election("first"));
-    let leases = client(&served.url()).api_of::<DynamicObject>(LEASES);
+    let leases = client(&served).api_of::<DynamicObject>(LEASES);
     leases.merge_patch(&Key::new("ns", "lock"), &json!({"spec": {"holderIdentity": "other"}})).unwrap();
     assert!(matches!(leader.join(), Err(ManagerError::LeaseLost { cause: End::Displaced, .. })));
     assert_eq!(leader.log.lines(), ["started", "refused"]);
@@ -120,11 +123,11 @@ fn lost_lease_cancels_the_reconcile_and_refuses_its_writes() {
 
 #[test]
 fn deleted_lease_is_recreated_by_its_holder() {
-    let served = serve(server());
+    let served = serve();
     let mut leader = Replica::reconciling(&served, election("first"));
-    let leases = client(&served.url()).api_of::<DynamicObject>(LEASES);
-    let (key, lease) =
-        (Key::new("ns", "lock"), json!({"metadata": {"name": "lock"}, "spec": {"holderIdentity": "first"}}));
+    let leases = client(&served).api_of::<DynamicObject>(LEASES);
+    let key = Key::new("ns", "lock");
+    let lease = json!({"metadata": {"name": "lock"}, "spec": {"holderIdentity": "first"}});
     // A watch that starts after the deletion reports nothing, so repeat it.
     eventually("the Lease is back", || {
         _ = leases.create("ns", &lease);
@@ -137,7 +140,7 @@ fn deleted_lease_is_recreated_by_its_holder() {
 
 #[test]
 fn shutdown_timeout_cancels_the_reconcile_and_does_not_release_the_lease() {
-    let served = serve(server());
+    let served = serve();
     let mut leader = Replica::reconciling(&served, election("first").shutdown_timeout(Duration::from_millis(20)));
     leader.handle.stop();
     assert!(matches!(leader.join(), Err(ManagerError::ShutdownTimeout(_))));
@@ -147,7 +150,7 @@ fn shutdown_timeout_cancels_the_reconcile_and_does_not_release_the_lease() {
 
 #[test]
 fn manager_without_election_reconciles_and_drains() {
-    let served = serve(server());
+    let served = serve();
     let mut replica = Replica::reconciling(&served, ManagerOptions::new());
     replica.finish();
     assert_eq!(replica.log.lines(), ["started", "wrote"]);
@@ -155,9 +158,9 @@ fn manager_without_election_reconciles_and_drains() {
 
 #[test]
 fn replica_that_cannot_sync_fails_without_taking_the_lease() {
-    let served = serve(server());
+    let served = serve();
     let options = election("first").sync_timeout(Duration::from_millis(200)).handle_signals(false);
-    let manager = Manager::new(client(&served.url()), options).unwrap();
+    let manager = Manager::new(client(&served), options).unwrap();
     manager.factory().informer_of::<DynamicObject>(Resource::cluster("example.com", "v1", "missings", "Missing"));
     let error = manager.run().unwrap_err();
     assert!(matches!(error, ManagerError::NotSynced(_)) && error.to_string().contains("missings"), "{error}");
@@ -166,14 +169,14 @@ fn replica_that_cannot_sync_fails_without_taking_the_lease() {
 
 #[test]
 fn invalid_election_settings_are_named() {
-    let served = serve(server());
+    let served = serve();
     for (election, expected) in [
         (LeaderElection::new("My Lock"), "Lease name \"My Lock\""),
         (LeaderElection::new("lock").namespace(""), "namespace \"\""),
         (LeaderElection::new("lock").identity(""), "identity is empty"),
         (LeaderElection::new("lock").timing(STOP, STOP, STOP), "longer than the renew deadline"),
     ] {
-        let error = Manager::new(client(&served.url()), ManagerOptions::new().leader_election(election)).unwrap_err();
+        let error = Manager::new(client(&served), ManagerOptions::new().leader_election(election)).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

@@ -1,4 +1,4 @@
-//! A replica that cannot reconcile says so, and does not keep a shard for ever.
+//! A replica that cannot reconcile reports it, and eventually loses its shards.
 
 use crate::endpoints::{get, options};
 use crate::support::*;
@@ -17,14 +17,15 @@ impl Replica {
     /// Has two shards of one worker each. Reconciles block while `gate` is locked.
     fn start(served: &Served, identity: &str, gate: &Arc<RwLock<()>>) -> Self {
         let options = options().status_page(true).shutdown_timeout(Duration::from_millis(200));
-        let (mut manager, gate) = (Manager::new(client(&served.url()), options).unwrap(), Arc::clone(gate));
+        let mut manager = Manager::new(client(served), options).unwrap();
+        let gate = Arc::clone(gate);
         let [lease, renew, retry] = [4_000, 3_000, 50].map(Duration::from_millis);
         let setup = move |maps, _| {
             let gate = Arc::clone(&gate);
             Controller::new(maps).workers(1).start(move |_, _| Ok(gate.read().map(|_| Outcome::done()).unwrap()));
         };
         manager
-            .sharded(Sharding::new("maps", 2).identity(identity).timing(lease, renew, retry), impatient, setup)
+            .sharded(Sharding::new("maps", 2).identity(identity).timing(lease, renew, retry), fast_retries, setup)
             .unwrap();
         Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) }
     }
@@ -40,8 +41,8 @@ impl Replica {
 }
 
 fn filled() -> Served {
-    let served = serve(server());
-    (0..20).for_each(|number| put_in(&served, "web", &format!("map-{number}"), "1"));
+    let served = serve();
+    (0..20).for_each(|number| put(&served, &format!("web/map-{number}"), "1"));
     served
 }
 
@@ -51,7 +52,8 @@ fn refuse_leases(served: &Served) {
 
 #[test]
 fn blocked_reconciles_are_shown_and_fail_the_manager_at_a_handover() {
-    let (served, gate) = (filled(), Arc::new(RwLock::new(())));
+    let served = filled();
+    let gate = Arc::new(RwLock::new(()));
     let _blocked = gate.write().unwrap();
     let first = Replica::start(&served, "first", &gate);
     first.shows("/status", "every worker has been busy", 2);
@@ -66,7 +68,8 @@ fn blocked_reconciles_are_shown_and_fail_the_manager_at_a_handover() {
 
 #[test]
 fn blocked_reconcile_fails_the_manager_after_a_shard_lease_is_lost() {
-    let (served, gate) = (filled(), Arc::new(RwLock::new(())));
+    let served = filled();
+    let gate = Arc::new(RwLock::new(()));
     let _blocked = gate.write().unwrap();
     let replica = Replica::start(&served, "first", &gate);
     replica.shows("/status", "<td>web/map-", 2);
@@ -95,9 +98,10 @@ fn shard_errors_and_holders_are_shown_and_departed_histograms_are_removed() {
 
 #[test]
 fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
-    let served = serve(server());
-    let manager = Manager::new(client(&served.url()), options().status_page(true)).unwrap();
-    let (maps, widgets) = (manager.factory().informer::<ConfigMap>(), client(&served.url()).api::<Widget>());
+    let served = serve();
+    let manager = Manager::new(client(&served), options().status_page(true)).unwrap();
+    let maps = manager.factory().informer::<ConfigMap>();
+    let widgets = client(&served).api::<Widget>();
     widgets.create("web", &serde_json::json!({"metadata": {"name": "shop"}})).unwrap();
     let controller =
         Controller::new(manager.factory().informer::<Widget>()).field_manager("test").manages(&maps).reads(&maps);
@@ -123,14 +127,14 @@ fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
 
 #[test]
 fn stuck_rollout_and_deleted_children_show_in_metrics_and_on_the_page() {
-    let served = serve(server());
-    let widgets = client(&served.url()).api::<Widget>();
+    let served = serve();
+    let widgets = client(&served).api::<Widget>();
     for name in ["a", "b", "c"] {
         widgets.create("web", &serde_json::json!({"metadata": {"name": name}})).unwrap();
     }
     // Each revision has a child of its own name, which is ready only in `v1`.
     let start = |revision: &'static str| {
-        let manager = Manager::new(client(&served.url()), options().status_page(true)).unwrap();
+        let manager = Manager::new(client(&served), options().status_page(true)).unwrap();
         let rule = |map: &serde_json::Value| match map["data"]["v"].as_str() {
             Some("v1") => Readiness::ready(),
             _ => Readiness::failed("Broken", "it is broken"),

@@ -1,13 +1,9 @@
-//! What the compiler promises to users: every public type may cross threads.
+//! Compile-time checks that the blocking adapter's iterators can cross threads.
 
-use informer_blocking as adapter;
 use informer_blocking::{DynamicObject, Events, Items};
 
-#[path = "../../../runtime/tests/adapters/types.rs"]
-mod common;
-
 #[test]
-fn loops_may_cross_threads() {
+fn iterators_are_send_and_sync() {
     fn crosses_threads<T: Send + Sync + 'static>() {}
     crosses_threads::<(Events<DynamicObject>, Items<DynamicObject>)>();
 }

@@ -45,7 +45,8 @@ fn start_inside_async_std_uses_async_std() {
 
 #[test]
 fn start_on_uses_the_given_executor() {
-    let (executor, (_running, dropped)) = (Arc::new(smol::Executor::new()), smol::channel::bounded::<()>(1));
+    let executor = Arc::new(smol::Executor::new());
+    let (_running, dropped) = smol::channel::bounded::<()>(1);
     let tasks = Arc::clone(&executor);
     thread::Builder::new().name("mine".into()).spawn(move || smol::block_on(tasks.run(dropped.recv()))).unwrap();
     assert_eq!(reconciling_thread(|factory| factory.start_on(&executor)), "mine");
@@ -54,7 +55,8 @@ fn start_on_uses_the_given_executor() {
 
 #[test]
 fn dropping_the_executor_ends_the_factorys_tasks() {
-    let (served, executor) = (serve(), Arc::new(smol::Executor::new()));
+    let served = serve();
+    let executor = Arc::new(smol::Executor::new());
     let factory = factory(&served);
     let registration = factory.informer::<ConfigMap>().handle_async(|_| async {});
     factory.start_on(&executor);

@@ -1,8 +1,8 @@
-//! Controllers: from changes to reconciles.
+//! Async controllers: finalizers, retries, deadlines and stops.
 
+use crate::shared::controller::put_widget;
 use crate::support::*;
 use informer_core::queue::Limiter;
-use informer_sim::Served;
 use informer_tokio::{
     Controller, DeleteOptions, Factory, FactoryOptions, Key, LabelSelector, Notification, Object, Observed, Outcome,
     ReconcileError, generation_changed, mapped,
@@ -13,64 +13,17 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-fn put_widget(served: &Served, name: &str) {
-    let metadata = json!({"name": name, "namespace": "web"});
-    let json = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": metadata});
-    served.with(|server, _| server.put(&Widget::resource(), &json.to_string()).unwrap());
-}
-
+/// The controller adds a finalizer, cleans up and removes it. Only then is the object deleted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_controller_makes_children_and_makes_them_again() {
-    let served = serve();
-    for name in ["a", "b", "c"] {
-        put_widget(&served, name);
-    }
-    let client = client(&served);
-    let factory = Factory::new(client.clone());
-    let maps = factory.informer::<ConfigMap>();
-    let children = maps.lister();
-    let running =
-        Controller::new(factory.informer::<Widget>()).when(generation_changed()).owns(&maps).workers(2).start(
-            move |key, cx| {
-                let (client, children) = (client.clone(), children.clone());
-                async move {
-                    let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-                    if children.get(&key).is_none() {
-                        let owner = json!([{"apiVersion": "example.com/v1", "kind": "Widget", "name": key.name(),
-                        "uid": widget.uid().to_string(), "controller": true}]);
-                        let child = json!({"metadata": {"name": key.name(), "ownerReferences": owner}});
-                        client.api::<ConfigMap>().create(key.namespace(), &child).await?;
-                    }
-                    Ok(Outcome::done())
-                }
-            },
-        );
-    factory.start();
-    let lister = maps.lister();
-    eventually("three children", || lister.len() == 3).await;
-    let first = lister.get(&Key::new("web", "b")).unwrap().uid().to_uid();
-    delete(&served, "web/b");
-    eventually("the second child is made again", || {
-        lister.get(&Key::new("web", "b")).is_some_and(|child| child.uid() != first)
-    })
-    .await;
-    eventually("the controller is idle", || running.is_idle()).await;
-    assert_eq!(running.counts().panics, 0);
-    factory.stop(STOP).await.unwrap();
-    running.wait(STOP).await.unwrap();
-}
-
-/// It asks to be told, cleans up, and lets go: only then the object is gone.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_controller_with_a_finalizer_cleans_up_before_its_object_goes() {
+async fn finalizer_delays_the_deletion_until_the_controller_has_cleaned_up() {
     const FINALIZER: &str = "example.com/clean-up";
     let served = serve();
     put_widget(&served, "a");
     let client = client(&served);
     let factory = Factory::new(client.clone());
     let widgets = factory.informer::<Widget>();
-    let told = Log::default();
-    let log = told.clone();
+    let reports = Log::default();
+    let log = reports.clone();
     let _registration = widgets.handle(move |event| {
         let marked = |widget: &Widget| widget.metadata.deletion_timestamp.is_some();
         if let Notification::Deleted { object, final_state_known, .. } = event {
@@ -79,12 +32,13 @@ async fn a_controller_with_a_finalizer_cleans_up_before_its_object_goes() {
             log.add("marked");
         }
     });
-    // A mark counts as a generation, so this filter lets it through.
+    // Setting the deletion timestamp increments the generation, so this predicate passes it.
     let running = Controller::new(widgets).when(generation_changed()).start(move |key, cx| {
         let client = client.clone();
         async move {
             let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-            let (own, maps) = (client.api::<Widget>(), client.api::<ConfigMap>());
+            let own = client.api::<Widget>();
+            let maps = client.api::<ConfigMap>();
             if widget.metadata.deletion_timestamp.is_some() {
                 match maps.delete(&key, DeleteOptions::default()).await {
                     Ok(deletion) => assert!(deletion.is_gone()),
@@ -94,11 +48,11 @@ async fn a_controller_with_a_finalizer_cleans_up_before_its_object_goes() {
                 own.merge_patch(&key, &json!({"metadata": {"finalizers": null}})).await?;
                 return Ok(Outcome::done());
             }
-            // First the finalizer: what is made before it may never be cleaned up.
+            // Add the finalizer first, because a child that is created before it might never be cleaned up.
             own.merge_patch(&key, &json!({"metadata": {"finalizers": [FINALIZER]}})).await?;
             match maps.create(key.namespace(), &ConfigMap::new(key.name(), "1")).await {
                 Err(error) if error.is_conflict() => {}
-                answer => drop(answer?),
+                result => drop(result?),
             }
             Ok(Outcome::done())
         }
@@ -112,19 +66,19 @@ async fn a_controller_with_a_finalizer_cleans_up_before_its_object_goes() {
     assert!(!deletion.is_gone(), "{deletion:?}");
     assert!(deletion.object().unwrap().metadata.deletion_timestamp.is_some());
     eventually("the widget is gone", || !has(Widget::resource())).await;
-    assert!(!has(ConfigMap::resource()), "what it made went before it");
-    assert_eq!(told.until(2).await, ["marked", "deleted, marked true, known true"]);
+    assert!(!has(ConfigMap::resource()), "the child is deleted before its parent");
+    assert_eq!(reports.until(2).await, ["marked", "deleted, marked true, known true"]);
     eventually("the controller is idle", || running.is_idle()).await;
     assert_eq!(running.counts().panics, 0);
     factory.stop(STOP).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn errors_and_panics_are_retried_and_told() {
+async fn reconcile_errors_and_panics_are_retried_and_reported() {
     let served = serve();
     put_widget(&served, "a");
-    let told = Log::default();
-    let log = told.clone();
+    let reports = Log::default();
+    let log = reports.clone();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Reconcile(finished) = observed {
             log.add(finished.to_string());
@@ -147,9 +101,9 @@ async fn errors_and_panics_are_retried_and_told() {
         }
     });
     factory.start();
-    let told = told.until(4).await;
-    for (line, part) in told.iter().zip(["not yet", "panic before the future", "panic inside the future", "done"]) {
-        assert!(line.starts_with("web/a: attempt ") && line.contains(part), "{told:?}");
+    let reports = reports.until(4).await;
+    for (line, part) in reports.iter().zip(["not yet", "panic before the future", "panic inside the future", "done"]) {
+        assert!(line.starts_with("web/a: attempt ") && line.contains(part), "{reports:?}");
     }
     let counts = running.counts();
     assert_eq!((counts.reconciles, counts.panics, counts.done), (4, 2, 1));
@@ -157,7 +111,7 @@ async fn errors_and_panics_are_retried_and_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn never_do_two_run_for_one_key() {
+async fn workers_never_reconcile_the_same_key_concurrently() {
     let served = serve();
     for name in ["a", "b", "c"] {
         put_widget(&served, name);
@@ -166,11 +120,13 @@ async fn never_do_two_run_for_one_key() {
     let maps = factory.informer::<ConfigMap>();
     let running_keys = Arc::new(Mutex::new(BTreeSet::new()));
     let twice = Arc::new(AtomicBool::new(false));
-    let (keys, flag) = (Arc::clone(&running_keys), Arc::clone(&twice));
-    // Every ConfigMap calls for every widget.
+    let keys = Arc::clone(&running_keys);
+    let flag = Arc::clone(&twice);
+    // Every ConfigMap enqueues every widget.
     let all = mapped(|_: &_| ["a", "b", "c"].map(|name| Key::new("web", name)));
     let running = Controller::new(factory.informer::<Widget>()).watches(&maps, all).workers(8).start(move |key, _| {
-        let (keys, flag) = (Arc::clone(&keys), Arc::clone(&flag));
+        let keys = Arc::clone(&keys);
+        let flag = Arc::clone(&flag);
         async move {
             if !keys.lock().unwrap().insert(key.clone()) {
                 flag.store(true, Ordering::SeqCst);
@@ -196,10 +152,10 @@ async fn never_do_two_run_for_one_key() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_reconcile_over_its_deadline_is_gone_before_its_key_runs_again() {
-    /// A key in somebody's hands.
-    struct Hand(Arc<Mutex<BTreeSet<Key>>>, Key);
-    impl Drop for Hand {
+async fn deadline_drops_the_reconcile_before_its_key_runs_again() {
+    /// Marks a key as in flight until it is dropped.
+    struct InFlight(Arc<Mutex<BTreeSet<Key>>>, Key);
+    impl Drop for InFlight {
         fn drop(&mut self) {
             self.0.lock().unwrap().remove(&self.1);
         }
@@ -207,23 +163,23 @@ async fn a_reconcile_over_its_deadline_is_gone_before_its_key_runs_again() {
 
     let served = serve();
     put_widget(&served, "a");
-    let told = Log::default();
-    let log = told.clone();
+    let reports = Log::default();
+    let log = reports.clone();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Reconcile(finished) = observed {
             log.add(finished.to_string());
         }
     };
     let factory = Factory::with_options(client(&served), FactoryOptions::observed(Arc::new(observer)));
-    let hands = Arc::new(Mutex::new(BTreeSet::new()));
+    let in_flight = Arc::new(Mutex::new(BTreeSet::new()));
     let deadline = Duration::from_millis(20);
     let controller = Controller::new(factory.informer::<Widget>()).reconcile_deadline(deadline);
     let running = controller.start(move |key, cx| {
-        assert!(hands.lock().unwrap().insert(key.clone()), "{key} is in two hands");
+        assert!(in_flight.lock().unwrap().insert(key.clone()), "{key} is reconciled concurrently");
         assert!(cx.deadline().is_some());
-        let hand = Hand(Arc::clone(&hands), key);
+        let guard = InFlight(Arc::clone(&in_flight), key);
         async move {
-            let _hand = hand;
+            let _guard = guard;
             if cx.attempt() < 3 {
                 std::future::pending::<()>().await;
             }
@@ -231,12 +187,12 @@ async fn a_reconcile_over_its_deadline_is_gone_before_its_key_runs_again() {
         }
     });
     factory.start();
-    let advice = "set a time limit for what it waits for, or raise the deadline";
+    let advice = "add timeouts to the reconciler's calls, or raise the deadline";
     assert_eq!(
-        told.until(3).await,
+        reports.until(3).await,
         [
-            format!("web/a: attempt 1 was cut short at its deadline of 20ms ({advice}); retrying in 5ms"),
-            format!("web/a: attempt 2 was cut short at its deadline of 20ms ({advice}); retrying in 10ms"),
+            format!("web/a: attempt 1 was cancelled at its deadline of 20ms ({advice}); retrying in 5ms"),
+            format!("web/a: attempt 2 was cancelled at its deadline of 20ms ({advice}); retrying in 10ms"),
             "web/a: attempt 3 done".to_string(),
         ]
     );
@@ -248,11 +204,11 @@ async fn a_reconcile_over_its_deadline_is_gone_before_its_key_runs_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
-async fn a_reconcile_that_does_not_yield_is_told_as_overdue_and_its_late_answer_counts() {
+async fn blocking_reconcile_is_reported_as_overdue_and_its_late_result_counts() {
     let served = serve();
     put_widget(&served, "a");
-    let told = Log::default();
-    let log = told.clone();
+    let reports = Log::default();
+    let log = reports.clone();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Overdue(overdue) = observed {
             log.add(format!("overdue {} {}", overdue.key, overdue.attempt));
@@ -265,15 +221,15 @@ async fn a_reconcile_that_does_not_yield_is_told_as_overdue_and_its_late_answer_
     let wait = Mutex::new(wait);
     let controller = Controller::new(factory.informer::<Widget>()).workers(1);
     let running = controller.reconcile_deadline(Duration::from_millis(5)).start(move |_, _| {
-        // The only worker: nobody but the watch can tell of it.
+        // This blocks the only worker, so only the watchdog can report it.
         _ = wait.lock().unwrap().recv();
         async { Ok(Outcome::done()) }
     });
     factory.start();
-    assert_eq!(told.until(1).await, ["overdue web/a 1"]);
+    assert_eq!(reports.until(1).await, ["overdue web/a 1"]);
     assert_eq!(running.stuck().iter().map(|run| run.key.to_string()).collect::<Vec<_>>(), ["web/a"]);
     release.send(()).unwrap();
-    assert_eq!(told.until(2).await, ["overdue web/a 1", "web/a: attempt 1 done"]);
+    assert_eq!(reports.until(2).await, ["overdue web/a 1", "web/a: attempt 1 done"]);
     assert!(running.stuck().is_empty());
     assert_eq!((running.counts().overdue, running.counts().done), (1, 1));
     factory.stop(STOP).await.unwrap();
@@ -281,7 +237,7 @@ async fn a_reconcile_that_does_not_yield_is_told_as_overdue_and_its_late_answer_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_run_ends_with_its_factory_and_a_dropped_run_stops() {
+async fn run_ends_with_its_factory_or_when_it_is_dropped() {
     let served = serve();
     put_widget(&served, "a");
     let factory = factory(&served);
@@ -301,19 +257,22 @@ async fn a_run_ends_with_its_factory_and_a_dropped_run_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stop_waits_for_a_reconcile_and_one_inside_it_is_refused() {
+async fn stop_waits_for_a_reconcile_and_is_refused_inside_it() {
     let served = serve();
     put_widget(&served, "a");
     let factory = factory(&served);
     let log = Log::default();
-    let (mine, write) = (factory.clone(), log.clone());
+    let inner = factory.clone();
+    let write = log.clone();
     let gate = Arc::new(tokio::sync::Semaphore::new(0));
     let wait = Arc::clone(&gate);
     let limiter = Limiter::default();
     Controller::new(factory.informer::<Widget>()).rate_limiter(limiter.into()).start(move |_, _| {
-        let (mine, write, wait) = (mine.clone(), write.clone(), Arc::clone(&wait));
+        let inner = inner.clone();
+        let write = write.clone();
+        let wait = Arc::clone(&wait);
         async move {
-            write.add(mine.stop(LONG).await.unwrap_err().to_string());
+            write.add(inner.stop(LONG).await.unwrap_err().to_string());
             drop(wait.acquire().await);
             write.add("out");
             Ok(Outcome::done())
@@ -328,7 +287,7 @@ async fn a_stop_waits_for_a_reconcile_and_one_inside_it_is_refused() {
 }
 
 #[tokio::test]
-async fn a_controller_of_a_stopped_factory_has_nothing_to_do() {
+async fn controller_of_a_stopped_factory_ends_at_once() {
     let served = serve();
     let factory = factory(&served);
     let widgets = factory.informer::<Widget>();

@@ -1,4 +1,4 @@
-//! [`Front`]: an HTTP/2 server before the simulated one, which counts connections and does what a test wants of them.
+//! An HTTP/2 proxy for the simulated server, which counts connections and injects faults.
 
 use crate::support::*;
 use bytes::Bytes;
@@ -20,38 +20,38 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio_rustls::TlsAcceptor;
 
-/// What becomes of a request.
+/// What the proxy does with a request.
 #[derive(Clone, Copy)]
-pub(crate) enum Fate {
-    /// The simulated server answers it.
+pub(crate) enum Action {
+    /// Forwards it to the simulated server.
     Forward,
-    /// RST_STREAM with this reason, before any head.
+    /// Sends RST_STREAM with this reason, before any response head.
     Reset(Reason),
-    /// A head of 200 and RST_STREAM.
-    Tear,
-    /// The TCP connection goes.
+    /// Sends a 200 head and then RST_STREAM.
+    ResetAfterHead,
+    /// Closes the TCP connection.
     Abort,
 }
 
-type Judge = dyn Fn(usize, &Request<RecvStream>) -> Fate + Send + Sync;
+type Policy = dyn Fn(usize, &Request<RecvStream>) -> Action + Send + Sync;
 
 #[derive(Default)]
-pub(crate) struct Seen {
+pub(crate) struct Traffic {
     /// Connections that were accepted.
     accepted: AtomicUsize,
-    /// Those that are open.
+    /// Connections that are open.
     open: AtomicUsize,
-    /// The most that were open at a time.
+    /// The peak number of open connections.
     most: AtomicUsize,
     /// Streams that the client reset.
     resets: AtomicUsize,
     /// `connection METHOD target`, in order.
     pub(crate) requests: Log,
-    /// Tells every connection to go away; streams that run end first.
+    /// Sends GOAWAY on every connection. Open streams may finish.
     go_away: Notify,
 }
 
-impl Seen {
+impl Traffic {
     pub(crate) fn accepted(&self) -> usize {
         self.accepted.load(Ordering::SeqCst)
     }
@@ -60,7 +60,7 @@ impl Seen {
         self.open.load(Ordering::SeqCst)
     }
 
-    /// The most connections that were open at a time.
+    /// The peak number of open connections.
     pub(crate) fn most(&self) -> usize {
         self.most.load(Ordering::SeqCst)
     }
@@ -69,7 +69,7 @@ impl Seen {
         self.resets.load(Ordering::SeqCst)
     }
 
-    /// The number of a connection that was accepted.
+    /// Counts a new connection and returns its number.
     fn enter(&self) -> usize {
         self.most.fetch_max(self.open.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
         self.accepted.fetch_add(1, Ordering::SeqCst)
@@ -92,48 +92,49 @@ impl Seen {
     }
 }
 
-/// How the server is set up.
+/// The proxy's settings.
 pub(crate) struct Setup {
     pub(crate) max_streams: u32,
     pub(crate) tls: Option<TlsAcceptor>,
-    pub(crate) judge: Arc<Judge>,
+    pub(crate) policy: Arc<Policy>,
 }
 
 impl Default for Setup {
     fn default() -> Self {
-        Setup { max_streams: 100, tls: None, judge: Arc::new(|_, _| Fate::Forward) }
+        Setup { max_streams: 100, tls: None, policy: Arc::new(|_, _| Action::Forward) }
     }
 }
 
 impl Setup {
-    pub(crate) fn judged(judge: impl Fn(usize, &Request<RecvStream>) -> Fate + Send + Sync + 'static) -> Self {
-        Setup { judge: Arc::new(judge), ..Setup::default() }
+    pub(crate) fn with_policy(policy: impl Fn(usize, &Request<RecvStream>) -> Action + Send + Sync + 'static) -> Self {
+        Setup { policy: Arc::new(policy), ..Setup::default() }
     }
 }
 
-/// Starts one. Connections are numbered from 0.
-pub(crate) async fn front(served: &Served, setup: Setup) -> (SocketAddr, Arc<Seen>) {
+/// Starts a proxy for `served`. Connections are numbered from 0.
+pub(crate) async fn front(served: &Served, setup: Setup) -> (SocketAddr, Arc<Traffic>) {
     front_of(served.addr(), setup).await
 }
 
-/// The same for the server at an address.
-pub(crate) async fn front_of(behind: SocketAddr, setup: Setup) -> (SocketAddr, Arc<Seen>) {
+/// Like [`front`], for the server at an address.
+pub(crate) async fn front_of(upstream: SocketAddr, setup: Setup) -> (SocketAddr, Arc<Traffic>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap();
-    let seen = Arc::new(Seen::default());
-    let told = Arc::clone(&seen);
+    let seen = Arc::new(Traffic::default());
+    let shared = Arc::clone(&seen);
     let setup = Arc::new(setup);
     tokio::spawn(async move {
         loop {
             let (socket, _) = listener.accept().await.unwrap();
-            let number = told.enter();
-            let (seen, setup) = (Arc::clone(&told), Arc::clone(&setup));
+            let number = shared.enter();
+            let seen = Arc::clone(&shared);
+            let setup = Arc::clone(&setup);
             tokio::spawn(async move {
                 match &setup.tls {
-                    None => connection(socket, number, behind, &seen, &setup).await,
+                    None => connection(socket, number, upstream, &seen, &setup).await,
                     Some(acceptor) => {
                         if let Ok(socket) = acceptor.accept(socket).await {
-                            connection(socket, number, behind, &seen, &setup).await;
+                            connection(socket, number, upstream, &seen, &setup).await;
                         }
                     }
                 }
@@ -144,30 +145,8 @@ pub(crate) async fn front_of(behind: SocketAddr, setup: Setup) -> (SocketAddr, A
     (addr, seen)
 }
 
-/// Passes bytes on to the simulated server and back, and counts connections.
-pub(crate) async fn relay(served: &Served) -> (SocketAddr, Arc<Seen>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap();
-    let seen = Arc::new(Seen::default());
-    let (behind, told) = (served.addr(), Arc::clone(&seen));
-    tokio::spawn(async move {
-        loop {
-            let (mut socket, _) = listener.accept().await.unwrap();
-            told.enter();
-            let seen = Arc::clone(&told);
-            tokio::spawn(async move {
-                if let Ok(mut server) = TcpStream::connect(behind).await {
-                    let _ = tokio::io::copy_bidirectional(&mut socket, &mut server).await;
-                }
-                seen.leave();
-            });
-        }
-    });
-    (addr, seen)
-}
-
 /// Speaks HTTP/2 on one connection until it ends.
-pub(crate) async fn connection<S>(socket: S, number: usize, behind: SocketAddr, seen: &Arc<Seen>, setup: &Setup)
+pub(crate) async fn connection<S>(socket: S, number: usize, upstream: SocketAddr, seen: &Arc<Traffic>, setup: &Setup)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -186,23 +165,23 @@ where
         };
         let Some(Ok((request, mut respond))) = accepted else { return };
         seen.requests.add(format!("{number} {} {}", request.method(), request.uri()));
-        match (setup.judge)(number, &request) {
-            Fate::Forward => {
+        match (setup.policy)(number, &request) {
+            Action::Forward => {
                 let seen = Arc::clone(seen);
-                tokio::spawn(async move { forward(request, respond, behind, &seen).await });
+                tokio::spawn(async move { forward(request, respond, upstream, &seen).await });
             }
-            Fate::Reset(reason) => respond.send_reset(reason),
-            Fate::Tear => {
+            Action::Reset(reason) => respond.send_reset(reason),
+            Action::ResetAfterHead => {
                 let mut body = respond.send_response(Response::new(()), false).unwrap();
                 body.send_reset(Reason::INTERNAL_ERROR);
             }
-            Fate::Abort => abort.notify_one(),
+            Action::Abort => abort.notify_one(),
         }
     }
 }
 
-/// Asks the simulated server over HTTP/1.1 and passes on what it says, no faster than the client reads.
-async fn forward(request: Request<RecvStream>, mut respond: SendResponse<Bytes>, behind: SocketAddr, seen: &Seen) {
+/// Forwards a request over HTTP/1.1, and streams the response back no faster than the client reads.
+async fn forward(request: Request<RecvStream>, mut respond: SendResponse<Bytes>, upstream: SocketAddr, seen: &Traffic) {
     let (parts, mut incoming) = request.into_parts();
     let mut body = Vec::new();
     while let Some(Ok(bytes)) = incoming.data().await {
@@ -210,13 +189,13 @@ async fn forward(request: Request<RecvStream>, mut respond: SendResponse<Bytes>,
         body.extend_from_slice(&bytes);
     }
     assert!(parts.method != Method::CONNECT);
-    assert!(parts.uri.authority().is_some(), "a request names its server");
+    assert!(parts.uri.authority().is_some(), "a request has an authority");
     assert!(!parts.headers.contains_key("host"), "HTTP/2 has :authority");
-    // Any request will do: all of it is replaced.
+    // A placeholder: its head and body are replaced below.
     let any = ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n")).unwrap();
     let mut outgoing = Outgoing::call(&Config::from_url("http://front").unwrap(), &any, false).unwrap();
     (outgoing.head, outgoing.body) = (Request::from_parts(parts, ()), body);
-    let Ok(mut socket) = TcpStream::connect(behind).await else { return respond.send_reset(Reason::INTERNAL_ERROR) };
+    let Ok(mut socket) = TcpStream::connect(upstream).await else { return respond.send_reset(Reason::INTERNAL_ERROR) };
     let mut exchange = Exchange::new();
     exchange.begin(&outgoing).unwrap_or_else(|fault| panic!("{fault}"));
     if socket.write_all(exchange.unsent()).await.is_err() {

@@ -1,8 +1,8 @@
-//! HTTP/2: how connections are shared, and what becomes of those who share one when it breaks.
+//! HTTP/2: how connections are shared, and what happens to their streams when one fails.
 
 use crate::front::*;
+use crate::support::tls::authority;
 use crate::support::*;
-use crate::tls::authority;
 use h2::Reason;
 use informer_runtime::config::HttpVersion;
 use informer_runtime::factory::FactoryOptions;
@@ -14,13 +14,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
 
 fn h2(addr: SocketAddr) -> Client {
     let config = Config::from_url(&format!("http://{addr}")).unwrap();
     Client::connect(config.with_http_version(HttpVersion::Http2)).unwrap()
 }
 
-/// A factory, and its failures.
+/// Returns a factory and the log of its failures.
 fn observed(client: Client) -> (Factory, Log) {
     let failures = Log::default();
     let log = failures.clone();
@@ -36,7 +37,7 @@ async fn watches(served: &Served, number: usize) {
     eventually(&format!("{number} watches are open"), || served.with(|server, _| server.open_calls()) == number).await;
 }
 
-fn how_often(connections: &[usize]) -> BTreeMap<usize, usize> {
+fn count_by_connection(connections: &[usize]) -> BTreeMap<usize, usize> {
     connections.iter().fold(BTreeMap::new(), |mut counts, connection| {
         *counts.entry(*connection).or_default() += 1;
         counts
@@ -44,12 +45,12 @@ fn how_often(connections: &[usize]) -> BTreeMap<usize, usize> {
 }
 
 #[tokio::test]
-async fn a_tls_server_that_prefers_http2_has_two_connections_one_of_them_for_watches() {
+async fn tls_server_with_http2_gets_one_connection_for_watches_and_one_for_the_rest() {
     let served = serve_with(informer_sim::Config::default(), "127.0.0.1:0", &["configmaps=300:600"]);
-    let ca = authority();
-    let tls = Some(ca.acceptor(&["h2", "http/1.1"], None));
+    let ca = authority("cluster");
+    let tls = Some(TlsAcceptor::from(ca.server(&["h2", "http/1.1"], None)));
     let (addr, seen) = front(&served, Setup { tls, ..Setup::default() }).await;
-    let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.0)).unwrap();
+    let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem)).unwrap();
     let factory = Factory::new(client.clone());
     let maps = factory.informer_with(paged::<ConfigMap>());
     let even = factory.informer_with(paged::<ConfigMap>().labels(&"parity=even".parse().unwrap()));
@@ -60,24 +61,23 @@ async fn a_tls_server_that_prefers_http2_has_two_connections_one_of_them_for_wat
     watches(&served, 3).await;
     for name in ["a", "b", "c"] {
         client.api::<ConfigMap>().create("web", &ConfigMap::new(name, "1")).await.unwrap();
-        eventually("the watch shows it", || maps.lister().get(&Key::new("web", name)).is_some()).await;
+        eventually("the watch delivers the object", || maps.lister().get(&Key::new("web", name)).is_some()).await;
     }
     assert_eq!(seen.accepted(), 2);
-    let watching = how_often(&seen.connections_of("watch=true"));
-    let all = how_often(&seen.connections_of(" "));
+    let watching = count_by_connection(&seen.connections_of("watch=true"));
+    let all = count_by_connection(&seen.connections_of(" "));
     assert_eq!(watching.values().collect::<Vec<_>>(), [&3], "{watching:?}");
     assert_eq!(all.len(), 2);
     let (connection, _) = watching.first_key_value().unwrap();
-    assert_eq!(all[connection], 3, "nothing but watches where watches are");
+    assert_eq!(all[connection], 3, "the watch connection carries only watches");
 
     factory.stop(STOP).await.unwrap();
     eventually("every connection is closed though the client lives", || seen.open() == 0).await;
-    assert!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.is_ok(), "and it connects again");
+    assert!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.is_ok(), "the client reconnects");
 }
 
-/// B004
 #[tokio::test]
-async fn three_informers_sync_with_a_server_that_allows_two_streams() {
+async fn stream_limit_of_two_does_not_block_a_third_informer() {
     let served = serve_with(informer_sim::Config::default(), "127.0.0.1:0", &["configmaps=10:600"]);
     for strategy in [ListStrategy::Paged, ListStrategy::Streaming] {
         let (addr, seen) = front(&served, Setup { max_streams: 2, ..Setup::default() }).await;
@@ -89,7 +89,7 @@ async fn three_informers_sync_with_a_server_that_allows_two_streams() {
         factory.synced(LONG).await.unwrap();
         assert_eq!(maps.lister().len(), 10);
         watches(&served, 3).await;
-        let watching = how_often(&seen.connections_of("watch=true"));
+        let watching = count_by_connection(&seen.connections_of("watch=true"));
         assert_eq!(watching.values().sum::<usize>(), 3);
         assert!(watching.len() == 2 && watching.values().all(|streams| *streams <= 2), "{watching:?}");
         assert_eq!(failures.lines(), Vec::<String>::new());
@@ -98,9 +98,8 @@ async fn three_informers_sync_with_a_server_that_allows_two_streams() {
     }
 }
 
-/// B014
 #[tokio::test]
-async fn a_server_that_goes_away_ends_no_stream_and_causes_no_list() {
+async fn goaway_ends_no_stream_and_causes_no_relist() {
     let served = serve();
     put(&served, "web/a", "1");
     let (addr, seen) = front(&served, Setup::default()).await;
@@ -113,14 +112,14 @@ async fn a_server_that_goes_away_ends_no_stream_and_causes_no_list() {
     watches(&served, 1).await;
     seen.go_away();
     put(&served, "web/a", "2");
-    assert_eq!(log.until(2).await[1..], ["web/a=1>2"], "the stream goes on");
+    assert_eq!(log.until(2).await[1..], ["web/a=1>2"], "the stream continues");
     let version = served.with(|server, _| server.version());
     served.with(|server, _| server.drop_watches());
     eventually("there is a second watch", || seen.connections_of("watch=true").len() == 2).await;
     put(&served, "web/a", "3");
     assert_eq!(log.until(3).await[2..], ["web/a=2>3"]);
     let watching = seen.connections_of("watch=true");
-    assert_ne!(watching[0], watching[1], "a connection that goes away gets no new request");
+    assert_ne!(watching[0], watching[1], "a connection gets no new request after GOAWAY");
     let requests = seen.requests.lines();
     assert!(requests.last().unwrap().contains(&format!("resourceVersion={version}&")), "{requests:?}");
     assert_eq!(requests.len(), 3, "one list and two watches: {requests:?}");
@@ -129,14 +128,14 @@ async fn a_server_that_goes_away_ends_no_stream_and_causes_no_list() {
 }
 
 #[tokio::test]
-async fn a_stream_that_is_reset_is_broken_and_its_neighbours_go_on() {
+async fn stream_reset_fails_only_that_stream() {
     let served = serve();
-    let torn = std::sync::atomic::AtomicBool::new(false);
-    let setup = Setup::judged(move |_, request| {
+    let was_reset = std::sync::atomic::AtomicBool::new(false);
+    let setup = Setup::with_policy(move |_, request| {
         let widgets =
             request.uri().path().ends_with("widgets") && request.uri().query().unwrap().contains("watch=true");
-        let first = widgets && !torn.swap(true, std::sync::atomic::Ordering::SeqCst);
-        if first { Fate::Tear } else { Fate::Forward }
+        let first = widgets && !was_reset.swap(true, std::sync::atomic::Ordering::SeqCst);
+        if first { Action::ResetAfterHead } else { Action::Forward }
     });
     let (addr, seen) = front(&served, setup).await;
     let (factory, failures) = observed(h2(addr));
@@ -149,25 +148,25 @@ async fn a_stream_that_is_reset_is_broken_and_its_neighbours_go_on() {
     factory.synced(LONG).await.unwrap();
     watches(&served, 2).await;
     put(&served, "web/a", "1");
-    eventually("the neighbour's watch shows it", || maps.lister().len() == 1).await;
+    eventually("the other watch delivers the object", || maps.lister().len() == 1).await;
     let failures = failures.lines();
     assert_eq!(failures.len(), 1, "{failures:?}");
     assert!(
         failures[0].starts_with("widgets") && failures[0].contains("HTTP/2: stream error received"),
         "{failures:?}"
     );
-    let watching = how_often(&seen.connections_of("watch=true"));
-    assert_eq!(watching.into_values().collect::<Vec<_>>(), [3], "one connection, and it lasts");
+    let watching = count_by_connection(&seen.connections_of("watch=true"));
+    assert_eq!(watching.into_values().collect::<Vec<_>>(), [3], "all watches used the same connection");
     factory.stop(STOP).await.unwrap();
 }
 
 #[tokio::test]
-async fn what_a_server_refuses_unread_is_sent_again_on_another_connection_and_nobody_is_told() {
+async fn refused_stream_is_resent_on_another_connection_without_a_failure() {
     let served = serve();
     put(&served, "web/a", "1");
-    let setup = Setup::judged(|connection, _| match connection {
-        0 => Fate::Reset(Reason::REFUSED_STREAM),
-        _ => Fate::Forward,
+    let setup = Setup::with_policy(|connection, _| match connection {
+        0 => Action::Reset(Reason::REFUSED_STREAM),
+        _ => Action::Forward,
     });
     let (addr, seen) = front(&served, setup).await;
     let (factory, failures) = observed(h2(addr));
@@ -180,17 +179,17 @@ async fn what_a_server_refuses_unread_is_sent_again_on_another_connection_and_no
         .api::<ConfigMap>()
         .create("web", &ConfigMap::new("b", "1"))
         .await
-        .expect("a write that nobody read goes out again, too");
-    eventually("the watch shows it", || maps.lister().len() == 2).await;
+        .expect("a write that the server did not process is resent too");
+    eventually("the watch delivers the object", || maps.lister().len() == 2).await;
     assert_eq!(failures.lines(), Vec::<String>::new());
     assert!(!seen.connections_of("POST").is_empty());
     factory.stop(STOP).await.unwrap();
 }
 
 #[tokio::test]
-async fn what_every_connection_refuses_is_given_up_after_a_few() {
+async fn refused_stream_fails_after_three_connections() {
     let served = serve();
-    let (addr, seen) = front(&served, Setup::judged(|_, _| Fate::Reset(Reason::REFUSED_STREAM))).await;
+    let (addr, seen) = front(&served, Setup::with_policy(|_, _| Action::Reset(Reason::REFUSED_STREAM))).await;
     let error = h2(addr).api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err().to_string();
     assert!(error.contains("HTTP/2: ") && error.contains("refused"), "{error}");
     assert_eq!(seen.connections_of("GET"), [0, 1, 2]);
@@ -200,21 +199,22 @@ async fn what_every_connection_refuses_is_given_up_after_a_few() {
 async fn read_is_retried_after_its_stream_or_connection_is_reset() {
     let served = serve();
     put(&served, "web/a", "1");
-    let fates = std::sync::Mutex::new([Fate::Abort, Fate::Tear, Fate::Reset(Reason::INTERNAL_ERROR)].into_iter());
-    let setup = Setup::judged(move |_, _| fates.lock().unwrap().next().unwrap_or(Fate::Forward));
+    let actions = std::sync::Mutex::new(
+        [Action::Abort, Action::ResetAfterHead, Action::Reset(Reason::INTERNAL_ERROR)].into_iter(),
+    );
+    let setup = Setup::with_policy(move |_, _| actions.lock().unwrap().next().unwrap_or(Action::Forward));
     let (addr, seen) = front(&served, setup).await;
     assert_eq!(h2(addr).api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
     assert_eq!(seen.connections_of("GET").len(), 4);
 }
 
-/// B003
 #[tokio::test]
-async fn a_proxy_that_resets_the_connections_of_watches_does_no_harm_to_lists() {
+async fn resets_of_watch_connections_do_not_affect_lists() {
     let served = serve();
     put(&served, "web/a", "1");
-    let setup = Setup::judged(|_, request| {
+    let setup = Setup::with_policy(|_, request| {
         let watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
-        if watch { Fate::Abort } else { Fate::Forward }
+        if watch { Action::Abort } else { Action::Forward }
     });
     let (addr, seen) = front(&served, setup).await;
     let (factory, failures) = observed(h2(addr));
@@ -223,7 +223,7 @@ async fn a_proxy_that_resets_the_connections_of_watches_does_no_harm_to_lists() 
     factory.synced(LONG).await.unwrap();
     while seen.connections_of("watch=true").len() < 10 {
         let map = factory.client().api::<ConfigMap>().get(&Key::new("web", "a")).await;
-        assert_eq!(map.expect("reads go on").text(), "1");
+        assert_eq!(map.expect("reads still succeed").text(), "1");
     }
     let other = factory.informer_with(paged::<ConfigMap>().namespace("web"));
     factory.start();
@@ -232,19 +232,20 @@ async fn a_proxy_that_resets_the_connections_of_watches_does_no_harm_to_lists() 
     let mut quiet = seen.connections_of("");
     let watching = seen.connections_of("watch=true");
     quiet.retain(|connection| !watching.contains(connection));
-    assert_eq!(how_often(&quiet).len(), 1, "the connection of lists and reads was never touched");
+    assert_eq!(count_by_connection(&quiet).len(), 1, "lists and reads kept their one connection");
     assert!(failures.lines().iter().all(|failure| failure.contains("watch")), "{failures:?}");
     factory.stop(STOP).await.unwrap();
 }
 
-/// B003: the switch.
+/// This is the workaround for a proxy that mishandles HTTP/2.
 #[tokio::test]
 async fn http1_can_be_chosen_where_http2_is_offered() {
     let served = serve();
-    let ca = authority();
-    let acceptor = ca.acceptor(&["h2", "http/1.1"], None);
+    let ca = authority("cluster");
+    let acceptor = TlsAcceptor::from(ca.server(&["h2", "http/1.1"], None));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (addr, behind) = (listener.local_addr().unwrap(), served.addr());
+    let addr = listener.local_addr().unwrap();
+    let upstream = served.addr();
     let chosen = Log::default();
     let log = chosen.clone();
     tokio::spawn(async move {
@@ -252,11 +253,11 @@ async fn http1_can_be_chosen_where_http2_is_offered() {
             let (socket, _) = listener.accept().await.unwrap();
             let mut socket = acceptor.accept(socket).await.unwrap();
             log.add(String::from_utf8_lossy(socket.get_ref().1.alpn_protocol().unwrap()));
-            let mut server = TcpStream::connect(behind).await.unwrap();
+            let mut server = TcpStream::connect(upstream).await.unwrap();
             tokio::spawn(async move { tokio::io::copy_bidirectional(&mut socket, &mut server).await });
         }
     });
-    let config = Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.0);
+    let config = Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem);
     let factory = Factory::new(Client::connect(config.with_http_version(HttpVersion::Http1)).unwrap());
     factory.informer_with(paged::<ConfigMap>());
     factory.informer_with(paged::<Widget>());
@@ -268,15 +269,17 @@ async fn http1_can_be_chosen_where_http2_is_offered() {
 }
 
 #[tokio::test]
-async fn a_server_that_stops_speaking_http2_is_followed() {
+async fn client_falls_back_when_the_server_stops_offering_http2() {
     let served = serve();
     put(&served, "web/a", "1");
-    let ca = authority();
-    let (new, old) = (ca.acceptor(&["h2", "http/1.1"], None), ca.acceptor(&["http/1.1"], None));
+    let ca = authority("cluster");
+    let new = TlsAcceptor::from(ca.server(&["h2", "http/1.1"], None));
+    let old = TlsAcceptor::from(ca.server(&["http/1.1"], None));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (addr, behind) = (listener.local_addr().unwrap(), served.addr());
+    let addr = listener.local_addr().unwrap();
+    let upstream = served.addr();
     tokio::spawn(async move {
-        // One request over HTTP/2, and then a server that has never heard of it.
+        // Serves one request over HTTP/2, and only HTTP/1.1 from then on.
         let (socket, _) = listener.accept().await.unwrap();
         let mut h2 = h2::server::handshake(new.accept(socket).await.unwrap()).await.unwrap();
         let (_, mut respond) = h2.accept().await.unwrap().unwrap();
@@ -289,11 +292,11 @@ async fn a_server_that_stops_speaking_http2_is_followed() {
         loop {
             let (socket, _) = listener.accept().await.unwrap();
             let mut socket = old.accept(socket).await.unwrap();
-            let mut server = TcpStream::connect(behind).await.unwrap();
+            let mut server = TcpStream::connect(upstream).await.unwrap();
             tokio::spawn(async move { tokio::io::copy_bidirectional(&mut socket, &mut server).await });
         }
     });
-    let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.0)).unwrap();
+    let client = Client::connect(Config::from_url(&format!("https://{addr}")).unwrap().with_ca(ca.pem)).unwrap();
     assert_eq!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "");
     for _ in 0..3 {
         assert_eq!(client.api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap().text(), "1");
@@ -308,20 +311,20 @@ async fn a_server_that_stops_speaking_http2_is_followed() {
 }
 
 #[tokio::test]
-async fn http2_that_a_server_lacks_is_named() {
-    let ca = authority();
+async fn missing_http2_support_is_named_in_the_error() {
+    let ca = authority("cluster");
     for (alpn, expected) in [
-        (&["http/1.1"][..], "the server speaks none of the HTTP versions that we offer; choose another one"),
+        (&["http/1.1"][..], "the server supports none of the offered HTTP versions; choose another one"),
         (&[][..], "the server does not speak HTTP/2 (it chose no protocol); choose HttpVersion::Auto"),
     ] {
-        let acceptor = ca.acceptor(alpn, None);
+        let acceptor = TlsAcceptor::from(ca.server(alpn, None));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
         tokio::spawn(async move {
             let (socket, _) = listener.accept().await.unwrap();
             let _ = acceptor.accept(socket).await;
         });
-        let config = Config::from_url(&url).unwrap().with_ca(ca.0.clone()).with_http_version(HttpVersion::Http2);
+        let config = Config::from_url(&url).unwrap().with_ca(ca.pem.clone()).with_http_version(HttpVersion::Http2);
         let error = Client::connect(config).unwrap().api::<ConfigMap>().get(&Key::new("web", "a")).await.unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
@@ -329,9 +332,8 @@ async fn http2_that_a_server_lacks_is_named() {
     assert!(error.contains("HTTP/2: "), "{error}");
 }
 
-/// B016
 #[tokio::test]
-async fn a_hundred_watches_one_after_another_leave_no_stream_and_no_connection_behind() {
+async fn successive_watches_leak_no_stream_or_connection() {
     let served = serve();
     let (addr, seen) = front(&served, Setup::default()).await;
     let factory = Factory::new(h2(addr));
@@ -349,11 +351,12 @@ async fn a_hundred_watches_one_after_another_leave_no_stream_and_no_connection_b
 }
 
 #[tokio::test]
-async fn a_cancelled_watch_resets_its_stream_and_leaves_the_connection_to_the_others() {
+async fn cancelled_watch_resets_its_stream_and_keeps_the_connection() {
     let served = serve();
     let (addr, seen) = front(&served, Setup::default()).await;
     let client = h2(addr);
-    let (first, second) = (Factory::new(client.clone()), Factory::new(client));
+    let first = Factory::new(client.clone());
+    let second = Factory::new(client);
     first.informer_with(paged::<Widget>());
     let maps = second.informer_with(paged::<ConfigMap>());
     first.start();
@@ -364,23 +367,23 @@ async fn a_cancelled_watch_resets_its_stream_and_leaves_the_connection_to_the_ot
     first.stop(STOP).await.unwrap();
     eventually("the stream is reset", || seen.resets() == 1).await;
     put(&served, "web/a", "1");
-    eventually("the other watch goes on", || maps.lister().len() == 1).await;
+    eventually("the other watch continues", || maps.lister().len() == 1).await;
     assert_eq!(seen.connections_of("watch=true"), [seen.connections_of("watch=true")[0]; 2]);
     second.stop(STOP).await.unwrap();
     eventually("every connection is closed", || seen.open() == 0).await;
 }
 
 #[test]
-fn a_client_outlives_the_runtime_of_its_connections() {
+fn client_outlives_the_runtime_of_its_connections() {
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let served = serve();
     put(&served, "web/a", "1");
-    // The server's runtime goes on: its thread waits for the end of the test process.
+    // The proxy has its own runtime, which runs until the test process ends.
     let (send, receive) = std::sync::mpsc::channel();
-    let behind = served.addr();
+    let upstream = served.addr();
     std::thread::spawn(move || {
         runtime().block_on(async move {
-            send.send(front_of(behind, Setup::default()).await).unwrap();
+            send.send(front_of(upstream, Setup::default()).await).unwrap();
             std::future::pending::<()>().await;
         });
     });

@@ -3,31 +3,28 @@
 //! `runtime-smol/tests/cluster/main.rs` runs most of these modules too; list a new one there. Code that runs inside a handler
 //! or reconciler must use `crate::{sleep, spawn, block_on}` in place of tokio's.
 
+#[macro_use]
+mod harness;
+#[path = "../../../runtime/tests/adapters/mod.rs"]
+mod shared;
+
 mod captured;
 mod client;
-mod connect;
 mod controller;
 mod faults;
 mod fed;
-mod forms;
 mod front;
 mod http2;
 mod informer;
-mod leave;
 mod manager;
 mod panics;
 mod paused;
 mod reconciles;
 mod sharding;
-mod sockets;
-mod sources;
-mod stop;
 mod support;
-mod tls;
 mod tokio_runtime;
 mod types;
 mod waits;
-mod watches;
 
 use tokio::time::sleep;
 

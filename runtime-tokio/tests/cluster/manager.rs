@@ -41,7 +41,9 @@ async fn standby_reconciles_after_a_handover_and_dropping_run_cancels_it() {
     let served = serve();
     put(&served, "ns/a", "1");
     let (first, second) = (manager(&served, "first", SLOW), manager(&served, "second", SLOW));
-    let (leader, standby, log) = (first.handle(), second.handle(), reconcile_forever(&second));
+    let leader = first.handle();
+    let standby = second.handle();
+    let log = reconcile_forever(&second);
     let first = tokio::spawn(first.run());
     eventually("the first leads", || leader.is_leader()).await;
     let second = tokio::spawn(second.run());
@@ -61,7 +63,8 @@ async fn standby_reconciles_after_a_handover_and_dropping_run_cancels_it() {
 async fn paused_leader_sends_no_write_before_it_notices_the_loss() {
     let mut served = serve();
     let manager = manager(&served, "first", [4, 3, 1]);
-    let (handle, fenced) = (manager.handle(), manager.factory().client().clone());
+    let handle = manager.handle();
+    let fenced = manager.factory().client().clone();
     let run = tokio::spawn(manager.run());
     eventually("it acquires the Lease", || handle.is_leader() || run.is_finished()).await;
     // Adapters with threads of their own would keep renewing.

@@ -10,21 +10,21 @@ use std::time::Duration;
 use tokio::sync::mpsc::unbounded_channel;
 
 #[tokio::test]
-async fn a_panic_of_on_synced_is_counted_before_anybody_hears_that_the_handler_is_synced() {
-    let (tell, mut told) = unbounded_channel();
+async fn on_synced_panic_is_counted_before_the_handler_counts_as_synced() {
+    let (sender, mut reports) = unbounded_channel();
     let handlers: Arc<OnceLock<Vec<Registration>>> = Arc::default();
     let known = Arc::clone(&handlers);
     let observer = Arc::new(move |observed: &Observed<'_>| {
         if let Observed::HandlerPanic { handler, call: HandlerCall::Synced, .. } = observed {
             let handler = known.get().unwrap().iter().find(|one| one.name() == *handler).unwrap();
-            tell.send((handler.name().to_string(), handler.panics(), handler.has_synced())).unwrap();
+            sender.send((handler.name().to_string(), handler.panics(), handler.has_synced())).unwrap();
         }
     });
     let factory = Factory::offline_with(FactoryOptions::observed(observer));
     let (pods, feeder) = factory.fed(FedSpec::<DynamicObject>::of("pods".parse().unwrap())).unwrap();
     let options = |name: &str| {
         let mut options = HandlerOptions::named(name);
-        options.on_synced = Some(Arc::new(|| resume_unwind(Box::new("on purpose")))); // without a line on stderr
+        options.on_synced = Some(Arc::new(|| resume_unwind(Box::new("on purpose")))); // prints nothing to stderr
         options
     };
     let mut events = pods.events_with(options("events"));
@@ -47,7 +47,7 @@ async fn a_panic_of_on_synced_is_counted_before_anybody_hears_that_the_handler_i
     }
     factory.stop(Duration::from_secs(60)).await.unwrap();
     assert_eq!((event.await.unwrap(), item.await.unwrap()), (false, false));
-    let mut seen: Vec<_> = std::iter::from_fn(|| told.try_recv().ok()).collect();
+    let mut seen: Vec<_> = std::iter::from_fn(|| reports.try_recv().ok()).collect();
     seen.sort();
     let seen: Vec<_> = seen.iter().map(|(name, panics, synced)| (name.as_str(), *panics, *synced)).collect();
     assert_eq!(seen, ["callback", "events", "items", "task"].map(|name| (name, 1, false)));

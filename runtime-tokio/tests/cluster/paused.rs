@@ -1,7 +1,7 @@
-//! Delays on a clock that is paused: hours pass at once, and each thing happens when it is due.
+//! Timers on tokio's paused clock, where hours pass at once and each timer fires exactly when it is due.
 //!
-//! A paused clock moves only when every task waits, and then to the next timer. So one that comes to an instant at all shows
-//! that nobody spins before it; and what is compared here are its instants, never those of the machine.
+//! A paused clock advances to the next timer only when every task is waiting. Reaching an instant therefore shows that
+//! no task spins before it. The tests compare only instants of that clock, never real time.
 
 use informer_tokio::{
     Change, Client, Config, Controller, DynamicObject, Factory, FactoryOptions, FedSpec, Feeder, GATE_PATIENCE,
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// Timers of tokio round up to the next millisecond.
+/// Tokio rounds timers up to the next millisecond.
 const ROUNDING: Duration = Duration::from_millis(5);
 
 fn pods() -> Resource {
@@ -33,11 +33,16 @@ fn fed(factory: &Factory) -> (Informer<DynamicObject>, Feeder<DynamicObject>) {
     factory.fed(FedSpec::of(pods())).unwrap()
 }
 
-/// When something happened for the first times; it must happen within a hundred hours each time.
-async fn times(times: usize, told: &mut UnboundedReceiver<Instant>) -> Vec<Instant> {
+/// Receives the next `count` instants. Each must arrive within a hundred hours.
+async fn next_instants(count: usize, reports: &mut UnboundedReceiver<Instant>) -> Vec<Instant> {
     let mut all = Vec::new();
-    for _ in 0..times {
-        all.push(timeout(100 * HOUR, told.recv()).await.expect("it never happens").expect("somebody tells"));
+    for _ in 0..count {
+        all.push(
+            timeout(100 * HOUR, reports.recv())
+                .await
+                .expect("an event within a hundred hours")
+                .expect("the sender is alive"),
+        );
     }
     all
 }
@@ -52,72 +57,72 @@ fn assert_hours(instants: &[Instant]) {
     }
 }
 
-/// A controller whose reconciles tell when they are called, and ask for another one in an hour.
+/// Starts a controller that sends the time of each reconcile and requeues after an hour.
 fn hourly(informer: Informer<DynamicObject>) -> (RunningController, UnboundedReceiver<Instant>) {
-    let (tell, told) = unbounded_channel();
+    let (report, reports) = unbounded_channel();
     let running = Controller::new(informer).start(move |_, _| {
-        tell.send(Instant::now()).unwrap();
+        report.send(Instant::now()).unwrap();
         ready(Ok(Outcome::requeue_after(HOUR)))
     });
-    (running, told)
+    (running, reports)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_that_asks_for_another_run_in_an_hour_has_it_in_an_hour_of_the_paused_clock() {
+async fn requeue_after_follows_the_paused_clock() {
     let factory = Factory::offline();
     let (informer, feeder) = fed(&factory);
-    let (running, mut told) = hourly(informer);
+    let (running, mut reports) = hourly(informer);
     factory.start();
     feeder.list([pod()], Version::new("1")).unwrap();
-    assert_hours(&times(5, &mut told).await);
+    assert_hours(&next_instants(5, &mut reports).await);
     assert_eq!(running.counts().reconciles, 5);
     factory.stop(HOUR).await.unwrap();
 }
 
 #[test]
-fn a_factory_that_was_made_and_is_fed_outside_the_runtime_follows_its_paused_clock() {
+fn factory_created_and_populated_outside_the_runtime_follows_its_paused_clock() {
     let before = Factory::offline();
     let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
     let after = Factory::offline();
     for factory in [before, after] {
         let (informer, feeder) = fed(&factory);
-        let (running, mut told) = hourly(informer);
+        let (running, mut reports) = hourly(informer);
         runtime.block_on(async { factory.start() });
-        // Whoever feeds is no task, and has the machine's clock.
+        // The feeder is called outside the runtime, where the clock is the real one.
         feeder.list([pod()], Version::new("1")).unwrap();
-        let hours = runtime.block_on(times(3, &mut told));
+        let hours = runtime.block_on(next_instants(3, &mut reports));
         assert_hours(&hours);
-        // Hours ahead of the machine's clock by now, and what is fed is seen at once all the same.
+        // The paused clock is now hours ahead of the real one. A change must still be delivered at once.
         feeder.apply(Change::Applied(pod())).unwrap();
-        let next = runtime.block_on(times(1, &mut told));
+        let next = runtime.block_on(next_instants(1, &mut reports));
         assert!(next[0] - hours[2] <= ROUNDING, "{:?}", next[0] - hours[2]);
-        assert!(runtime.block_on(times(1, &mut told))[0] - next[0] <= HOUR + ROUNDING);
+        assert!(runtime.block_on(next_instants(1, &mut reports))[0] - next[0] <= HOUR + ROUNDING);
         drop(running);
         runtime.block_on(factory.stop(HOUR)).unwrap();
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reconcile_is_dropped_at_its_deadline_on_the_paused_clock_and_retried_after_its_backoff() {
+async fn reconcile_deadline_and_backoff_follow_the_paused_clock() {
     let factory = Factory::offline();
     let (informer, feeder) = fed(&factory);
-    let (tell, mut told) = unbounded_channel();
+    let (report, mut reports) = unbounded_channel();
     let (deadlines, mut until) = unbounded_channel();
     let running = Controller::new(informer).reconcile_deadline(HOUR).start(move |_, cx| {
-        tell.send(Instant::now()).unwrap();
+        report.send(Instant::now()).unwrap();
         deadlines.send(Instant::from_std(cx.deadline().unwrap())).unwrap();
         pending()
     });
     factory.start();
     feeder.list([pod()], Version::new("1")).unwrap();
-    let runs = times(4, &mut told).await;
+    let runs = next_instants(4, &mut reports).await;
     for gap in gaps(&runs) {
         assert!(
             gap > HOUR && gap < HOUR + Duration::from_secs(1),
             "an hour, and some milliseconds of backoff: {gap:?}"
         );
     }
-    for (started, until) in runs.iter().zip(times(4, &mut until).await) {
+    for (started, until) in runs.iter().zip(next_instants(4, &mut until).await) {
         assert_eq!(until - *started, HOUR);
     }
     let counts = running.counts();
@@ -127,10 +132,10 @@ async fn a_reconcile_is_dropped_at_its_deadline_on_the_paused_clock_and_retried_
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_informer_backs_off_on_the_paused_clock_while_its_server_is_away() {
-    let asked = Arc::new(Mutex::new(Vec::new()));
+async fn informer_backoff_follows_the_paused_clock() {
+    let request_times = Arc::new(Mutex::new(Vec::new()));
     let mut options = FactoryOptions::default();
-    let note = Arc::clone(&asked);
+    let note = Arc::clone(&request_times);
     options.gate = Some(Arc::new(move |_| {
         note.lock().unwrap().push(Instant::now());
         Err(io::Error::from(io::ErrorKind::ConnectionRefused))
@@ -140,12 +145,12 @@ async fn an_informer_backs_off_on_the_paused_clock_while_its_server_is_away() {
     let informer = factory.informer_of::<DynamicObject>(pods());
     factory.start();
     sleep(HOUR).await;
-    let gaps = gaps(&asked.lock().unwrap());
+    let gaps = gaps(&request_times.lock().unwrap());
     for gap in &gaps {
         assert!(*gap >= Duration::from_millis(800) && *gap <= Duration::from_secs(6) + ROUNDING, "{gap:?}");
     }
     for gap in &gaps[3..] {
-        assert!(*gap >= Duration::from_secs(3), "its steps have grown to the most that they may be: {gap:?}");
+        assert!(*gap >= Duration::from_secs(3), "the backoff has reached its cap: {gap:?}");
     }
     assert!(gaps.len() >= 3_600 / 6 - 1 && gaps.len() <= 3_600 / 3 + 3, "{}", gaps.len());
     assert!(!informer.has_synced());
@@ -155,15 +160,15 @@ async fn an_informer_backs_off_on_the_paused_clock_while_its_server_is_away() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn resyncs_and_retries_of_items_come_when_they_are_due_on_the_paused_clock() {
+async fn resyncs_and_item_retries_follow_the_paused_clock() {
     let factory = Factory::offline();
     let (informer, feeder) = fed(&factory);
-    let (tell, mut told) = unbounded_channel();
-    informer.handle_with(HandlerOptions::default().with_resync(HOUR), move |_| tell.send(Instant::now()).unwrap());
+    let (report, mut reports) = unbounded_channel();
+    informer.handle_with(HandlerOptions::default().with_resync(HOUR), move |_| report.send(Instant::now()).unwrap());
     let mut items = informer.items(Default::default());
     factory.start();
     feeder.list([pod()], Version::new("1")).unwrap();
-    assert_hours(&times(5, &mut told).await);
+    assert_hours(&next_instants(5, &mut reports).await);
 
     // Backoff of the default limiter: 5 ms, doubled each time.
     let mut tries = Vec::new();
@@ -179,51 +184,51 @@ async fn resyncs_and_retries_of_items_come_when_they_are_due_on_the_paused_clock
     factory.stop(HOUR).await.unwrap();
 }
 
-/// What is told of controllers, and when.
-fn told_of_controllers() -> (FactoryOptions, UnboundedReceiver<(Instant, String)>) {
-    let (tell, told) = unbounded_channel();
+/// Returns options whose observer sends each report of a waiting or stopped controller, with its time.
+fn observe_controllers() -> (FactoryOptions, UnboundedReceiver<(Instant, String)>) {
+    let (report, reports) = unbounded_channel();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::ControllerWaits { .. } | Observed::ControllerStopped { .. } = observed {
-            tell.send((Instant::now(), observed.to_string())).unwrap();
+            report.send((Instant::now(), observed.to_string())).unwrap();
         }
     };
-    (FactoryOptions::observed(Arc::new(observer)), told)
+    (FactoryOptions::observed(Arc::new(observer)), reports)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_whose_own_factory_nobody_starts_says_so_once_and_works_when_that_comes() {
-    let (options, mut told) = told_of_controllers();
+async fn controller_reports_an_unstarted_factory_once_and_runs_after_the_start() {
+    let (options, mut reports) = observe_controllers();
     let server = Client::connect(Config::from_url("http://127.0.0.1:9").unwrap()).unwrap();
     let factory = Factory::with_options(server, options);
     let reads = Controller::new(factory.informer_of::<DynamicObject>("configmaps".parse().unwrap()));
     let reads = reads.start(|_, _| ready(Ok(Outcome::done())));
     let begin = Instant::now();
-    let (when, line) = timeout(HOUR, told.recv()).await.expect("it says nothing").unwrap();
+    let (when, line) = timeout(HOUR, reports.recv()).await.expect("a report").unwrap();
     assert_eq!(
         line,
-        "controller of configmaps waits for configmaps: not started; call start() after asking for an informer"
+        "controller of configmaps waits for configmaps: not started; call start() after requesting an informer"
     );
     assert!(when - begin >= GATE_PATIENCE && when - begin <= GATE_PATIENCE + ROUNDING, "{:?}", when - begin);
 
-    // One that has all it needs but the start.
+    // This controller's source is populated, so it waits only for the start.
     let (informer, feeder) = fed(&factory);
     feeder.list([pod()], Version::new("1")).unwrap();
     let (running, mut runs) = hourly(informer);
-    let (_, line) = timeout(HOUR, told.recv()).await.expect("it says nothing").unwrap();
+    let (_, line) = timeout(HOUR, reports.recv()).await.expect("a report").unwrap();
     assert_eq!(line, "controller of pods waits for the start of its factory: call start()");
     sleep(HOUR).await;
-    assert!(told.try_recv().is_err() && runs.try_recv().is_err(), "it was told, and nothing runs");
+    assert!(reports.try_recv().is_err() && runs.try_recv().is_err(), "no second report and no reconcile");
 
     factory.start();
-    times(1, &mut runs).await;
+    next_instants(1, &mut runs).await;
     factory.stop(HOUR).await.unwrap();
-    assert!(reads.is_stopped() && running.is_stopped() && told.try_recv().is_err());
+    assert!(reads.is_stopped() && running.is_stopped() && reports.try_recv().is_err());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_whose_factory_is_stopped_or_started_in_time_says_nothing_of_a_start() {
+async fn controller_reports_nothing_if_its_factory_starts_or_stops_in_time() {
     for starts in [false, true] {
-        let (options, mut told) = told_of_controllers();
+        let (options, mut reports) = observe_controllers();
         let factory = Factory::offline_with(options);
         let (informer, feeder) = fed(&factory);
         feeder.list([pod()], Version::new("1")).unwrap();
@@ -231,18 +236,18 @@ async fn a_controller_whose_factory_is_stopped_or_started_in_time_says_nothing_o
         sleep(GATE_PATIENCE / 2).await;
         if starts {
             factory.start();
-            assert_hours(&times(2, &mut runs).await);
+            assert_hours(&next_instants(2, &mut runs).await);
         } else {
             factory.stop(HOUR).await.unwrap();
             sleep(HOUR).await;
         }
-        assert!(told.try_recv().is_err(), "starts: {starts}");
+        assert!(reports.try_recv().is_err(), "starts: {starts}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_whose_source_nobody_starts_says_so_in_ten_seconds_of_the_paused_clock() {
-    let (options, mut told) = told_of_controllers();
+async fn controller_reports_an_unsynced_source_after_ten_seconds() {
+    let (options, mut reports) = observe_controllers();
     let factory = Factory::offline_with(options);
     let other = Factory::offline();
     let (informer, feeder) = fed(&factory);
@@ -255,25 +260,25 @@ async fn a_controller_whose_source_nobody_starts_says_so_in_ten_seconds_of_the_p
     let begin = Instant::now();
     factory.start();
     feeder.list([pod()], Version::new("1")).unwrap();
-    let (when, line) = timeout(HOUR, told.recv()).await.expect("it says nothing").unwrap();
+    let (when, line) = timeout(HOUR, reports.recv()).await.expect("a report").unwrap();
     assert_eq!(line, "controller of pods waits for configmaps: nothing was fed yet: call Feeder::list");
     let waited = when - begin;
     assert!(waited >= GATE_PATIENCE && waited <= GATE_PATIENCE + ROUNDING, "{waited:?}");
-    assert!(!running.is_idle(), "a pod waits");
+    assert!(!running.is_idle(), "a Pod is queued");
     sleep(HOUR).await;
 
     borrowed.request_stop();
-    let (_, line) = timeout(HOUR, told.recv()).await.expect("it says nothing").unwrap();
-    assert_eq!(line, "controller of pods stopped: its source configmaps was stopped", "and nothing else came before");
+    let (_, line) = timeout(HOUR, reports.recv()).await.expect("a report").unwrap();
+    assert_eq!(line, "controller of pods stopped: its source configmaps was stopped", "no other report came first");
     running.wait(HOUR).await.unwrap();
     assert_eq!(running.counts().reconciles, 0);
     factory.stop(HOUR).await.unwrap();
-    assert!(told.try_recv().is_err(), "a stop is no loss");
+    assert!(reports.try_recv().is_err(), "stopping the factory is not reported");
 }
 
 #[tokio::test(start_paused = true)]
 async fn quiet_watch_of_a_custom_source_stays_open() {
-    let script = crate::sources::script::Script::with_objects(1);
+    let script = crate::support::source::SourceScript::with_objects(1);
     let calls = script.calls.clone();
     let spec = informer_tokio::InformerSpec::<crate::support::ConfigMap>::new();
     let maps = informer_tokio::RunningInformer::start_from(script, spec, |_| {}).unwrap();

@@ -61,12 +61,16 @@ impl Replica {
 
     fn with_shutdown_timeout(served: &Served, sharding: Sharding, pause: &Arc<RwLock<()>>, timeout: Duration) -> Self {
         let mut manager = manager(served, ManagerOptions::new().shutdown_timeout(timeout));
-        let (all, log, shards) =
-            (manager.factory().informer::<ConfigMap>(), Log::default(), Arc::new(Mutex::new(Vec::new())));
-        let (lines, started, pause) = (log.clone(), Arc::clone(&shards), Arc::clone(pause));
+        let all = manager.factory().informer::<ConfigMap>();
+        let log = Log::default();
+        let shards = Arc::new(Mutex::new(Vec::new()));
+        let lines = log.clone();
+        let started = Arc::clone(&shards);
+        let pause = Arc::clone(pause);
         let setup = move |maps: Informer<ConfigMap>, client| {
             started.lock().unwrap().push((maps.clone(), client));
-            let (lines, pause) = (lines.clone(), Arc::clone(&pause));
+            let lines = lines.clone();
+            let pause = Arc::clone(&pause);
             Controller::new(maps).watches(&all, itself()).workers(OBJECTS).start(move |key, cx| {
                 lines.add(format!("{key}={}", cx.get(&key).as_ref().map_or("gone", |map| map.text())));
                 let pause = Arc::clone(&pause);
@@ -100,7 +104,8 @@ impl Replica {
 
 #[tokio::test]
 async fn shard_moves_after_its_reconciles_end_and_nothing_looks_deleted() {
-    let (served, pause) = (filled(), Arc::new(RwLock::new(())));
+    let served = filled();
+    let pause = Arc::new(RwLock::new(()));
     let paused = pause.write().await;
     let first = Replica::start(&served, sharding(2).identity("first"), &pause);
     first.log.until(OBJECTS).await;
@@ -120,7 +125,8 @@ async fn shard_moves_after_its_reconciles_end_and_nothing_looks_deleted() {
 
 #[tokio::test]
 async fn shard_that_does_not_drain_in_time_is_fenced_and_its_lease_is_left_to_expire() {
-    let (served, pause) = (filled(), Arc::new(RwLock::new(())));
+    let served = filled();
+    let pause = Arc::new(RwLock::new(()));
     let _paused = pause.write().await;
     let first = Replica::with_shutdown_timeout(&served, sharding(2).identity("first"), &pause, Duration::ZERO);
     first.log.until(OBJECTS).await;
@@ -135,7 +141,8 @@ async fn shard_that_does_not_drain_in_time_is_fenced_and_its_lease_is_left_to_ex
 
 #[tokio::test]
 async fn new_shard_count_waits_for_the_reconciles_of_the_old_one() {
-    let (served, pause) = (filled(), Arc::new(RwLock::new(())));
+    let served = filled();
+    let pause = Arc::new(RwLock::new(()));
     let paused = pause.write().await;
     let old = Replica::start(&served, sharding(2), &pause);
     old.log.until(OBJECTS).await;
@@ -169,7 +176,8 @@ async fn deletion_is_reconciled_by_key_but_not_by_uid() {
 
 #[tokio::test]
 async fn lost_lease_cancels_and_fences_the_shard_and_is_acquired_again() {
-    let (served, pause) = (filled(), Arc::new(RwLock::new(())));
+    let served = filled();
+    let pause = Arc::new(RwLock::new(()));
     let paused = pause.write().await;
     let replica = Replica::start(&served, sharding(1), &pause);
     replica.log.until(OBJECTS).await;
@@ -200,7 +208,8 @@ async fn shard_that_does_not_sync_is_released_and_fails_the_manager() {
 async fn informer_that_a_shard_requests_is_started() {
     let served = filled();
     let mut manager = manager(&served, ManagerOptions::new());
-    let (shared, log) = (manager.factory().clone(), Log::default());
+    let shared = manager.factory().clone();
+    let log = Log::default();
     let lines = log.clone();
     let setup = move |maps: Informer<ConfigMap>, _| {
         let lines = lines.clone();
@@ -210,7 +219,8 @@ async fn informer_that_a_shard_requests_is_started() {
         });
     };
     manager.sharded(sharding(2), InformerSpec::new, setup).unwrap();
-    let (handle, run) = (manager.handle(), tokio::spawn(manager.run()));
+    let handle = manager.handle();
+    let run = tokio::spawn(manager.run());
     eventually("every object is reconciled", || log.lines().len() == OBJECTS).await;
     handle.stop();
     run.await.unwrap().unwrap();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::unbounded_channel;
 
 #[test]
-fn a_runtime_that_goes_away_takes_everything_along() {
+fn dropping_the_runtime_ends_all_tasks_and_handlers() {
     let served = serve();
     let factory = factory(&served);
     let maps = factory.informer::<ConfigMap>();
@@ -23,13 +23,14 @@ fn a_runtime_that_goes_away_takes_everything_along() {
     drop(runtime);
     assert_eq!(factory.tasks(), 0);
     assert!(registration.is_finished());
-    // What comes later ends at once.
+    // A handler that is added later ends at once.
     assert!(maps.handle(|_| {}).is_finished());
 }
 
-/// The runtime drops at once what it is given then, and with it the last factory, which stops what gave it.
+/// A runtime that has shut down drops a new task inside `spawn`. Here that drops the last factory, which then stops the
+/// informer that is in the middle of adding the handler.
 #[test]
-fn a_handler_that_holds_the_last_factory_may_come_after_the_runtime_has_gone() {
+fn handler_that_owns_the_last_factory_can_be_added_after_the_runtime_is_dropped() {
     let factory = Factory::offline();
     let (informer, _feeder) = factory.fed(FedSpec::<ConfigMap>::new()).unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -40,11 +41,11 @@ fn a_handler_that_holds_the_last_factory_may_come_after_the_runtime_has_gone() {
         let registration = informer.handle(move |_| _ = factory.is_stopping());
         done.send(registration.is_finished()).unwrap();
     });
-    assert!(returned.recv_timeout(LONG).expect("it returns"));
+    assert!(returned.recv_timeout(LONG).expect("no deadlock"));
 }
 
 #[test]
-fn what_was_asked_for_outside_a_runtime_runs_after_the_start_inside_one() {
+fn handler_added_outside_a_runtime_runs_after_a_start_inside_one() {
     let served = serve();
     put(&served, "web/a", "1");
     let factory = factory(&served);
@@ -65,28 +66,28 @@ fn what_was_asked_for_outside_a_runtime_runs_after_the_start_inside_one() {
 
 #[test]
 #[should_panic(expected = "Factory::start was called outside a tokio runtime")]
-fn a_start_outside_a_runtime_says_so() {
+fn start_outside_a_runtime_panics() {
     factory(&serve()).start();
 }
 
 #[test]
-fn a_request_whose_task_panics_has_failed_with_the_text_of_the_panic_and_is_retried() {
-    // One cannot open a socket in it, and tokio says so with a panic.
+fn panic_in_a_request_task_is_a_failure_with_its_text_and_is_retried() {
+    // Opening a socket in this runtime makes tokio panic.
     let without_io = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     without_io.block_on(async {
-        let (tell, mut told) = unbounded_channel::<Failure>();
+        let (sender, mut failures) = unbounded_channel::<Failure>();
         let observer = Arc::new(move |observed: &Observed<'_>| {
             if let Observed::Notice { notice: Notice::Failure(failure), .. } = observed {
-                let _ = tell.send(failure.clone());
+                let _ = sender.send(failure.clone());
             }
         });
         let client = Client::connect(Config::from_url("http://127.0.0.1:1").unwrap()).unwrap();
         let factory = Factory::with_options(client, FactoryOptions::observed(observer));
         let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
         factory.start();
-        // The first is of the streaming list, the others are of the paged one.
+        // The first failure is of the streaming list, and the others are of the paged list.
         for repeats in [0, 0, 1] {
-            let failure = told.recv().await.expect("an informer that goes on");
+            let failure = failures.recv().await.expect("the informer retries");
             assert!(failure.message.contains("panicked: ") && failure.message.contains("IO"), "{failure}");
             assert!(failure.repeats == repeats && failure.retry_in.is_some(), "{failure}");
         }
@@ -96,12 +97,12 @@ fn a_request_whose_task_panics_has_failed_with_the_text_of_the_panic_and_is_retr
 }
 
 #[test]
-fn a_runtime_without_timers_is_refused_at_the_start_with_the_way_out_and_another_one_will_do() {
+fn start_without_timers_panics_with_a_hint_and_can_be_repeated_on_another_runtime() {
     let factory = Factory::offline();
     let (pods, feeder) = factory.fed(FedSpec::<DynamicObject>::of("pods".parse().unwrap())).unwrap();
     let without_timers = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
     let refused = without_timers.block_on(async { catch_unwind(AssertUnwindSafe(|| factory.start())) });
-    let panic = refused.expect_err("its driver could not wait for a deadline");
+    let panic = refused.expect_err("the driver needs timers");
     let text =
         panic.downcast_ref::<&str>().map(ToString::to_string).or(panic.downcast_ref::<String>().cloned()).unwrap();
     assert!(text.contains("enable_time"), "{text}");
@@ -119,7 +120,7 @@ fn a_runtime_without_timers_is_refused_at_the_start_with_the_way_out_and_another
 }
 
 #[tokio::test]
-async fn a_blocking_wait_in_a_task_is_an_error_that_says_so() {
+async fn blocking_handler_wait_is_refused_inside_a_task() {
     let client = Client::connect(Config::from_url("http://127.0.0.1:1").unwrap()).unwrap();
     let factory = Factory::new(client);
     let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
@@ -131,7 +132,7 @@ async fn a_blocking_wait_in_a_task_is_an_error_that_says_so() {
          itself: call it from elsewhere"
     );
     assert!(registration.wait_finished().is_err());
-    // A thread of one's own may wait.
+    // A thread outside the runtime may block.
     let waited = std::thread::spawn(move || registration.wait_synced(Duration::ZERO)).join().unwrap();
     assert!(!waited.unwrap());
     factory.stop(Duration::from_secs(2)).await.unwrap();

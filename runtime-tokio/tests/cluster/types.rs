@@ -1,23 +1,19 @@
-//! What the compiler promises to users: every public type may cross threads, and so may the futures.
+//! Compile-time checks that the async adapter's streams and futures can cross threads.
 
-use informer_tokio as adapter;
 use informer_tokio::{DynamicObject, EventStream, Factory, ItemStream, Registration};
 use std::time::Duration;
-
-#[path = "../../../runtime/tests/adapters/types.rs"]
-mod common;
 
 fn may_be_spawned<F: Future + Send>(_: impl FnOnce() -> F) {}
 
 #[test]
-fn streams_may_cross_threads() {
+fn streams_are_send_and_sync() {
     fn crosses_threads<T: Send + Sync + 'static>() {}
     crosses_threads::<(EventStream<DynamicObject>, ItemStream<DynamicObject>)>();
 }
 
 #[test]
-fn the_waits_can_be_part_of_a_task() {
-    // Never called: the compiler has said all there is to say.
+fn wait_futures_are_send() {
+    // Never called: it only has to compile.
     fn tasks(
         factory: Factory,
         mut events: EventStream<DynamicObject>,

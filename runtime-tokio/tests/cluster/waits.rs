@@ -1,10 +1,14 @@
-//! Waits with very long timeouts.
+//! Async waits: very long timeouts, and blocking waits inside a task.
 
-use informer_tokio::{Controller, DynamicObject, Factory, FedSpec, Obj, Object, Outcome, Resource, Seen, Version};
+use crate::support::LONG;
+use informer_tokio::runtime::informer::ForAdapters;
+use informer_tokio::{
+    Controller, DynamicObject, Error, Factory, FedSpec, Obj, Object, Outcome, Resource, Seen, Version,
+};
 use std::time::Duration;
 
 #[tokio::test]
-async fn the_longest_span_that_there_is_is_a_wait_that_ends_with_what_it_waits_for() {
+async fn waits_accept_duration_max_as_their_timeout() {
     let factory = Factory::offline();
     let pods: Resource = "pods".parse().unwrap();
     let (informer, feeder) = factory.fed(FedSpec::<DynamicObject>::of(pods.clone())).unwrap();
@@ -12,9 +16,10 @@ async fn the_longest_span_that_there_is_is_a_wait_that_ends_with_what_it_waits_f
     factory.start();
     let pod = br#"{"metadata": {"namespace": "web", "name": "a", "uid": "u", "resourceVersion": "1"}}"#;
     let pod = Obj::of(DynamicObject::decode(pod, &pods).unwrap()).unwrap();
-    let (key, version) = (pod.key().to_key(), Version::new("1"));
+    let key = pod.key().to_key();
+    let version = Version::new("1");
     let feeds = async {
-        tokio::task::yield_now().await; // all wait by then
+        tokio::task::yield_now().await; // lets the other futures start waiting
         feeder.list([pod], Version::new("1")).unwrap();
     };
     let (synced, listed, written, ()) = tokio::join!(
@@ -30,4 +35,16 @@ async fn the_longest_span_that_there_is_is_a_wait_that_ends_with_what_it_waits_f
     running.wait(Duration::MAX).await.unwrap();
     informer.stop(Duration::MAX).await.unwrap();
     factory.stop(Duration::MAX).await.unwrap();
+}
+
+#[tokio::test]
+async fn blocking_version_wait_is_refused_inside_a_task() {
+    let factory = Factory::offline();
+    let (pods, feeder) = factory.fed(FedSpec::<DynamicObject>::of("pods".parse().unwrap())).unwrap();
+    factory.start();
+    feeder.list([], Version::new("1")).unwrap();
+    factory.synced(LONG).await.unwrap();
+    let error = crate::spawn(async move { pods.wait_at_least(&Version::new("1"), LONG) }).await.unwrap_err();
+    assert!(matches!(error, Error::WouldDeadlock { .. }), "{error}");
+    factory.stop(LONG).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Whatever is started, used and stopped leaves no byte behind: counted at the allocator (B136, B140).
+//! Starting, using and stopping a factory leaks no memory, as counted by the allocator.
 #![cfg(target_os = "linux")]
 
 #[path = "../../../runtime/tests/heap/mod.rs"]
@@ -18,7 +18,7 @@ fn widgets() -> InformerSpec<Widget> {
     InformerSpec::new().tuning(tuning())
 }
 
-/// Threads for blocking work end as soon as they have none: who waits for them knows that all is given back.
+/// Idle threads of the blocking pool end at once, so waiting for them ensures that their memory has been freed.
 fn runtime() -> Runtime {
     Builder::new_multi_thread()
         .worker_threads(2)
@@ -28,60 +28,62 @@ fn runtime() -> Runtime {
         .unwrap()
 }
 
-async fn happens(what: &str, mut holds: impl FnMut() -> bool) {
+async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let polled = async {
         while !holds() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, polled).await.unwrap_or_else(|_| panic!("it never happened: {what}"));
+    tokio::time::timeout(PATIENCE, polled).await.unwrap_or_else(|_| panic!("timed out waiting for: {what}"));
 }
 
-/// `cycle` leaves nothing behind: with a runtime of its own each time, and in one that goes on.
+/// Checks that `cycle` leaks nothing, both with a new runtime each time and in one long-lived runtime.
 fn cycles_leave_nothing(cycle: impl AsyncFn()) {
     leaves_nothing(|| runtime().block_on(cycle()));
     let runtime = runtime();
     let threads = threads();
     does_not_grow(|| {
         runtime.block_on(cycle());
-        eventually("its threads are gone", || heap::threads() <= threads);
+        eventually("the threads have ended", || heap::threads() <= threads);
     });
 }
 
-/// An item is done when it comes again.
-async fn second_time(mut items: ItemStream<Widget>) {
+/// Fails an item's first attempt and acknowledges the second.
+async fn retry_once(mut items: ItemStream<Widget>) {
     while let Some(item) = items.next().await {
         if item.attempt() == 1 { item.retry("later") } else { item.done() }
     }
 }
 
-/// A reconcile works at the third attempt.
-async fn third_time(_: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
+/// A reconcile that succeeds at the third attempt.
+async fn succeed_at_third_attempt(_: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
     if cx.attempt() < 3 { Err("not yet".into()) } else { Ok(Outcome::done()) }
 }
 
-/// What the other tests do each by itself, all at once.
+/// Uses every feature at once.
 async fn use_everything(url: &str) {
     let factory = Factory::new(client(url));
     let all = factory.informer_with(widgets());
     let maps = factory.informer_of::<DynamicObject>("configmaps".parse().unwrap());
     let leased = factory.lease(widgets().namespace("ns")).unwrap();
 
-    // Indexes of each kind; some go while the informer runs.
+    // Indexes of each kind. Some are removed while the informer runs.
     let sizes = all.index("size", |widget| widget.size);
     all.index("letters", |widget| widget.metadata.name.chars().map(String::from).collect::<Vec<_>>());
     all.index("large", |widget| (widget.size > 1).then_some(true));
     let by_label = all.label_index("size");
 
-    // Handlers of each form.
-    let (told, mut tells) = mpsc::unbounded_channel();
-    let callback = all.handle(move |event| told.send(event.object().key().to_key()).unwrap());
+    // Handlers of each kind.
+    let (sender, mut keys) = mpsc::unbounded_channel();
+    let callback = all.handle(move |event| sender.send(event.object().key().to_key()).unwrap());
     all.handle_async(|_| async {});
     all.handle_filtered(HandlerOptions::default(), |widget| widget.size % 2 == 0, |_| {});
-    let (mut events, items) = (all.events(), all.items(ItemOptions::default().limiter(soon())));
+    let mut events = all.events();
+    let items = all.items(ItemOptions::default().limiter(soon()));
     let consumers =
-        [tokio::spawn(async move { while events.next().await.is_some() {} }), tokio::spawn(second_time(items))];
-    let running = Controller::new(all.clone()).owns(&maps).rate_limiter(soon().into()).workers(2).start(third_time);
+        [tokio::spawn(async move { while events.next().await.is_some() {} }), tokio::spawn(retry_once(items))];
+    let running =
+        Controller::new(all.clone()).owns(&maps).rate_limiter(soon().into()).workers(2).start(succeed_at_third_attempt);
     factory.start();
     factory.synced(PATIENCE).await.unwrap();
 
@@ -106,9 +108,9 @@ async fn use_everything(url: &str) {
     for n in 0..4 {
         _ = factory.client().api::<Widget>().delete(&key(&format!("w{n}")), DeleteOptions::default()).await.unwrap();
     }
-    happens("they are gone", || all.lister().is_empty()).await;
+    wait_until("the objects are deleted", || all.lister().is_empty()).await;
     own.settle();
-    assert!(callback.synced().await && tells.recv().await.is_some());
+    assert!(callback.synced().await && keys.recv().await.is_some());
     maps.stop(PATIENCE).await.unwrap();
     factory.stop(PATIENCE).await.unwrap();
     running.wait(PATIENCE).await.unwrap();
@@ -118,14 +120,14 @@ async fn use_everything(url: &str) {
 }
 
 #[test]
-fn whatever_is_used_leaves_no_byte_no_thread_and_no_socket() {
+fn all_features_together_leak_no_memory_thread_or_socket() {
     alone(|url| cycles_leave_nothing(async || use_everything(url).await));
 }
 
 #[test]
-fn a_stop_while_a_factory_lists_leaves_nothing() {
+fn stop_during_a_list_leaks_nothing() {
     alone(|_| {
-        // It accepts, and never answers.
+        // This server accepts connections and never responds.
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         cycles_leave_nothing(async || {
@@ -141,7 +143,7 @@ fn a_stop_while_a_factory_lists_leaves_nothing() {
 }
 
 #[test]
-fn a_stop_during_a_backoff_leaves_nothing() {
+fn stop_during_a_backoff_leaks_nothing() {
     alone(|url| {
         cycles_leave_nothing(async || {
             let factory = Factory::new(client(url));
@@ -151,14 +153,14 @@ fn a_stop_during_a_backoff_leaves_nothing() {
             let nothings = factory.informer_with(nothings);
             nothings.handle(|_| {});
             factory.start();
-            happens("it failed", || nothings.last_failure().is_some()).await;
+            wait_until("a request fails", || nothings.last_failure().is_some()).await;
             factory.stop(PATIENCE).await.unwrap();
         });
     });
 }
 
 #[test]
-fn a_stop_while_handlers_are_stalled_leaves_nothing() {
+fn stop_with_stalled_handlers_leaks_nothing() {
     alone(|url| {
         runtime().block_on(client(url).api::<Widget>().create("ns", &Widget::new("w", 1))).unwrap();
         cycles_leave_nothing(async || {
@@ -166,7 +168,8 @@ fn a_stop_while_handlers_are_stalled_leaves_nothing() {
             let all = factory.informer_with(widgets());
             let (called, mut calls) = mpsc::unbounded_channel();
             let (release, held) = watch::channel(());
-            let (calls_too, held_too) = (called.clone(), held.clone());
+            let calls_too = called.clone();
+            let held_too = held.clone();
             all.handle(move |_| {
                 called.send(()).unwrap();
                 tokio::runtime::Handle::current().block_on(held.clone().changed()).unwrap_err();
@@ -190,7 +193,7 @@ fn a_stop_while_handlers_are_stalled_leaves_nothing() {
 }
 
 #[test]
-fn informers_that_are_fed_leave_nothing() {
+fn manually_populated_informers_leak_nothing() {
     alone(|_| {
         cycles_leave_nothing(async || {
             let factory = Factory::offline();
@@ -211,19 +214,19 @@ fn informers_that_are_fed_leave_nothing() {
     });
 }
 
-/// A handler of each form that comes late and goes.
-async fn come_and_go(informer: &Informer<Widget>) {
+/// Adds a handler of each kind to a running informer, and removes them.
+async fn add_and_remove_handlers(informer: &Informer<Widget>) {
     for handler in [informer.handle(|_| {}), informer.handle_async(|_| async {})] {
         assert!(handler.synced().await);
         handler.remove();
-        happens("it has ended", || handler.is_finished()).await;
+        wait_until("the handler has ended", || handler.is_finished()).await;
     }
 }
 
-/// Objects, index values and queue keys of ever new names, own writes, handlers, indexes, failures and items in quarantine:
-/// all of them come and go, and the informer stays.
+/// One informer outlives many objects, index values and queue keys with new names, and many own writes, handlers,
+/// indexes, failures and quarantined objects.
 #[test]
-fn an_informer_does_not_grow_with_what_passes_through_it() {
+fn informer_memory_does_not_grow_under_churn() {
     alone(|url| {
         let runtime = runtime();
         let _inside = runtime.enter();
@@ -235,11 +238,14 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
         all.handle_filtered(HandlerOptions::default(), |widget| widget.size % 2 == 0, |_| {});
         let items = all.items(ItemOptions::default().limiter(soon()));
         let source = items.source().clone();
-        runtime.spawn(second_time(items));
-        let running = Controller::new(all.clone()).rate_limiter(soon().into()).workers(2).start(third_time);
+        runtime.spawn(retry_once(items));
+        let running =
+            Controller::new(all.clone()).rate_limiter(soon().into()).workers(2).start(succeed_at_third_attempt);
         factory.start();
         runtime.block_on(factory.synced(PATIENCE)).unwrap();
-        let (own, mut n, threads) = (all.own_writes(), 10_000, threads());
+        let own = all.own_writes();
+        let mut n = 10_000;
+        let threads = threads();
         let round = async |n: u32| {
             let (good, bad) = (format!("w{n}"), format!("b{n}"));
             let api = factory.client().api_of::<DynamicObject>(Widget::resource());
@@ -248,34 +254,37 @@ fn an_informer_does_not_grow_with_what_passes_through_it() {
             all.at_least(&version(&made), PATIENCE).await.unwrap();
             api.create("ns", &unreadable(&bad)).await.unwrap();
             let in_quarantine = || all.read(|store| store.quarantined_key(&format!("ns/{bad}")).is_some());
-            happens("it is in quarantine", in_quarantine).await;
-            come_and_go(&all).await;
+            wait_until("the object is quarantined", in_quarantine).await;
+            add_and_remove_handlers(&all).await;
             all.index("late", |widget| widget.size);
             all.remove_index("late").unwrap();
             for name in [&good, &bad] {
                 _ = api.delete(&key(name), DeleteOptions::default()).await.unwrap();
             }
-            happens("they are gone", || all.read(|store| store.is_empty() && store.quarantined().count() == 0)).await;
+            wait_until("the objects are deleted", || {
+                all.read(|store| store.is_empty() && store.quarantined().count() == 0)
+            })
+            .await;
             own.settle();
             let torn = factory.client().api::<Widget>().create("ns", &Widget::new(TEAR, 0)).await.unwrap();
             while api.get(&key(TEAR)).await.is_ok() {}
             all.refresh();
             all.at_least(&version(&torn), PATIENCE).await.unwrap();
-            happens("it watches again", || all.phase() == Phase::Watching && all.lister().is_empty()).await;
-            happens("nothing waits", || running.is_idle() && source.waiting() == 0).await;
+            wait_until("the watch is reopened", || all.phase() == Phase::Watching && all.lister().is_empty()).await;
+            wait_until("nothing is pending", || running.is_idle() && source.waiting() == 0).await;
         };
         does_not_grow(|| {
             n += 1;
             runtime.block_on(round(n));
-            eventually("its threads are gone", || heap::threads() <= threads);
+            eventually("the threads have ended", || heap::threads() <= threads);
         });
         runtime.block_on(factory.stop(PATIENCE)).unwrap();
     });
 }
 
-/// Informers, leases and controllers come and go, and the factory stays; also while it is not started.
+/// One factory outlives many informers, leases and controllers, both before and after its start.
 #[test]
-fn a_factory_does_not_grow_with_what_comes_and_goes() {
+fn factory_memory_does_not_grow_under_churn() {
     alone(|url| {
         for started in [false, true] {
             let runtime = runtime();
@@ -293,7 +302,7 @@ fn a_factory_does_not_grow_with_what_comes_and_goes() {
                 let events = (one.events(), leased.events(), maps.events());
                 let handlers =
                     [one.handle(|_| {}), leased.handle(|_| {}), maps.handle(|_| {}), maps.handle_async(|_| async {})];
-                let running = Controller::new(one.clone()).owns(&maps).start(third_time);
+                let running = Controller::new(one.clone()).owns(&maps).start(succeed_at_third_attempt);
                 if started {
                     factory.start();
                     factory.synced(PATIENCE).await.unwrap();
@@ -306,7 +315,7 @@ fn a_factory_does_not_grow_with_what_comes_and_goes() {
             };
             does_not_grow(|| {
                 runtime.block_on(round());
-                eventually("its threads are gone", || heap::threads() <= threads);
+                eventually("the threads have ended", || heap::threads() <= threads);
             });
             runtime.block_on(factory.stop(PATIENCE)).unwrap();
         }

@@ -1,16 +1,9 @@
 //! Proxies, impersonation and exec plugins, for every adapter.
-//!
-//! The including module provides `writer(config, timeout)`: a function that creates a ConfigMap with the given value.
 
-#[path = "mock_proxy.rs"]
-mod mock_proxy;
-#[path = "mock_server.rs"]
-mod mock_server;
-
+use super::mock_proxy::MockProxy;
+use super::mock_server::MockServer;
 use super::writer;
 use informer_runtime::Config;
-use mock_proxy::MockProxy;
-use mock_server::MockServer;
 use serde_json::{Value, json};
 use std::fs;
 use std::time::Duration;

@@ -19,7 +19,8 @@ impl MockProxy {
         let tunnels = proxy.tunnels.clone();
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
-                let (tls, tunnels) = (tls.clone(), tunnels.clone());
+                let tls = tls.clone();
+                let tunnels = tunnels.clone();
                 std::thread::spawn(move || -> io::Result<()> {
                     let mut client: Box<dyn Stream> = Box::new(socket.try_clone()?);
                     if let Some(tls) = tls {
@@ -67,7 +68,8 @@ fn handshake(client: &mut impl Stream) -> io::Result<String> {
         assert_eq!(take(client, 6)?, b"\x01\x01u\x02p@");
         client.write_all(&[1, 0])?;
         let [5, 1, 0, 3, len] = take(client, 5)?[..] else { panic!("expected a host name") };
-        let (host, port) = (take(client, len)?, take(client, 2)?);
+        let host = take(client, len)?;
+        let port = take(client, 2)?;
         client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0])?;
         return Ok(format!("{}:{}", host.escape_ascii(), u16::from_be_bytes([port[0], port[1]])));
     }

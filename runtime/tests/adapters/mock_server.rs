@@ -31,12 +31,14 @@ impl MockServer {
     /// The field `location` of a response body is also sent as a header.
     pub(crate) fn start(https: bool, respond: impl Fn(&Request) -> (u16, Value) + Send + Sync + 'static) -> Self {
         let respond = Arc::new(respond);
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let mut params = CertificateParams::default();
+        let key = KeyPair::generate().unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "mock CA");
         let ca = params.self_signed(&key).unwrap();
         let issuer = Issuer::new(params, key);
-        let (provider, mut roots) = (Arc::new(rustls::crypto::ring::default_provider()), RootCertStore::empty());
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let mut roots = RootCertStore::empty();
         roots.add(ca.der().clone()).unwrap();
         let clients =
             WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).allow_unauthenticated();
@@ -54,7 +56,8 @@ impl MockServer {
         let requests = server.requests.clone();
         std::thread::spawn(move || {
             for mut socket in listener.incoming().flatten() {
-                let (mut tls, requests) = (ServerConnection::new(tls.clone()).unwrap(), requests.clone());
+                let mut tls = ServerConnection::new(tls.clone()).unwrap();
+                let requests = requests.clone();
                 let respond = respond.clone();
                 let respond = move |request: Request| {
                     requests.lock().unwrap().push(request.clone());

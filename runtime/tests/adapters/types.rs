@@ -1,4 +1,4 @@
-//! What the compiler promises to users of any adapter. Each of them includes this file, and calls itself `adapter`.
+//! Compile-time checks of the adapter's public types.
 
 use super::adapter::core::controller::Any;
 use super::adapter::*;
@@ -6,7 +6,7 @@ use super::adapter::*;
 fn crosses_threads<T: Send + Sync + 'static>() {}
 
 #[test]
-fn every_public_type_may_cross_threads() {
+fn public_types_are_send_and_sync() {
     type D = DynamicObject;
     crosses_threads::<(Client, Config, Factory, FactoryOptions)>();
     crosses_threads::<(Informer<D>, InformerSpec<D>, Item<D>, ItemOptions)>();
@@ -18,11 +18,11 @@ fn every_public_type_may_cross_threads() {
     sends::<Controller<D>>();
 }
 
-/// Who keeps what a call answers, or writes a function around a call, names its types from the root of this crate.
+/// A user who stores a result or wraps a call can import all of its types from the crate root.
 #[test]
-fn what_public_signatures_name_is_at_the_root() {
+fn types_in_public_signatures_are_exported_at_the_root() {
     type D = DynamicObject;
-    // The compiler says all there is to say: each of these is a call of the crate, with its types.
+    // These only have to compile. Each spells out the signature of a public function.
     let _: fn(&[u8], &Resource) -> Result<D, DecodeError> = D::decode;
     let _: fn(&Lister<D>) -> Objects<D> = Lister::list;
     let _: fn(&Lister<D>) -> Snapshot<D> = Lister::snapshot;
@@ -58,7 +58,7 @@ fn what_public_signatures_name_is_at_the_root() {
 }
 
 #[test]
-fn an_error_is_one() {
+fn error_implements_std_error() {
     fn is_an_error<E: std::error::Error + Send + Sync + 'static>() {}
     is_an_error::<Error>();
 }

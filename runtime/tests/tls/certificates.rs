@@ -98,7 +98,8 @@ fn version_1_client_certificate_is_loaded_and_matched_with_its_key() {
 #[test]
 fn key_is_read_whatever_its_pem_label() {
     for (name, label) in [("rsa", "RSA PRIVATE"), ("p256", "EC PRIVATE")] {
-        let (pem, ca) = (fixture(name), fixture(&format!("{name}-ca")));
+        let pem = fixture(name);
+        let ca = fixture(&format!("{name}-ca"));
         for wrong in ["PRIVATE", "RSA PRIVATE", "EC PRIVATE", "ECDSA PRIVATE"] {
             for provider in [built_in(), ring::default_provider()] {
                 let config = trusting(&ca).with_client_certificate(&*pem, pem.replace(label, wrong));
@@ -112,7 +113,8 @@ fn key_is_read_whatever_its_pem_label() {
 #[test]
 fn p521_and_ecdsa_with_sha512_work_and_still_reject_a_wrong_ca() {
     for name in ["p256-sha512", "p384-sha512", "p521-sha256", "p521-sha512"] {
-        let (pem, ca) = (fixture(name), fixture(&format!("{name}-ca")));
+        let pem = fixture(name);
+        let ca = fixture(&format!("{name}-ca"));
         let mut provider = built_in();
         provider.kx_groups.retain(|group| group.name() == rustls::NamedGroup::secp521r1);
         connect(&trusting(&ca).with_client_certificate(&*pem, &*pem), server(provider, &pem, &ca)).unwrap();

@@ -1,11 +1,11 @@
-//! Certificates in files that change while we run (kube-rs K4: a CA that is read once fails for ever after a rotation).
+//! Certificate files that change at run time. A client that reads its CA only once fails for good after a rotation.
 
 use super::*;
 use informer_runtime::config::HttpVersion;
 use informer_runtime::transport::tls::TlsSource;
 use std::path::PathBuf;
 
-/// A folder that is gone when the test ends.
+/// A temporary folder that is deleted on drop.
 struct Folder(tempfile::TempDir);
 
 impl Folder {
@@ -28,7 +28,7 @@ fn https() -> Config {
     Config::from_url("https://127.0.0.1:1").unwrap()
 }
 
-/// What the next connection to a server with this identity reads.
+/// Connects to a new server with this identity, and returns the greeting or the error.
 fn next(source: &TlsSource, identity: &Identity, clients: Option<&Authority>) -> Result<String, String> {
     let server = Server::start(identity, clients);
     let outcome = greet_with(source.current(), &https(), server.port);
@@ -37,7 +37,7 @@ fn next(source: &TlsSource, identity: &Identity, clients: Option<&Authority>) ->
 }
 
 #[test]
-fn a_changed_ca_is_trusted_by_the_next_connection_and_an_unchanged_one_is_not_read_again() {
+fn ca_file_is_reread_only_when_it_changes() {
     let folder = Folder::new();
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     let identity = new.issue(&["127.0.0.1"], |_| ());
@@ -50,7 +50,7 @@ fn a_changed_ca_is_trusted_by_the_next_connection_and_an_unchanged_one_is_not_re
 
 #[cfg(unix)]
 #[test]
-fn a_mounted_volume_that_swaps_its_link_is_followed() {
+fn symlink_swap_of_a_mounted_volume_is_followed() {
     let folder = Folder::new();
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     for (name, ca) in [("..1", &old), ("..2", &new)] {
@@ -68,7 +68,7 @@ fn a_mounted_volume_that_swaps_its_link_is_followed() {
 }
 
 #[test]
-fn a_half_written_file_changes_nothing_and_the_next_failure_says_so() {
+fn half_written_ca_file_is_ignored_and_named_in_the_next_failure() {
     let folder = Folder::new();
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     let source = source(&https().with_ca_file(folder.write("ca.crt", &old.pem)));
@@ -89,7 +89,7 @@ fn a_half_written_file_changes_nothing_and_the_next_failure_says_so() {
 }
 
 #[test]
-fn a_file_that_is_gone_leaves_what_was_in_it() {
+fn deleted_ca_file_keeps_its_last_contents() {
     let folder = Folder::new();
     let ca = Authority::new("cluster");
     let path = folder.write("ca.crt", &ca.pem);
@@ -98,14 +98,15 @@ fn a_file_that_is_gone_leaves_what_was_in_it() {
     assert_eq!(next(&source, &ca.issue(&["127.0.0.1"], |_| ()), None), Ok("hello".into()));
 }
 
-/// K6: the identity is not what it was when the client was made.
 #[test]
-fn a_new_client_certificate_is_shown_as_soon_as_its_key_is_there() {
+fn renewed_client_certificate_is_used_once_its_key_is_written() {
     let folder = Folder::new();
     let (ca, users) = (Authority::new("cluster"), Authority::new("users"));
     let server = ca.issue(&["127.0.0.1"], |_| ());
-    let (old, new) = (users.issue(&["me"], expired), users.issue(&["me"], |_| ()));
-    let (cert, key) = (folder.write("tls.crt", &old.cert), folder.write("tls.key", &old.key));
+    let old = users.issue(&["me"], expired);
+    let new = users.issue(&["me"], |_| ());
+    let cert = folder.write("tls.crt", &old.cert);
+    let key = folder.write("tls.key", &old.key);
     let config = https().with_ca(ca.pem.clone()).with_client_certificate_files(cert, key);
     assert!(config.has_certificate());
     let source = source(&config);
@@ -119,7 +120,7 @@ fn a_new_client_certificate_is_shown_as_soon_as_its_key_is_there() {
 }
 
 #[test]
-fn after_a_failure_files_are_read_again_though_they_look_the_same() {
+fn files_are_reread_after_a_failure_even_if_they_look_unchanged() {
     let folder = Folder::new();
     let source = source(&https().with_ca_file(folder.write("ca.crt", &Authority::new("cluster").pem)));
     let before = source.current();
@@ -130,7 +131,7 @@ fn after_a_failure_files_are_read_again_though_they_look_the_same() {
 }
 
 #[test]
-fn paths_of_a_kubeconfig_are_followed_and_inline_data_is_not() {
+fn kubeconfig_paths_are_watched_unless_inline_data_overrides_them() {
     let folder = Folder::new();
     let (ca, users) = (Authority::new("cluster"), Authority::new("users"));
     let me = users.issue(&["me"], |_| ());
@@ -161,10 +162,10 @@ fn paths_of_a_kubeconfig_are_followed_and_inline_data_is_not() {
     assert_eq!(files, Default::default());
 }
 
-/// K1: whoever refreshes holds up nobody who has something to go on with.
+/// A reload must not block callers that can continue with the current configuration.
 #[cfg(unix)]
 #[test]
-fn a_file_that_hangs_holds_up_no_connection_that_came_before() {
+fn hanging_reload_does_not_block_other_callers() {
     let folder = Folder::new();
     let ca = Authority::new("cluster");
     let path = folder.write("ca.crt", &ca.pem);
@@ -174,7 +175,7 @@ fn a_file_that_hangs_holds_up_no_connection_that_came_before() {
     assert!(std::process::Command::new("mkfifo").arg(&path).status().unwrap().success());
     let hanging = Arc::clone(&source);
     let reader = std::thread::spawn(move || hanging.current());
-    // Were a lock held over the read, these would wait for it.
+    // These calls would block if the reload held a lock while it reads.
     source.suspect();
     let failure = std::io::Error::other("x");
     assert_eq!(source.failed(&failure), "x");

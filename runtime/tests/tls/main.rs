@@ -1,4 +1,4 @@
-//! TLS against a real rustls server on loopback: what works, and what each failure says.
+//! TLS against a rustls server on loopback: successful handshakes, and the message of each failure.
 
 mod certificates;
 mod files;
@@ -57,14 +57,14 @@ fn expired(params: &mut CertificateParams) {
     params.not_after = date_time_ymd(2004, 2, 29);
 }
 
-/// Answers one connection with `hello`, or not, and says with which ALPN protocol.
+/// Serves one connection, and sends `hello` after a successful handshake. Its thread returns the ALPN protocol.
 struct Server {
     port: u16,
     thread: std::thread::JoinHandle<Option<Vec<u8>>>,
 }
 
 impl Server {
-    /// With `clients`, only those whose certificate it issued may come in.
+    /// If `clients` is given, the server requires a client certificate from that CA.
     fn start(identity: &Identity, clients: Option<&Authority>) -> Self {
         Self::start_with(identity, clients, &[&rustls::version::TLS12, &rustls::version::TLS13])
     }
@@ -100,7 +100,7 @@ impl Server {
             let mut tls = rustls::ServerConnection::new(Arc::new(config)).unwrap();
             while tls.is_handshaking() {
                 if tls.complete_io(&mut socket).is_err() {
-                    // The alert that says why is on its way; read on, so that a reset does not overtake it.
+                    // The TLS alert is in flight. Keep reading, so that a TCP reset does not overtake it.
                     let _ = socket.shutdown(std::net::Shutdown::Write);
                     let _ = socket.read_to_end(&mut Vec::new());
                     return None;
@@ -120,7 +120,7 @@ impl Server {
         Config::from_url(&format!("https://127.0.0.1:{}", self.port)).unwrap()
     }
 
-    /// What a client with this configuration reads, or the line that explains why it does not.
+    /// Connects with this configuration, and returns the greeting or the error message.
     fn try_with(self, config: &Config) -> Result<String, String> {
         let outcome = greet(config, self.port);
         let protocol = self.thread.join().unwrap();
@@ -150,7 +150,7 @@ fn greet_with(tls: Arc<rustls::ClientConfig>, config: &Config, port: u16) -> Res
 }
 
 #[test]
-fn a_client_with_the_right_ca_is_greeted_by_address_and_by_tls_server_name() {
+fn trusted_server_is_verified_by_address_or_by_tls_server_name() {
     let ca = Authority::new("cluster");
     let by_address = Server::start(&ca.issue(&["127.0.0.1"], |_| ()), None);
     let config = by_address.config().with_ca(ca.pem.clone());
@@ -161,7 +161,7 @@ fn a_client_with_the_right_ca_is_greeted_by_address_and_by_tls_server_name() {
 }
 
 #[test]
-fn every_certificate_of_the_ca_text_counts() {
+fn ca_bundle_trusts_each_of_its_certificates() {
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     let server = Server::start(&new.issue(&["127.0.0.1"], |_| ()), None);
     let config = server.config().with_ca(format!("# rotation\n{}\n{}", old.pem, new.pem));
@@ -192,7 +192,7 @@ fn insecure_still_refuses_a_server_without_the_key_of_its_certificate() {
 }
 
 #[test]
-fn a_client_certificate_opens_the_door() {
+fn client_certificate_is_accepted() {
     let ca = Authority::new("cluster");
     let me = ca.issue(&[], |_| ());
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
@@ -203,7 +203,7 @@ fn a_client_certificate_opens_the_door() {
 }
 
 #[test]
-fn a_server_of_another_ca_is_named_so() {
+fn unknown_ca_is_named_in_the_error() {
     let (ca, other) = (Authority::new("cluster"), Authority::new("other"));
     let server = Server::start(&other.issue(&["127.0.0.1"], |_| ()), None);
     let config = server.config().with_ca(ca.pem.clone());
@@ -214,7 +214,7 @@ fn a_server_of_another_ca_is_named_so() {
 }
 
 #[test]
-fn a_cluster_made_anew_under_the_same_ca_name_is_named_so() {
+fn recreated_ca_with_the_same_name_is_named_in_the_error() {
     let (ca, again) = (Authority::new("cluster"), Authority::new("cluster"));
     let server = Server::start(&again.issue(&["127.0.0.1"], |_| ()), None);
     let config = server.config().with_ca(ca.pem.clone());
@@ -223,7 +223,7 @@ fn a_cluster_made_anew_under_the_same_ca_name_is_named_so() {
 }
 
 #[test]
-fn an_expired_server_certificate_is_named_with_its_date() {
+fn expired_server_certificate_is_reported_with_its_date() {
     let ca = Authority::new("cluster");
     let server = Server::start(&ca.issue(&["127.0.0.1"], expired), None);
     let config = server.config().with_ca(ca.pem.clone());
@@ -233,7 +233,7 @@ fn an_expired_server_certificate_is_named_with_its_date() {
 }
 
 #[test]
-fn a_server_certificate_of_the_future_is_named_with_its_date() {
+fn not_yet_valid_server_certificate_is_reported_with_its_date() {
     let ca = Authority::new("cluster");
     let future = |params: &mut CertificateParams| {
         params.not_before = date_time_ymd(2399, 12, 31);
@@ -246,7 +246,7 @@ fn a_server_certificate_of_the_future_is_named_with_its_date() {
 }
 
 #[test]
-fn a_certificate_for_another_name_is_named_with_both_names() {
+fn name_mismatch_is_reported_with_both_names() {
     let ca = Authority::new("cluster");
     let server = Server::start(&ca.issue(&["kubernetes", "127.0.0.1"], |_| ()), None);
     let config = server.config().with_ca(ca.pem.clone()).with_server_name("api.example");
@@ -258,7 +258,7 @@ fn a_certificate_for_another_name_is_named_with_both_names() {
 }
 
 #[test]
-fn a_ca_that_is_used_as_a_server_certificate_is_named_so() {
+fn ca_used_as_a_server_certificate_is_named_in_the_error() {
     let ca = Authority::new("cluster");
     let server = Server::start(
         &ca.issue(&["127.0.0.1"], |params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained)),
@@ -267,12 +267,12 @@ fn a_ca_that_is_used_as_a_server_certificate_is_named_so() {
     let config = server.config().with_ca(ca.pem.clone());
     assert_eq!(
         server.refuses(&config),
-        "the server shows a CA certificate as its own; give it one that the CA has issued"
+        "the server presents a CA certificate as its own; give it one that the CA has issued"
     );
 }
 
 #[test]
-fn a_server_that_demands_a_certificate_says_so() {
+fn missing_client_certificate_is_named_in_the_error() {
     let ca = Authority::new("cluster");
     let server = Server::start(&ca.issue(&["127.0.0.1"], |_| ()), Some(&ca));
     let config = server.config().with_ca(ca.pem.clone());
@@ -283,7 +283,7 @@ fn a_server_that_demands_a_certificate_says_so() {
 }
 
 #[test]
-fn an_expired_or_foreign_client_certificate_is_told_by_the_server() {
+fn expired_or_foreign_client_certificate_is_reported_from_the_servers_alert() {
     let (ca, other) = (Authority::new("cluster"), Authority::new("other"));
     let cases = [
         (ca.issue(&[], expired), "the server refused our client certificate: it has expired; have a new one issued"),
@@ -301,7 +301,7 @@ fn an_expired_or_foreign_client_certificate_is_told_by_the_server() {
 }
 
 #[test]
-fn a_server_that_speaks_no_tls_is_named_so() {
+fn server_without_tls_is_named_in_the_error() {
     let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let port = listener.local_addr().unwrap().port();
     let thread = std::thread::spawn(move || {
@@ -318,7 +318,7 @@ fn a_server_that_speaks_no_tls_is_named_so() {
     thread.join().unwrap();
 }
 
-/// The text after the origin.
+/// Returns the error message without its leading origin.
 fn config_error(config: &Config) -> String {
     let error = config.tls_config().unwrap_err();
     let mut link: Option<&dyn Error> = Some(&error);
@@ -326,11 +326,11 @@ fn config_error(config: &Config) -> String {
         assert!(!format!("{error} {error:?}").contains("MARKED"), "{error:?}");
         link = error.source();
     }
-    error.to_string().strip_prefix("server https://a: ").expect("the origin stands in front").to_owned()
+    error.to_string().strip_prefix("server https://a: ").expect("the message starts with the origin").to_owned()
 }
 
 #[test]
-fn a_ca_text_that_cannot_be_used_says_why() {
+fn invalid_ca_is_rejected_with_its_cause() {
     let config = Config::from_url("https://a").unwrap();
     let good = Authority::new("cluster").pem;
     let cases: [(&[u8], &str); 7] = [
@@ -357,9 +357,10 @@ fn a_ca_text_that_cannot_be_used_says_why() {
 }
 
 #[test]
-fn a_client_identity_that_cannot_be_used_says_why() {
+fn invalid_client_identity_is_rejected_with_its_cause() {
     let ca = Authority::new("cluster");
-    let (me, you) = (ca.issue(&[], |_| ()), ca.issue(&[], |_| ()));
+    let me = ca.issue(&[], |_| ());
+    let you = ca.issue(&[], |_| ());
     let config = Config::from_url("https://a").unwrap().with_ca(ca.pem.clone());
     let block = |kind: &str, body: &str| format!("-----BEGIN {kind}-----\n{body}\n-----END {kind}-----\n");
     let cases = [
@@ -390,7 +391,7 @@ fn a_client_identity_that_cannot_be_used_says_why() {
 }
 
 #[test]
-fn a_server_name_that_no_certificate_can_have_is_an_error() {
+fn invalid_server_name_is_rejected() {
     let config = Config::from_url("https://a").unwrap();
     assert_eq!(server_name(&config).unwrap().to_str(), "a");
     assert_eq!(server_name(&config.clone().with_server_name("b.example.")).unwrap().to_str(), "b.example");
@@ -401,7 +402,7 @@ fn a_server_name_that_no_certificate_can_have_is_an_error() {
 }
 
 #[test]
-fn an_error_without_tls_inside_is_shown_with_its_sources() {
+fn non_tls_error_is_shown_with_its_sources() {
     let error = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
     assert_eq!(explain(&error), "connection refused");
     #[derive(Debug)]

@@ -105,7 +105,8 @@ fn failed_refresh_names_the_cause_and_no_secret() {
 #[test]
 #[cfg(unix)]
 fn concurrent_configs_spend_the_refresh_token_once_through_any_link() {
-    let (issuer, folder) = (slow_issuer(), tempfile::tempdir().unwrap());
+    let issuer = slow_issuer();
+    let folder = tempfile::tempdir().unwrap();
     let paths = ["file", "file", "hard", "soft"].map(|name| folder.path().join(name));
     fs::write(&paths[0], kubeconfig(&issuer, EXPIRED, "MARKED+1")).unwrap();
     fs::hard_link(&paths[0], &paths[2]).unwrap();
@@ -121,7 +122,8 @@ fn concurrent_configs_spend_the_refresh_token_once_through_any_link() {
 #[test]
 #[cfg(unix)]
 fn lock_file_beside_a_symbolic_link_is_respected() {
-    let (issuer, folder) = (issuer(), tempfile::tempdir().unwrap());
+    let issuer = issuer();
+    let folder = tempfile::tempdir().unwrap();
     let [file, link, lock] = ["file", "link", "link.lock"].map(|name| folder.path().join(name));
     let text = kubeconfig(&issuer, EXPIRED, "MARKED+1");
     fs::write(&file, &text).unwrap();

@@ -12,7 +12,8 @@ pub(crate) fn built_in() -> CryptoProvider {
 /// A server with the certificate and key in `pem`, which demands a client certificate from `ca`.
 pub(crate) fn server(provider: CryptoProvider, pem: &str, ca: &str) -> ServerConfig {
     let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
-    let (provider, mut roots) = (Arc::new(provider), rustls::RootCertStore::empty());
+    let provider = Arc::new(provider);
+    let mut roots = rustls::RootCertStore::empty();
     roots.add(certificate(ca)).unwrap();
     let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap();
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
@@ -63,7 +64,8 @@ fn every_suite_and_group_interoperates_and_rejects_damaged_records() {
     let data: Vec<u8> = (0..=250).cycle().take(40_000).collect();
     for &suite in ring::ALL_CIPHER_SUITES {
         let name = if suite.usable_for_signature_algorithm(rustls::SignatureAlgorithm::RSA) { "rsa" } else { "p256" };
-        let (pem, ca) = (fixture(name), fixture(&format!("{name}-ca")));
+        let pem = fixture(name);
+        let ca = fixture(&format!("{name}-ca"));
         let config = trusting(&ca).with_client_certificate(&*pem, &*pem);
         for (&group, damage) in ring::ALL_KX_GROUPS.iter().cycle().zip(damages) {
             let theirs =

@@ -22,7 +22,8 @@ fn children(rng: &mut Rng) -> Vec<Value> {
             "resources": pick(json!([null, {}, {"limits": {"cpu": "0.5"}}, {"limits": {"cpu": 1, "memory": "1024Mi"}}])),
         }],
     });
-    let (mut deployment, mut set) = (workload("a", pod.clone()), workload("a", pod));
+    let mut deployment = workload("a", pod.clone());
+    let mut set = workload("a", pod);
     deployment["spec"]["replicas"] = pick(json!([0, 2]));
     deployment["metadata"]["labels"] = pick(json!([null, {}, {"a": "1"}]));
     let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1024Mi"}}});
@@ -115,8 +116,10 @@ fn check(scene: &Scene, wanted: &[Value], step: &str) {
 #[ignore = "needs a real API server"]
 fn children_equal_an_unconditional_apply_and_a_new_object_after_any_edits() {
     let mut rng = Rng::new(std::env::var("INFORMER_FAULT_SEED").map_or(1, |seed| seed.parse().unwrap()));
-    let (mut scene, edits, mut wanted, mut drifts) =
-        (Scene::new("children-oracle", "Map"), foreign_edits(), Vec::new(), 0);
+    let mut scene = Scene::new("children-oracle", "Map");
+    let edits = foreign_edits();
+    let mut wanted = Vec::new();
+    let mut drifts = 0;
     for round in 0..60 {
         let mut step = format!("round {round}");
         if round % 3 == 0 {

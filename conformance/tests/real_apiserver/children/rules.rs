@@ -183,7 +183,8 @@ fn set_status_keeps_other_writers_conditions_in_map_and_atomic_lists() {
             scene.send("APPLY", kind, &format!("parent/status?fieldManager=other&force={}", kind == "Atomic"), body);
             scene.run_stale().unwrap();
 
-            let (mut status, mut expected) = (scene.get(kind, "parent")["status"].take(), fields);
+            let mut status = scene.get(kind, "parent")["status"].take();
+            let mut expected = fields;
             let conditions = status.as_object_mut().unwrap().remove("conditions").unwrap();
             (expected["theirs"], expected["observedGeneration"]) = (round.into(), (round + 2).into());
             assert_eq!((status, &conditions[0]), (expected, &theirs));

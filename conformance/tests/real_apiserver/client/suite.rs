@@ -106,7 +106,8 @@ fn apply_tracks_field_ownership() {
     let first = wait(maps.apply(&key, &data)).unwrap();
     assert_eq!(json!(first.data), data["data"]);
     assert_eq!(wait(maps.apply(&key, &data)).unwrap(), first);
-    let (other, change) = (maps.field_manager("other"), json!({"data": {"a": "2"}}));
+    let other = maps.field_manager("other");
+    let change = json!({"data": {"a": "2"}});
     let conflict = wait(other.apply(&key, &change)).unwrap_err();
     assert!(conflict.is_conflict() && conflict.to_string().contains("\"suite\""), "{conflict}");
     wait(other.force().apply(&key, &change)).unwrap();
@@ -123,7 +124,8 @@ fn apply_tracks_field_ownership() {
 fn patches_and_subresources() {
     let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "patch");
-    let (api, selector) = (client.api::<Deployment>(), json!({"matchLabels": {"app": "a"}}));
+    let api = client.api::<Deployment>();
+    let selector = json!({"matchLabels": {"app": "a"}});
     wait(api.apply(&key, &json!({"spec": {"selector": selector, "template": pod("one")}}))).unwrap();
     let containers = |deployment: Deployment| deployment.spec.unwrap().template.spec.unwrap().containers.len();
     assert_eq!(
@@ -148,7 +150,8 @@ fn patches_and_subresources() {
     assert_eq!(token["kind"], "TokenRequest");
     assert_eq!(wait(client.execute(Operation::raw(Verb::Get, "/livez/ping").unwrap())).unwrap(), b"ok");
 
-    let (pods, budgets) = (client.api::<Pod>(), client.api::<PodDisruptionBudget>());
+    let pods = client.api::<Pod>();
+    let budgets = client.api::<PodDisruptionBudget>();
     wait(pods.apply(&key, &pod("one"))).unwrap();
     wait(pods.dry_run().evict(&key, PropagationPolicy::Background)).unwrap();
     let running = json!({"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}});
@@ -173,7 +176,8 @@ fn patches_and_subresources() {
 fn lists_collection_deletes_and_dry_runs() {
     let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "list");
-    let (maps, all) = (client.api::<ConfigMap>(), ListOptions::default().page_size(2));
+    let maps = client.api::<ConfigMap>();
+    let all = ListOptions::default().page_size(2);
     for (name, tier) in [("a", "x"), ("b", "y"), ("c", "x"), ("d", "x"), ("e", "x")] {
         wait(maps.create(&namespace, &json!({"metadata": {"name": name, "labels": {"tier": tier}}}))).unwrap();
     }
@@ -307,7 +311,8 @@ fn finalizers_that_a_transform_dropped_are_kept_and_finalized() {
 fn metadata_only_objects_keep_their_kind_and_never_replace_the_data() {
     let cluster = cluster();
     let (client, namespace, key) = setup(&cluster, "metadata");
-    let (secrets, partials) = (client.api::<Secret>(), client.api::<MetadataOnly<Secret>>());
+    let secrets = client.api::<Secret>();
+    let partials = client.api::<MetadataOnly<Secret>>();
     let whole = wait(secrets.apply(&key, &json!({"data": {"k": "dg=="}}))).unwrap();
     wait(partials.update(&key, &whole)).unwrap();
 
@@ -344,8 +349,8 @@ fn collection_larger_than_one_response_is_listed_and_deleted() {
     let (client, namespace, _) = setup(&cluster, "large");
     let (sender, requests) = mpsc::channel();
     let client = client.timeout(10 * PATIENCE).with_request_hook(Arc::new(move |_| sender.send(()).unwrap()));
-    let (secrets, partials) =
-        (client.api_of::<DynamicObject>(Secret::resource()), client.api::<MetadataOnly<Secret>>());
+    let secrets = client.api_of::<DynamicObject>(Secret::resource());
+    let partials = client.api::<MetadataOnly<Secret>>();
     let body = json!({"metadata": {"generateName": "s-"}, "data": {"k": "AAAA".repeat(300_000)}}).to_string();
     for _ in 0..60 {
         cluster.admin().must("POST", &Secret::resource().path(Some(&namespace)), &body);

@@ -1,4 +1,4 @@
-//! Rows about what holds an object that is to be deleted, and about what its metadata may hold.
+//! Rows about finalizers, delete options and the validation of metadata.
 
 use super::{DEFINITION, Row, row};
 
@@ -21,7 +21,7 @@ fn pod(name: &str, metadata: &str, spec: &str) -> String {
 const HELD: &str = r#", "finalizers": ["compare.example.com/hold"]"#;
 const LET_GO: &str = r#"{"metadata": {"finalizers": null}}"#;
 
-/// Finalizers of one's own.
+/// User-defined finalizers.
 pub(super) fn held() -> Vec<Row> {
     vec![
         row("held", "POST {cm}").body(&map("h", HELD)).version("h1").keep("uid-h", "/metadata/uid"),
@@ -66,7 +66,7 @@ pub(super) fn held() -> Vec<Row> {
     ]
 }
 
-/// Options of a deletion, and the finalizers of the garbage collector, which does not run on either side.
+/// Delete options, and the garbage collector's finalizers. Neither server runs a garbage collector.
 pub(super) fn options() -> Vec<Row> {
     let mut rows = Vec::new();
     for (first, options) in [
@@ -109,7 +109,7 @@ pub(super) fn options() -> Vec<Row> {
     rows
 }
 
-/// Types that count generations, that answer with the object, or that go in another way.
+/// Types that have a generation, that return the deleted object, or that have special deletion rules.
 pub(super) fn types() -> Vec<Row> {
     let pod_rows = |name: &'static str, metadata: &str, spec: &str, then: &[&'static str]| {
         let mut rows = vec![row(name, "POST {pods}").body(&pod("d", metadata, spec))];
@@ -193,7 +193,7 @@ pub(super) fn types() -> Vec<Row> {
     rows.into_iter().map(Row::only_metadata).collect()
 }
 
-/// What metadata may hold.
+/// Valid and invalid metadata.
 pub(super) fn metadata() -> Vec<Row> {
     let long = "v".repeat(64);
     let mut rows = Vec::new();
@@ -227,7 +227,8 @@ pub(super) fn metadata() -> Vec<Row> {
             row("metadata", "PATCH {cm}/m").body(LET_GO),
         ]);
     }
-    let (subdomain, label) = ("p".repeat(254), "p".repeat(64));
+    let subdomain = "p".repeat(254);
+    let label = "p".repeat(64);
     let generated = format!("gen-{label}");
     const ROLES: &str = "POST /apis/rbac.authorization.k8s.io/v1/clusterroles";
     for (ask, name, text) in [
@@ -249,7 +250,7 @@ pub(super) fn metadata() -> Vec<Row> {
     rows
 }
 
-/// Custom resources, and what holds their definition.
+/// Custom resources, and the finalizer of their definition.
 pub(super) fn custom() -> Vec<Row> {
     let held_definition =
         DEFINITION.replace(r#""metadata": {"#, r#""metadata": {"finalizers": ["compare.example.com/hold"], "#);

@@ -182,10 +182,12 @@ fn builtin_kinds_are_stored_alike() {
                 let mut object: Value = serde_json::from_str(sample).unwrap();
                 let name = object["metadata"]["name"].as_str().map_or(format!("sample-{at}"), str::to_owned);
                 object["metadata"]["name"] = name.as_str().into();
-                let (path, body) = (format!("{collection}/{name}"), object.to_string());
+                let path = format!("{collection}/{name}");
+                let body = object.to_string();
                 let upsert = server.ask("PUT", &format!("{path}?dryRun=All"), &body).status;
                 let mut created = server.must("POST", &format!("{collection}?fieldValidation=Strict"), &body);
-                let (generation, status) = (created["metadata"]["generation"].clone(), status_of(&created));
+                let generation = created["metadata"]["generation"].clone();
+                let status = status_of(&created);
                 created["metadata"]["resourceVersion"].take();
                 let unconditional = server.ask("PUT", &format!("{path}?dryRun=All"), &created.to_string()).status;
                 let deleted = server.must("DELETE", &format!("{path}?propagationPolicy=Background"), "");

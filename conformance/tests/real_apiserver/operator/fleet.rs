@@ -43,7 +43,8 @@ impl Fleet {
         programs: impl IntoIterator<Item = Program>,
     ) -> Self {
         let terms = Arc::new(Mutex::new(BTreeMap::new()));
-        let (client, key) = (Client::connect(cluster.config("admin")).unwrap(), Key::new(namespace, "app-operator"));
+        let client = Client::connect(cluster.config("admin")).unwrap();
+        let key = Key::new(namespace, "app-operator");
         let history = Arc::downgrade(&terms);
         spawn(move || {
             while let Some(terms) = history.upgrade() {
@@ -131,7 +132,8 @@ impl Fleet {
         self.end(old, signal);
         let new = self.leader();
         self.held_back = None;
-        let (from, to) = (&self.processes[old], &self.processes[new]);
+        let from = &self.processes[old];
+        let to = &self.processes[new];
         let gap = (to.times("leading")[0] - from.times("leading").last().unwrap()) / 1_000;
         println!("SIG{signal}: {} took over from {} after {gap} ms", to.identity, from.identity);
         new
@@ -148,7 +150,7 @@ impl Fleet {
 
     pub(super) fn pause_past_its_lease(&mut self, leader: usize) {
         self.processes[leader].signal("STOP");
-        self.wait(|fleet| (fleet.leader() != leader).then_some(()).ok_or("nobody took over".into()));
+        self.wait(|fleet| (fleet.leader() != leader).then_some(()).ok_or("no replica took over".into()));
         let log = self.end(leader, "CONT");
         assert!(log.contains("lost the Lease"), "{}: {log}", self.processes[leader].child.wait().unwrap());
     }

@@ -58,7 +58,8 @@ fn two_controllers_share_a_parent_under_sharding_and_several_namespaces() {
         };
         manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
         let widgets = manager.factory().informer::<Widget>().lister();
-        let (handle, run) = (manager.handle(), background!(wait!(manager.run())));
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
         cluster.annotate("w", json!({"a1": "", "a2": "", "b1": ""}));
         for value in ["x", "y"] {
             cluster.put::<ConfigMap>("input", map("", value));
@@ -81,7 +82,8 @@ fn two_controllers_share_a_parent_under_sharding_and_several_namespaces() {
 fn misuse_of_children_fails_clearly_and_prunes_nothing() {
     with_cluster(|cluster| {
         cluster.annotate("w", json!({}));
-        let (widgets, maps) = (cluster.factory.informer::<Widget>(), cluster.whole_maps());
+        let widgets = cluster.factory.informer::<Widget>();
+        let maps = cluster.whole_maps();
         let selected = cluster.factory.informer_with(InformerSpec::<Widget>::new().labels(&"a=b".parse().unwrap()));
         let controller = || Controller::new(widgets.clone()).when_fn(|_| false).manages(&maps).manages(&selected);
         let start = |controller: Controller<Widget>| {
@@ -165,9 +167,11 @@ fn undecodable_child_is_repaired_and_pruned() {
 fn tracked_reads_rerun_exactly_the_keys_whose_result_changed() {
     with_cluster(|cluster| {
         ["key", "label", "index", "zz"].iter().for_each(|name| cluster.put::<ConfigMap>(name, json!({})));
-        let (sites, seen) = (cluster.factory.informer::<Site>(), Log::default());
-        let (lister, by_addr, log) =
-            (sites.lister(), sites.index("addr", |site| site.spec.addr.to_string()), seen.clone());
+        let sites = cluster.factory.informer::<Site>();
+        let seen = Log::default();
+        let lister = sites.lister();
+        let by_addr = sites.index("addr", |site| site.spec.addr.to_string());
+        let log = seen.clone();
         let running = Controller::new(cluster.whole_maps()).workers(1).reads(&sites).start(move |key, cx| {
             let found = match key.name() {
                 "label" => cx.read_matching(&lister.namespace("ns"), &"a=b".parse().unwrap()),

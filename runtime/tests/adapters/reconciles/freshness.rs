@@ -20,10 +20,12 @@ impl Cluster {
     fn manager(&self, options: ManagerOptions, sharded: bool) -> (Manager, Log) {
         let mut manager = Manager::new(self.factory.client().clone(), options.handle_signals(false)).unwrap();
         let spec = InformerSpec::<ConfigMap>::new().strategy(ListStrategy::Paged);
-        let (maps, seen) = (manager.factory().informer_with(spec).lister(), Log::default());
+        let maps = manager.factory().informer_with(spec).lister();
+        let seen = Log::default();
         let log = seen.clone();
         let setup = move |sites: Informer<Site>| {
-            let (log, maps) = (log.clone(), maps.clone());
+            let log = log.clone();
+            let maps = maps.clone();
             Controller::new(sites).start(move |_, _| {
                 log.add(maps.len().to_string());
                 reconcile!(Ok(Outcome::done()))
@@ -45,8 +47,10 @@ impl Cluster {
         timeout: Duration,
         write: impl FnOnce(Client) -> std::thread::JoinHandle<bool>,
     ) -> (RunningController, Log) {
-        let (maps, seen) = (self.factory.informer_with(spec).lister(), Log::default());
-        let (log, (sender, client)) = (seen.clone(), std::sync::mpsc::channel());
+        let maps = self.factory.informer_with(spec).lister();
+        let seen = Log::default();
+        let log = seen.clone();
+        let (sender, client) = std::sync::mpsc::channel();
         let running = self.sites().read_own_writes(timeout).start(move |_, cx| {
             log.add(maps.len().to_string());
             _ = sender.send(cx.client());
@@ -85,7 +89,8 @@ fn new_lease_holder_waits_for_a_cache_that_it_reads_through_a_lister() {
             let options = if waits { candidate(sharded) } else { candidate(sharded).without_freshness_wait() };
             let (manager, seen) = cluster.manager(options, sharded);
             let factory = manager.factory().clone();
-            let (handle, run) = (manager.handle(), background!(wait!(manager.run())));
+            let handle = manager.handle();
+            let run = background!(wait!(manager.run()));
             until(|| factory.lagging().is_empty());
             cluster.hold_watches::<ConfigMap>();
             cluster.child("a", "");
@@ -105,7 +110,8 @@ fn manager_without_election_starts_from_one_consistent_list() {
         cluster.served.with(|server, _| server.serve_stale(&ConfigMap::resource(), server.version()).unwrap());
         cluster.child("a", "");
         let (manager, seen) = cluster.manager(ManagerOptions::new(), false);
-        let (factory, run) = (manager.factory().clone(), background!(wait!(manager.run())));
+        let factory = manager.factory().clone();
+        let run = background!(wait!(manager.run()));
         until(|| seen.len() > 0);
         assert_eq!(seen.lines(), ["1"]);
         assert!(factory.health().informers.iter().all(|informer| informer.lists == 1));
@@ -131,7 +137,8 @@ fn replica_that_cannot_catch_up_releases_its_lease_and_says_why() {
             // An unreleased Lease would last an hour.
             cluster.served.with(|server, _| server.clear_faults());
             let (manager, seen) = cluster.manager(candidate(sharded), sharded);
-            let (handle, run) = (manager.handle(), background!(wait!(manager.run())));
+            let handle = manager.handle();
+            let run = background!(wait!(manager.run()));
             until(|| seen.len() > 0);
             handle.stop();
             run.join().unwrap().unwrap();
@@ -219,7 +226,8 @@ fn own_write_that_a_selector_excludes_is_not_awaited() {
 fn own_write_that_moves_an_object_out_of_the_selector_is_awaited() {
     with_cluster(|cluster| {
         cluster.put::<ConfigMap>("a", json!({"metadata": {"labels": {"a": "b"}}}));
-        let (key, patch) = (Key::new("ns", "a"), json!({"metadata": {"labels": null}}));
+        let key = Key::new("ns", "a");
+        let patch = json!({"metadata": {"labels": null}});
         let write = |client: Client| background!(wait!(client.api::<ConfigMap>().merge_patch(&key, &patch)).is_ok());
         let spec = InformerSpec::new().labels(&"a=b".parse().unwrap());
         assert_eq!(next_reconcile(cluster.write_from_context(spec, Duration::from_millis(20), write)), ["1", "0"]);

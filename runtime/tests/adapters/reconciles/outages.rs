@@ -71,7 +71,9 @@ fn outage_ends_the_term_and_the_next_one_runs_every_key_on_fresh_caches() {
             let (clients, first_client) = mpsc::channel();
             add_controller(&mut manager, sharded, move |sites| {
                 seen.add("setup");
-                let (seen, maps, clients) = (seen.clone(), maps.clone(), clients.clone());
+                let seen = seen.clone();
+                let maps = maps.clone();
+                let clients = clients.clone();
                 Controller::new(sites).start(move |key, cx| {
                     seen.add(format!("{} {}", key.name(), maps.len()));
                     _ = clients.send(cx.client());
@@ -179,7 +181,8 @@ fn work_that_ignores_the_lease_loss_fails_the_manager() {
             let released = Arc::new(Mutex::new(released));
             let (entered, has_entered) = mpsc::channel();
             add_controller(&mut manager, sharded, move |sites| {
-                let (released, entered) = (Arc::clone(&released), entered.clone());
+                let released = Arc::clone(&released);
+                let entered = entered.clone();
                 Controller::new(sites).start(move |_, _| {
                     _ = entered.send(());
                     _ = released.lock().unwrap().recv();

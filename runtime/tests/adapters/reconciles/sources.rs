@@ -47,7 +47,8 @@ fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
             Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
         let factory = manager.factory().clone();
         let (informer, _) = factory.multi_namespace(monitors(), ["ns", "other"]).unwrap();
-        let (children, maps) = (informer.clone(), factory.informer::<ConfigMap>());
+        let children = informer.clone();
+        let maps = factory.informer::<ConfigMap>();
         let setup = move |widgets: Informer<Widget>, _| {
             let controller = Controller::new(widgets).field_manager("test").manages(&children).manages(&maps);
             controller.when_fn(|event| event.key().name() != "ignored").start(|key, cx| {
@@ -67,7 +68,8 @@ fn optional_children_follow_their_crd_under_sharding_and_several_namespaces() {
         manager.sharded(Sharding::new("lock", 2), InformerSpec::new, setup).unwrap();
         let want = |name, map: &str| cluster.put::<Widget>(name, json!({"metadata": {"labels": {"map": map}}}));
         want("ignored", "never");
-        let (handle, run) = (manager.handle(), background!(wait!(manager.run())));
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
         for round in ["a", "b"] {
             until(|| handle.is_ready() && !informer.is_installed());
             for map in [format!("{round}1"), format!("{round}2")] {
@@ -91,7 +93,8 @@ fn optional_kind_that_is_reinstalled_between_two_requests_reruns_the_keys() {
     with_cluster(|cluster| {
         cluster.site("a", "10.0.0.1");
         cluster.install_monitors();
-        let (informer, runs) = (cluster.factory.informer_with(monitors()), Log::default());
+        let informer = cluster.factory.informer_with(monitors());
+        let runs = Log::default();
         let log = runs.clone();
         cluster.sites().owns(&informer).start(move |key, _| {
             log.add(key.to_string());
@@ -113,8 +116,10 @@ fn optional_kind_that_is_reinstalled_between_two_requests_reruns_the_keys() {
 fn optional_tracked_read_tells_not_installed_from_empty() {
     with_cluster(|cluster| {
         cluster.site("a", "10.0.0.1");
-        let (informer, seen) = (cluster.factory.informer_with(monitors()), Log::default());
-        let (lister, log) = (informer.lister(), seen.clone());
+        let informer = cluster.factory.informer_with(monitors());
+        let seen = Log::default();
+        let lister = informer.lister();
+        let log = seen.clone();
         cluster.sites().reads(&informer).start(move |key, cx| {
             log.add(cx.read(&lister, &key).map_or_else(|error| error.to_string(), |found| format!("{found:?}")));
             reconcile!(Ok(Outcome::done()))
@@ -135,8 +140,11 @@ fn optional_tracked_read_tells_not_installed_from_empty() {
 fn optional_kind_that_appears_during_a_reconcile_is_not_pruned() {
     with_cluster(|cluster| {
         cluster.site("a", "10.0.0.1");
-        let (informer, resume) = (cluster.factory.informer_with(monitors()), Arc::new(AtomicBool::new(false)));
-        let (children, may_resume, skipped) = (informer.clone(), Arc::clone(&resume), Log::default());
+        let informer = cluster.factory.informer_with(monitors());
+        let resume = Arc::new(AtomicBool::new(false));
+        let children = informer.clone();
+        let may_resume = Arc::clone(&resume);
+        let skipped = Log::default();
         let log = skipped.clone();
         let running = cluster.sites().field_manager("test").manages(&informer).start(move |key, cx| {
             let is_installed = children.is_installed();
@@ -218,7 +226,9 @@ fn added_source_that_is_forbidden_stalls_nothing_and_reruns_keys_when_it_syncs()
     with_cluster(|cluster| {
         cluster.site("a", "10.0.0.1");
         cluster.inject(Fault::fail(403).method("GET").resource("configmaps").always());
-        let (factory, source, seen) = (cluster.factory.clone(), Mutex::new(None), Log::default());
+        let factory = cluster.factory.clone();
+        let source = Mutex::new(None);
+        let seen = Log::default();
         let log = seen.clone();
         let running = cluster.sites().read_own_writes(HOUR).start(move |key, cx| {
             let mut source = source.lock().unwrap();

@@ -57,7 +57,8 @@ pub(crate) fn add_logging_task(manager: &Manager, name: &'static str, when: RunW
 
 /// Adds a task that does not return before the result is dropped.
 fn add_stuck_task(manager: &Manager, name: &str, when: RunWhen, log: &Log) -> mpsc::Sender<()> {
-    let (log, (release, released)) = (log.clone(), mpsc::channel::<()>());
+    let log = log.clone();
+    let (release, released) = mpsc::channel::<()>();
     manager.add_task(name, when, move |_| {
         log.add("stuck");
         reconcile!({
@@ -104,12 +105,19 @@ fn tasks_start_in_phases_and_stop_in_reverse() {
             let (mut manager, log) =
                 cluster.manager_with_tasks(if has_election { elected() } else { ManagerOptions::new() });
             // The shutdown has to wait for this reconcile before it stops the tasks of earlier phases.
-            let (started, finish, lines) = (Log::default(), Arc::new(AtomicBool::new(false)), log.clone());
-            let (has_started, may_finish) = (started.clone(), Arc::clone(&finish));
+            let started = Log::default();
+            let finish = Arc::new(AtomicBool::new(false));
+            let lines = log.clone();
+            let has_started = started.clone();
+            let may_finish = Arc::clone(&finish);
             let setup = move |sites: Informer<Site>| {
-                let (log, started, finish) = (lines.clone(), has_started.clone(), Arc::clone(&may_finish));
+                let log = lines.clone();
+                let started = has_started.clone();
+                let finish = Arc::clone(&may_finish);
                 Controller::new(sites).start(move |key, cx| {
-                    let (log, started, finish) = (log.clone(), started.clone(), Arc::clone(&finish));
+                    let log = log.clone();
+                    let started = started.clone();
+                    let finish = Arc::clone(&finish);
                     reconcile!({
                         started.add("");
                         while !finish.load(SeqCst) {
@@ -146,9 +154,12 @@ fn tasks_start_in_phases_and_stop_in_reverse() {
 fn task_phases_see_the_informers_and_the_lease_in_their_documented_states() {
     with_cluster(|cluster| {
         let (manager, _) = cluster.manager_with_tasks(elected());
-        let (seen, started) = (Log::default(), Log::default());
+        let seen = Log::default();
+        let started = Log::default();
         for (name, when) in PHASES {
-            let (seen, started, factory) = (seen.clone(), started.clone(), manager.factory().clone());
+            let seen = seen.clone();
+            let started = started.clone();
+            let factory = manager.factory().clone();
             manager.add_task("observer", when, move |cx| {
                 reconcile!({
                     started.add("");
@@ -181,8 +192,10 @@ fn leader_task_waits_for_the_lease_and_fresh_caches_while_other_tasks_write() {
     with_cluster(|cluster| {
         cluster.inject(Fault::fail(403).resource("leases").always());
         let (manager, log) = cluster.manager_with_tasks(elected());
-        let (maps, seen) = (manager.factory().informer::<ConfigMap>().lister(), Log::default());
-        let (lines, (proceed, held)) = (seen.clone(), mpsc::channel());
+        let maps = manager.factory().informer::<ConfigMap>().lister();
+        let seen = Log::default();
+        let lines = seen.clone();
+        let (proceed, held) = mpsc::channel();
         manager.add_task("count", RunWhen::Leader, move |_| {
             lines.add(maps.len().to_string());
             reconcile!(Ok(()))
@@ -214,7 +227,9 @@ fn leader_task_waits_for_the_lease_and_fresh_caches_while_other_tasks_write() {
 fn lost_lease_cancels_and_fences_leader_tasks_then_stops_the_others() {
     with_cluster(|cluster| {
         let (manager, log) = cluster.manager_with_tasks(elected());
-        let ((sender, context), other, writes) = (mpsc::channel(), cluster.factory.client().clone(), Log::default());
+        let (sender, context) = mpsc::channel();
+        let other = cluster.factory.client().clone();
+        let writes = Log::default();
         let lines = writes.clone();
         manager.add_task("writer", RunWhen::Leader, move |cx| {
             reconcile!({
@@ -343,9 +358,13 @@ fn task_that_ignores_the_stop_is_named_and_only_a_leader_task_keeps_the_lease() 
 fn health_check_that_fails_panics_or_blocks_fails_only_its_own_probe() {
     with_cluster(|cluster| {
         let (manager, _) = cluster.manager_with_tasks(ManagerOptions::new());
-        let (mode, blocked) = (Arc::new(Mutex::new("ok")), Arc::new(AtomicUsize::new(0)));
-        let ((release, released), current, calls) = (mpsc::channel::<()>(), Arc::clone(&mode), Arc::clone(&blocked));
-        let (released, own) = (Mutex::new(released), manager.handle());
+        let mode = Arc::new(Mutex::new("ok"));
+        let blocked = Arc::new(AtomicUsize::new(0));
+        let (release, released) = mpsc::channel::<()>();
+        let current = Arc::clone(&mode);
+        let calls = Arc::clone(&blocked);
+        let released = Mutex::new(released);
+        let own = manager.handle();
         manager.add_liveness_check("database", move || {
             let mode = *current.lock().unwrap();
             match mode {

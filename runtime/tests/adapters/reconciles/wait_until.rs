@@ -13,7 +13,8 @@ fn describe(site: Option<&Obj<Site>>) -> String {
 
 /// Waits for `ns/a` to have the address `wanted`, or "none". The log has each state that the condition saw.
 fn wait_for_state(sites: &Informer<Site>, wanted: &'static str, timeout: Duration) -> (Wait, Log) {
-    let (sites, seen) = (sites.clone(), Log::default());
+    let sites = sites.clone();
+    let seen = Log::default();
     let log = seen.clone();
     let condition = move |site: Option<&Obj<Site>>| {
         log.add(describe(site));
@@ -60,8 +61,11 @@ fn wait_until_checks_the_cache_first_but_only_once_it_has_synced() {
 #[test]
 fn wait_until_sees_every_state_even_if_its_condition_is_slow() {
     with_cluster(|cluster| {
-        let (sites, seen, (release, released)) = (cluster.synced_sites(), Log::default(), mpsc::channel::<()>());
-        let (informer, log) = (sites.clone(), seen.clone());
+        let sites = cluster.synced_sites();
+        let seen = Log::default();
+        let (release, released) = mpsc::channel::<()>();
+        let informer = sites.clone();
+        let log = seen.clone();
         let condition = move |site: Option<&Obj<Site>>| {
             log.add(describe(site));
             _ = released.recv();

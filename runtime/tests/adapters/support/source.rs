@@ -1,6 +1,6 @@
 //! A scripted custom source, and what every adapter must do with it.
 
-use crate::support::{ConfigMap, Log};
+use super::{ConfigMap, Log};
 use informer_runtime::exports::*;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -14,22 +14,22 @@ pub(crate) fn map(name: &str, version: u32) -> ConfigMap {
     map
 }
 
-pub(crate) struct Script {
+pub(crate) struct SourceScript {
     pub(crate) calls: Log,
     /// `None` panics.
     lists: Mutex<VecDeque<Option<Listed>>>,
     watches: Mutex<VecDeque<Watched>>,
 }
 
-impl Script {
+impl SourceScript {
     fn new(lists: Vec<Option<Listed>>, watches: Vec<Watched>) -> Self {
-        Script { calls: Log::default(), lists: Mutex::new(lists.into()), watches: Mutex::new(watches.into()) }
+        SourceScript { calls: Log::default(), lists: Mutex::new(lists.into()), watches: Mutex::new(watches.into()) }
     }
 
     /// One list of `count` objects.
     pub(crate) fn with_objects(count: usize) -> Self {
         let objects = (0..count).map(|number| map(&format!("m{number}"), 1)).collect();
-        Script::new(vec![Some(Ok((objects, Version::new("1"))))], Vec::new())
+        SourceScript::new(vec![Some(Ok((objects, Version::new("1"))))], Vec::new())
     }
 
     /// Fails in every way that a source can.
@@ -56,7 +56,7 @@ impl Script {
             Err(SourceError::expired()),
             Ok(vec![Error(SourceError::expired())]),
         ];
-        Script::new(lists, watches)
+        SourceScript::new(lists, watches)
     }
 
     pub(crate) fn next_list(&self) -> Listed {
@@ -72,7 +72,7 @@ impl Script {
     }
 }
 
-/// What an informer over [`Script::unreliable`] did.
+/// What an informer over [`SourceScript::unreliable`] did.
 pub(crate) struct Record {
     calls: Log,
     failures: Log,
@@ -83,7 +83,7 @@ impl Record {
     const CALLS: &str = "list, list, list, list, watch 1, watch 3, watch 3, watch 6, list, watch 9, list, watch 12";
     const EVENTS: [&str; 6] = ["add a 1", "add b 2", "update b 3", "delete a 4", "add c 9", "delete b 3"];
 
-    pub(crate) fn of(script: &Script) -> Self {
+    pub(crate) fn of(script: &SourceScript) -> Self {
         Record { calls: script.calls.clone(), failures: Log::default(), events: Log::default() }
     }
 

@@ -1,5 +1,4 @@
-//! What the tests of the adapters have in common: two types, a log, a folder, and what functions capture to be seen. Each of them
-//! includes this file.
+//! Object types, a log, a temporary folder, and values that panic or block on drop.
 
 use informer_core::{LossyObjectMeta, Object, Resource};
 use serde::{Deserialize, Serialize};
@@ -60,7 +59,7 @@ impl Object for Widget {
     }
 }
 
-/// What happened, in order.
+/// A list of lines that threads share.
 #[derive(Clone, Default)]
 pub(crate) struct Log(Arc<Mutex<Vec<String>>>);
 
@@ -84,7 +83,7 @@ impl fmt::Debug for Log {
     }
 }
 
-/// A folder that goes with this.
+/// A temporary folder that is deleted on drop.
 pub(crate) struct Folder(tempfile::TempDir);
 
 impl Folder {
@@ -99,26 +98,28 @@ impl Folder {
 }
 
 /// Panics whenever it is dropped.
-pub(crate) struct Throws(pub(crate) Arc<AtomicUsize>);
+pub(crate) struct PanicsOnDrop(pub(crate) Arc<AtomicUsize>);
 
-impl Drop for Throws {
+impl Drop for PanicsOnDrop {
     fn drop(&mut self) {
         self.0.fetch_add(1, Ordering::Relaxed);
-        resume_unwind(Box::new("on purpose")); // without a line on stderr
+        resume_unwind(Box::new("on purpose")); // prints nothing to stderr
     }
 }
 
-/// Holds up whoever drops it, and says so, until it is let go.
-pub(crate) struct Holds(Sender<()>, Mutex<Receiver<()>>);
+/// Reports that it is being dropped, and then blocks until it is released.
+pub(crate) struct BlocksOnDrop(Sender<()>, Mutex<Receiver<()>>);
 
-impl Drop for Holds {
+impl Drop for BlocksOnDrop {
     fn drop(&mut self) {
         let _ = self.0.send(());
         let _ = self.1.lock().unwrap().recv();
     }
 }
 
-pub(crate) fn holds() -> (Holds, Receiver<()>, Sender<()>) {
-    let ((dropping, is_dropped), (let_go, held)) = (channel(), channel());
-    (Holds(dropping, Mutex::new(held)), is_dropped, let_go)
+/// Returns the value, a receiver that reports its drop, and a sender whose drop releases it.
+pub(crate) fn blocks_on_drop() -> (BlocksOnDrop, Receiver<()>, Sender<()>) {
+    let (dropping, is_dropped) = channel();
+    let (release, held) = channel();
+    (BlocksOnDrop(dropping, Mutex::new(held)), is_dropped, release)
 }

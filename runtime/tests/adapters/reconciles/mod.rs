@@ -1,29 +1,19 @@
-//! Controller guarantees on every runtime. The including module defines `adapter`, `on_runtime`, `key_source` and
-//! `ignore_stop`, and the macros `reconcile!` (the body of a reconciler), `wait!` (awaits a call) and `background!` (runs a body on a new thread).
+//! Controller guarantees on every runtime.
 
-#[path = "reconciles/declarative.rs"]
 mod declarative;
-#[path = "reconciles/freshness.rs"]
 mod freshness;
-#[path = "reconciles/outages.rs"]
 mod outages;
-#[path = "reconciles/plan.rs"]
 mod plan;
-#[path = "reconciles/rollouts.rs"]
 mod rollouts;
-#[path = "reconciles/sources.rs"]
 mod sources;
-#[path = "reconciles/tasks.rs"]
-pub(super) mod tasks;
-#[path = "reconciles/wait_until.rs"]
+pub(crate) mod tasks;
 mod wait_until;
-#[path = "reconciles/workers.rs"]
 mod workers;
 
 use super::adapter::prelude::*;
 use super::adapter::{Lookup, Observed, RateLimiter, RunningController, Tuning, labels_changed, labels_match};
+use super::support::{ConfigMap, Log, Widget};
 use super::{key_source, on_runtime};
-use crate::support::{ConfigMap, Log, Widget};
 use informer_sim::{Fault, Options, Served, Server};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -180,7 +170,8 @@ fn owns_infers_the_kind_of_a_parsed_resource() {
 #[test]
 fn burst_of_short_lived_children_reconciles_every_owner() {
     with_cluster(|cluster| {
-        let (children, released) = (cluster.factory.informer::<ConfigMap>(), Arc::new(AtomicBool::new(false)));
+        let children = cluster.factory.informer::<ConfigMap>();
+        let released = Arc::new(AtomicBool::new(false));
         let release = Arc::clone(&released);
         let (_, mapped) = cluster.start(cluster.sites().watches_fn(&children, move |child| {
             until(|| released.load(SeqCst));
@@ -334,11 +325,15 @@ fn error_policy_and_rate_limiter_choose_the_delay() {
 /// reconciles saw.
 fn reconcile_twice_with_stale_cache(cluster: &Cluster) -> Vec<String> {
     let children = cluster.factory.informer::<ConfigMap>();
-    let (lister, api, seen) = (children.lister(), cluster.factory.client().api::<ConfigMap>(), Log::default());
+    let lister = children.lister();
+    let api = cluster.factory.client().api::<ConfigMap>();
+    let seen = Log::default();
     let log = seen.clone();
     let running = cluster.sites().watches_fn(&children, |_| None).read_own_writes(HOUR).start(move |_, _| {
         log.add(lister.len().to_string());
-        let (api, first, child) = (api.clone(), log.len() == 1, lister.get(&Key::new("ns", "a")));
+        let api = api.clone();
+        let first = log.len() == 1;
+        let child = lister.get(&Key::new("ns", "a"));
         reconcile!({
             match child {
                 _ if !first => return Ok(Outcome::done()),
@@ -375,9 +370,11 @@ fn read_own_writes_waits_for_a_create_and_a_delete() {
 fn abort_after_a_stop_cancels_the_reconcile_and_refuses_its_writes() {
     with_cluster(|cluster| {
         cluster.site("a", "127.0.0.1");
-        let (api, log) = (cluster.factory.client().api::<ConfigMap>(), cluster.failures.clone());
+        let api = cluster.factory.client().api::<ConfigMap>();
+        let log = cluster.failures.clone();
         let running = cluster.sites().start(move |_, cx| {
-            let (api, log) = (api.clone(), log.clone());
+            let api = api.clone();
+            let log = log.clone();
             reconcile!({
                 log.add("running");
                 until(|| cx.is_cancelled());

@@ -1,0 +1,157 @@
+//! Reads and writes of single objects.
+#![allow(deprecated)] // these tests also cover the verbs of `Client`
+
+use super::adapter::{Api, DeleteOptions, Preconditions, PropagationPolicy, Uid};
+use super::*;
+use serde_json::{Value, json};
+
+#[test]
+fn object_is_created_read_updated_patched_and_deleted() {
+    on_single_thread(|| {
+        let served = serve();
+        let client = client(&served);
+        let key = Key::new("ns", "m");
+        let created = block_on(client.create("ns", &ConfigMap::new("m", "1"))).unwrap();
+        assert_eq!(created.text(), "1");
+        assert!(!created.metadata.uid.is_empty() && created.metadata.namespace == "ns");
+        assert!(block_on(client.create("ns", &ConfigMap::new("m", "1"))).unwrap_err().is_conflict());
+
+        let mut changed = block_on(client.get::<ConfigMap>(&key)).unwrap();
+        changed.data.insert("v".into(), "2".into());
+        let updated = block_on(client.update(&key, &changed)).unwrap();
+        assert_eq!(updated.text(), "2");
+        let stale = block_on(client.update(&key, &changed)).unwrap_err();
+        assert!(stale.is_conflict() && stale.to_string().contains("409"), "{stale}");
+
+        let patched = block_on(client.merge_patch::<ConfigMap>(&key, &json!({"data": {"v": "3", "w": "4"}}))).unwrap();
+        assert_eq!((patched.text(), patched.data.len()), ("3", 2));
+
+        let with_uid = |uid: &str| Preconditions { uid: Some(uid.into()), resource_version: None };
+        assert!(block_on(client.delete::<ConfigMap>(&key, &with_uid("another"))).unwrap_err().is_conflict());
+        let gone = block_on(client.delete::<ConfigMap>(&key, &with_uid(&created.metadata.uid))).unwrap();
+        assert!(gone.is_gone() && gone.object().is_none(), "deleting a ConfigMap returns a Status");
+        assert_eq!(gone.uid(), Some(&Uid::new(&created.metadata.uid)));
+        let gone = block_on(client.get::<ConfigMap>(&key)).unwrap_err();
+        assert!(gone.is_not_found() && gone.to_string().contains("\"m\" not found"), "{gone}");
+        assert!(block_on(client.delete::<ConfigMap>(&key, DeleteOptions::default())).unwrap_err().is_not_found());
+    });
+}
+
+/// Otherwise a controller would remove its finalizer while the objects that it must clean up may still exist.
+#[test]
+fn uninstalled_resource_is_not_reported_as_a_missing_object() {
+    on_single_thread(|| {
+        let served = serve();
+        let client = client(&served);
+        for (group, version, path) in [
+            ("nope.io", "v1", "DELETE /apis/nope.io/v1/namespaces/web/things/a"),
+            ("apps", "v1", "DELETE /apis/apps/v1/namespaces/web/things/a"),
+            ("", "v1", "DELETE /api/v1/namespaces/web/things/a"),
+        ] {
+            let api = client.api_of::<DynamicObject>(Resource::namespaced(group, version, "things", "Thing"));
+            let key = Key::new("web", "a");
+            let error = block_on(api.delete(&key, DeleteOptions::default())).unwrap_err();
+            let text = error.to_string();
+            assert!(text.starts_with(&format!("{path}: the API server refused: 404 NotFound: ")), "{text}");
+            assert!(
+                text.contains("; check that the resource is installed") && text.contains("(here: things)"),
+                "{text}"
+            );
+            assert!(!error.is_not_found() && !error.is_conflict(), "{text}");
+            assert!(!block_on(api.get(&key)).unwrap_err().is_not_found() && block_on(api.get_opt(&key)).is_err());
+        }
+    });
+}
+
+/// Creates an object and returns it as a cache would hold it.
+fn create(api: &Api<DynamicObject>, name: &str, mut object: Value) -> Obj<DynamicObject> {
+    object["metadata"]["name"] = name.into();
+    Obj::of(block_on(api.create("web", &object)).unwrap()).expect("the object has a name")
+}
+
+#[test]
+fn delete_applies_the_propagation_policy_and_reports_finalizers() {
+    on_single_thread(|| {
+        use PropagationPolicy::{Background, Foreground, Orphan};
+        let served = serve();
+        let jobs = client(&served).api_of::<DynamicObject>(Resource::namespaced("batch", "v1", "jobs", "Job"));
+        for (name, options, waits_for) in [
+            ("by-itself", DeleteOptions::default(), Some("orphan")),
+            ("later", Background.into(), None),
+            ("first", Foreground.into(), Some("foregroundDeletion")),
+            ("stay", Orphan.into(), Some("orphan")),
+        ] {
+            let seen = create(&jobs, name, json!({"spec": {"template": {}}}));
+            let other = options.clone().with_uid("another");
+            assert!(block_on(jobs.delete(&seen.key().to_key(), other)).unwrap_err().is_conflict());
+            let as_seen = options.with_uid(seen.uid()).with_resource_version(seen.version());
+            let deletion = block_on(jobs.delete(&seen.key().to_key(), &as_seen)).unwrap();
+            assert_eq!(deletion.finalizers().first().map(String::as_str), waits_for, "{name}: {deletion:?}");
+            assert_eq!((deletion.is_gone(), deletion.grace_period()), (waits_for.is_none(), None), "{name}");
+            let there = block_on(jobs.get(&seen.key().to_key()));
+            assert_eq!(there.is_err_and(|error| error.is_not_found()), deletion.is_gone(), "{name}");
+        }
+        // A Job that is already waiting to orphan its Pods can be deleted with another policy.
+        let after_all = block_on(jobs.delete(&Key::new("web", "by-itself"), Background)).unwrap();
+        assert!(after_all.is_gone(), "{after_all:?}");
+    });
+}
+
+#[test]
+fn delete_reports_the_grace_period_of_a_pod() {
+    on_single_thread(|| {
+        let served = serve();
+        let pods = client(&served).api_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
+        let seconds = |seconds| DeleteOptions::default().with_grace_period(Duration::from_secs(seconds));
+        let pod = json!({"spec": {"nodeName": "n", "containers": []}});
+        let key = create(&pods, "p", pod).key().to_key();
+        let half = block_on(pods.delete(&key, DeleteOptions::default().with_grace_period(Duration::from_millis(500))));
+        let half = half.unwrap_err().to_string();
+        assert!(half.contains("nothing was sent: the grace period must be whole seconds, but is 500ms"), "{half}");
+        for (options, granted) in [
+            (DeleteOptions::default(), Some(30)),
+            (seconds(60), Some(30)), // a grace period can only be shortened
+            (seconds(5), Some(5)),
+            (seconds(0), None),
+        ] {
+            let deletion = block_on(pods.delete(&key, &options)).unwrap();
+            assert_eq!(deletion.grace_period(), granted.map(Duration::from_secs), "{options:?}");
+            assert_eq!((deletion.is_gone(), deletion.finalizers().len()), (granted.is_none(), 0), "{options:?}");
+        }
+        assert!(block_on(pods.get(&key)).unwrap_err().is_not_found());
+    });
+}
+
+#[test]
+fn status_is_written_through_its_subresource() {
+    on_single_thread(|| {
+        let served = serve();
+        let client = client(&served);
+        let key = Key::new("web", "w");
+        let new: Widget = serde_json::from_value(json!({"metadata": {"name": "w"}})).unwrap();
+        let mut widget = block_on(client.create("web", &new)).unwrap();
+        widget.status = json!({"phase": "Ready", "ready": 1});
+        let updated = block_on(client.update_status(&key, &widget)).unwrap();
+        assert_eq!(updated.status, widget.status);
+        let patched =
+            block_on(client.merge_patch_status::<Widget>(&key, &json!({"status": {"phase": "Gone", "more": 2}})))
+                .unwrap();
+        assert_eq!(patched.status, json!({"phase": "Gone", "ready": 1, "more": 2}));
+        assert_eq!(patched.metadata().generation, widget.metadata().generation);
+        let dynamic = client.api_of::<DynamicObject>(Widget::resource());
+        assert!(block_on(dynamic.get(&key)).unwrap().json().contains("\"more\":2"));
+    });
+}
+
+#[test]
+fn request_without_a_response_times_out() {
+    on_single_thread(|| {
+        let script = Script::start(|_| Reply::Silence);
+        let client = client_of(&script.url()).timeout(Duration::from_millis(200));
+        let started = std::time::Instant::now();
+        let error = block_on(client.get::<ConfigMap>(&Key::new("web", "a"))).unwrap_err();
+        assert!(started.elapsed() < LONG);
+        assert!(matches!(error, Error::Transport { .. }), "{error}");
+        assert_timeout_message(&error.to_string(), "GET /api/v1/namespaces/web/configmaps/a", "200ms");
+    });
+}

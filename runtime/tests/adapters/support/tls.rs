@@ -1,0 +1,106 @@
+//! A certificate authority that is generated when the test runs, and a proxy that terminates TLS.
+
+use crate::harness::IS_BLOCKING;
+use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use std::io::{ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+/// The protocols that the HTTP/1.1 test servers offer. The blocking adapter is also offered HTTP/2, which it must decline.
+pub(crate) const ALPN: &[&str] = if IS_BLOCKING { &["h2", "http/1.1"] } else { &["http/1.1"] };
+
+pub(crate) struct Authority {
+    pub(crate) pem: String,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+pub(crate) fn authority(name: &str) -> Authority {
+    let key = KeyPair::generate().unwrap();
+    let mut params = CertificateParams::new(Vec::new()).unwrap();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name.push(rcgen::DnType::CommonName, name);
+    let pem = params.self_signed(&key).unwrap().pem();
+    Authority { pem, issuer: Issuer::new(params, key) }
+}
+
+impl Authority {
+    /// A certificate for this machine and its key, both PEM.
+    pub(crate) fn issue(&self) -> (String, String) {
+        let key = KeyPair::generate().unwrap();
+        let names = vec!["127.0.0.1".to_string(), "localhost".to_string()];
+        let certificate = CertificateParams::new(names).unwrap().signed_by(&key, &self.issuer).unwrap();
+        (certificate.pem(), key.serialize_pem())
+    }
+
+    /// A server configuration. If `clients` is given, it requires a client certificate from that CA.
+    pub(crate) fn server(&self, alpn: &[&str], clients: Option<&Authority>) -> Arc<ServerConfig> {
+        let (certificate, key) = self.issue();
+        let chain = vec![CertificateDer::from_pem_slice(certificate.as_bytes()).unwrap()];
+        let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
+        let builder = builder.with_safe_default_protocol_versions().unwrap();
+        let builder = match clients {
+            None => builder.with_no_client_auth(),
+            Some(ca) => {
+                let mut roots = RootCertStore::empty();
+                roots.add(CertificateDer::from_pem_slice(ca.pem.as_bytes()).unwrap()).unwrap();
+                let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
+                builder.with_client_cert_verifier(verifier.build().unwrap())
+            }
+        };
+        let mut config = builder.with_single_cert(chain, key).unwrap();
+        config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
+        Arc::new(config)
+    }
+}
+
+/// Terminates TLS on a new port and forwards to `upstream`. The threads end with the test process.
+pub(crate) fn tls_proxy(authority: &Authority, upstream: SocketAddr) -> SocketAddr {
+    changing_tls_proxy(Arc::new(Mutex::new(authority.server(ALPN, None))), upstream)
+}
+
+/// Like [`tls_proxy`], but reads `config` again for each connection.
+pub(crate) fn changing_tls_proxy(config: Arc<Mutex<Arc<ServerConfig>>>, upstream: SocketAddr) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let tls = ServerConnection::new(Arc::clone(&config.lock().unwrap())).unwrap();
+            let Ok(upstream) = TcpStream::connect(upstream) else { continue };
+            thread::spawn(move || relay(StreamOwned::new(tls, stream.unwrap()), upstream));
+        }
+    });
+    addr
+}
+
+/// Copies bytes both ways until one side ends.
+fn relay(mut client: StreamOwned<ServerConnection, TcpStream>, mut upstream: TcpStream) {
+    let turn = Some(Duration::from_millis(2));
+    client.sock.set_read_timeout(turn).unwrap();
+    upstream.set_read_timeout(turn).unwrap();
+    let mut buffer = vec![0; 16 * 1024];
+    let waits = |error: &std::io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut);
+    loop {
+        match client.read(&mut buffer) {
+            Ok(read) if read > 0 => upstream.write_all(&buffer[..read]).unwrap(),
+            Err(error) if waits(&error) => {}
+            _ => return,
+        }
+        match upstream.read(&mut buffer) {
+            Ok(read) if read > 0 => {
+                if client.write_all(&buffer[..read]).is_err() {
+                    return;
+                }
+            }
+            Err(error) if waits(&error) => {}
+            _ => return,
+        }
+    }
+}

@@ -325,6 +325,10 @@ fn five_absent_resources_share_their_requests_and_notice_an_install_within_30s()
                     requests_at_rest += u32::from((400..4_000).contains(&second));
                     world.answer(code, &body);
                 }
+                // Open the watch that follows the first list, or it would time out and count as a failure.
+                if world.phase() == Phase::Opening {
+                    world.head(200);
+                }
                 world.pass(100);
             }
         }

@@ -2,6 +2,7 @@
 
 pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason, Evidence, HoldReason, KeyEvent};
 pub use crate::controller::admission::{EarlyRuns, Rerun};
+pub use crate::controller::backoff::Backoff;
 pub use crate::controller::children::{
     Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of,
 };

@@ -21,11 +21,13 @@ mod running;
 #[cfg(all(test, shuttle))]
 mod schedules;
 mod scope;
+mod shared;
 mod source;
 mod startup;
 mod status;
 mod term;
 mod testing;
+mod trigger;
 mod watchdog;
 mod workers;
 

@@ -186,7 +186,7 @@ impl FactoryCore {
         spec: InformerSpec<T>,
     ) -> Result<InformerHandle<T>, Error> {
         match self.registry.parent().zip(self.parent_shared.upgrade()) {
-            Some((registry, shared)) => registry.informer(spec, &shared, false),
+            Some((registry, shared)) => registry.informer(spec, &shared, Hold::Pinned),
             None => self.informer(spec),
         }
     }

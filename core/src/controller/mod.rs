@@ -86,6 +86,7 @@
 
 pub mod acked;
 pub(crate) mod admission;
+pub(crate) mod backoff;
 pub(crate) mod children;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;

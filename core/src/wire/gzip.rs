@@ -432,8 +432,9 @@ pub(crate) mod tests {
         assert_eq!(damaged(ends[0]), Err(GzipError::Checksum));
         assert_eq!(damaged(ends[0] + 4), Err(GzipError::Length));
         for at in 12..ends[0] {
-            // A padding bit can change without changing the content.
-            assert!(damaged(at).is_err() || damaged(at) == gunzip(&[&gzip]), "{at}");
+            // A padding bit can change without changing the content, and a changed length can leave the body incomplete.
+            let is_accepted = damaged(at).is_ok_and(|(_, is_complete)| is_complete);
+            assert!(!is_accepted || damaged(at) == gunzip(&[&gzip]), "{at}");
         }
         let mut reserved_block = gzip[..12].to_vec();
         reserved_block.push(0b111);

@@ -1,8 +1,9 @@
 //! Sources that are added to a running controller, and [`SourceHandle`].
 
-use super::running::{ADDED, ControllerCore};
+use super::running::ControllerCore;
 use super::source::{self, Attached, Sink};
-use super::startup::Source;
+use super::startup::{AddedSource, Source};
+use super::trigger::ADDED;
 use crate::error::Error;
 use crate::factory::Lease;
 use crate::handler::HandlerLoop;
@@ -13,7 +14,6 @@ use informer_core::__private::Rerun;
 use informer_core::Object;
 use informer_core::controller::Mapper;
 use informer_core::queue::Priority;
-use informer_core::time::Time;
 use std::fmt;
 
 /// Each one costs a task or thread. The limit also ends a loop in which every reconcile adds the same source.
@@ -41,20 +41,6 @@ impl SourceHandle {
 impl fmt::Debug for SourceHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("SourceHandle").field(&self.id).finish()
-    }
-}
-
-/// Dropping it removes its handler, which may drop user code. Do that under no lock.
-pub(super) struct AddedSource {
-    pub(super) source: Source,
-    /// When it was added; `None` once it has synced or was reported as late.
-    pub(super) waiting_since: Option<Time>,
-    _lease: Lease,
-}
-
-impl Drop for AddedSource {
-    fn drop(&mut self) {
-        self.source.registration().remove();
     }
 }
 

@@ -3,10 +3,11 @@
 use super::caches::SourceCaches;
 use super::declarative::{ChildKind, Declarative, ReadSource, Staging, Stamp, child_kind};
 use super::related::related_informer;
-use super::running::{ControllerCore, PRIMARY, State};
-use super::scope::ControllerScope;
+use super::running::{ControllerCore, State};
+use super::shared::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
 use super::startup::{Gate, Source};
+use super::trigger::PRIMARY;
 use crate::clock::random_seed;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
@@ -323,7 +324,8 @@ impl<T: Object> ControllerBuilder<T> {
         let signal = Arc::new(Signal::new());
         let caches = SourceCaches::new(caches, self.reconcile_undecodable, &signal);
         let admission = Admission::new(self.own_writes_timeout.unwrap_or_default());
-        let core = Arc::new_cyclic(|controller| ControllerCore {
+        let core = Arc::new_cyclic(|this| ControllerCore {
+            this: this.clone(),
             state: Mutex::new(State::new(Controller::new(config), admission, caches, declarative.clone())),
             cluster_scoped: !self.primary.resource().namespaced,
             signal,
@@ -341,7 +343,6 @@ impl<T: Object> ControllerBuilder<T> {
             limiter: Quiet::new(self.limiter),
             is_for_kube: self.is_for_kube,
             scope: Arc::new(ControllerScope {
-                controller: controller.clone(),
                 declarative: declarative.as_ref().map(Arc::downgrade).unwrap_or_default(),
                 client: factory.client.clone(),
                 tracks_writes: self.own_writes_timeout.is_some(),

@@ -167,7 +167,7 @@ pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -
 pub fn context_controller<T, F: Any + Send + Sync>(
     cx: &Context<T>,
 ) -> Option<(Arc<ControllerCore>, Arc<Lives>, Arc<F>)> {
-    let core = cx.scope.as_ref()?.shared.controller.upgrade()?;
+    let core = cx.scope.as_ref()?.controller.upgrade()?;
     let (factory, lives) = core.adapter.get()?.clone();
     Some((core, lives, factory.upgrade()?.downcast().ok()?))
 }

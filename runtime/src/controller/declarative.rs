@@ -1,5 +1,8 @@
 //! Children, tracked reads and status: the state that a controller keeps for them, and the requests that the core asks for.
 //!
+//! `state`, `staging`, `progress`, `kinds`, `records` and `read_source` hold the state, and know nothing of the controller. The other
+//! files implement the calls of a reconciler.
+//!
 //! The request sequences are written once, as futures. On threads every request blocks, so they finish in their first poll.
 
 mod applied;
@@ -9,110 +12,31 @@ mod fetch;
 mod gate;
 mod kinds;
 mod once;
+pub(super) mod progress;
 mod prune;
+mod read_source;
 mod readiness;
 mod reads;
 mod records;
 mod rehearse;
 mod rejection;
+mod response;
 mod rollout;
 mod session;
 mod set_status;
+pub(super) mod staging;
+pub(super) mod state;
 
 pub use applied::AppliedChild;
 pub use apply::apply_child;
-pub(super) use fetch::Stamp;
 pub use fetch::fetch;
 pub use gate::may_roll_out;
 pub(super) use kinds::{ChildKind, child_kind};
 pub use prune::{delete_children, prune_children};
-pub(super) use reads::ReadSource;
+pub(super) use read_source::{ReadSource, Stamp};
 #[cfg(feature = "metrics")]
 pub(crate) use rollout::RolloutStatus;
-pub(super) use rollout::Staging;
-pub(super) use session::Progress;
 pub use session::{Pending, SendRequest, finish_blocking};
 pub use set_status::set_status;
-
-use crate::informer::AnyCache;
-use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Mutex, Weak};
-use informer_core::__private::{Dependencies, ReadinessRule};
-use informer_core::controller::{Finished, Verdict};
-use informer_core::{Key, Resource};
-use records::KeyRecord;
-use std::collections::HashMap;
-
-/// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
-pub(super) struct Declarative {
-    pub(super) primary: Weak<dyn AnyCache>,
-    pub(super) field_manager: Option<Arc<str>>,
-    /// An earlier controller of the same informer has the same field manager.
-    pub(super) is_duplicate: bool,
-    /// `set_status` writes `status.observedGeneration`.
-    pub(super) writes_generation: bool,
-    pub(super) kinds: Vec<Box<dyn ChildKind>>,
-    /// A later rule for a resource replaces an earlier one.
-    pub(super) rules: Vec<(Resource, ReadinessRule)>,
-    pub(super) staging: Option<Staging>,
-    pub(super) reads: Vec<Arc<ReadSource>>,
-    pub(super) records_runs: bool,
-    pub(super) records: Mutex<HashMap<Key, KeyRecord>>,
-}
-
-impl Declarative {
-    /// Grows whenever a kind of children is installed or removed.
-    pub(super) fn install_changes(&self) -> u64 {
-        self.kinds.iter().map(|kind| kind.cache().status().install_changes.load(Ordering::SeqCst)).sum()
-    }
-
-    /// Call it before the key can run again.
-    pub(super) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
-        let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
-        self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
-    }
-
-    /// Calls `remove` with the dependencies on each source, under their lock.
-    fn remove_reads(&self, key: &Key, remove: impl Fn(&mut Dependencies)) {
-        for source in &self.reads {
-            source.remove_reads(key, &remove);
-        }
-        for kind in &self.kinds {
-            remove(&mut kind.waiting().lock());
-        }
-    }
-
-    /// Lets every delayed repair go ahead. For the test kit.
-    pub(super) fn skip_repair_delays(&self) {
-        self.records.lock().values_mut().for_each(KeyRecord::skip_repair_delays);
-    }
-
-    pub(super) fn finished(&self, finished: &Finished, trigger: u16) {
-        if self.records_runs {
-            self.record(&finished.key, |record| record.add_run(finished, trigger));
-        }
-        if let Some(record) = self.records.lock().get_mut(&finished.key) {
-            record.drop_deleted_children(&self.kinds);
-        }
-        self.forget_if_deleted(&finished.key);
-    }
-
-    pub(super) fn forget_if_deleted(&self, key: &Key) {
-        let primary = self.primary.upgrade();
-        let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));
-        if !is_deleted() {
-            return;
-        }
-        self.records.lock().remove(key);
-        self.remove_reads(key, |dependencies| {
-            // Checked again under the lock, because a new object of this name may be registering its reads.
-            if is_deleted() {
-                dependencies.forget(key);
-            }
-        });
-    }
-
-    fn record<R>(&self, key: &Key, access: impl FnOnce(&mut KeyRecord) -> R) -> R {
-        access(self.records.lock().entry(key.clone()).or_default())
-    }
-}
+pub(super) use staging::Staging;
+pub(super) use state::Declarative;

@@ -1,6 +1,6 @@
 //! The last error of each failing key, for the status page.
 
-use super::running::TIMER;
+use super::trigger::TIMER;
 use informer_core::Key;
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::Time;

@@ -1,7 +1,8 @@
 //! A controller's part in a plan: it reconciles each parent once, and reports those that it could not.
 
-use super::running::{ControllerCore, PRIMARY};
+use super::running::ControllerCore;
 use super::scope::ReconcileScope;
+use super::trigger::PRIMARY;
 use crate::api::plan_log::{PlanEntry, PlanLog};
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::Arc;
@@ -12,15 +13,6 @@ use informer_core::queue::Priority;
 use informer_core::store::Lookup;
 use informer_core::{Key, Object};
 use std::collections::BTreeSet;
-
-/// How far a controller has come with a plan.
-#[derive(Default)]
-pub(super) struct PlanProgress {
-    /// The keys that a start would reconcile. `None` until the sources have synced.
-    expected: Option<Vec<Key>>,
-    /// The keys that have had their turn.
-    taken: BTreeSet<Key>,
-}
 
 impl ControllerCore {
     /// False if a plan must not call the reconciler for this run.

@@ -84,6 +84,7 @@ impl ControllerCore {
     fn begin<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> (Entered, Context<T>) {
         let scope = Arc::new(ReconcileScope {
             shared: Arc::clone(&self.scope),
+            controller: self.this.clone(),
             key: run.key().clone(),
             term: self.scope.term.load(Ordering::SeqCst),
             early_read: OnceLock::new(),

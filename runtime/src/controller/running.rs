@@ -1,14 +1,13 @@
 //! [`ControllerCore`]: hands keys to workers and records the results.
 
 use super::caches::SourceCaches;
-use super::declarative::Declarative;
+use super::declarative::staging::Staging;
+use super::declarative::state::Declarative;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
-use super::plan::PlanProgress;
-use super::scope::ControllerScope;
-use super::source::Selection;
+use super::shared::ControllerScope;
 use super::startup::{Ended, Gate, GateCheck};
-use super::watchdog::SLOW_RECONCILE;
+use super::trigger::{ADDED, EXTERNAL, PRIMARY, TIMER};
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
@@ -22,27 +21,27 @@ use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::{Admission, Conditions, EarlyRuns, HoldReason, KeyEvent, enqueue_after};
+use informer_core::__private::{Admission, Backoff, Conditions, EarlyRuns, HoldReason, KeyEvent, enqueue_after};
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
-use informer_core::queue::{Limiter, Priority};
+use informer_core::queue::Priority;
 use informer_core::selector::Shard;
 use informer_core::store::BadItem;
 use informer_core::time::{Duration, Time};
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::time::Instant;
 
-/// The trigger of a retry or requeue.
-pub(super) const TIMER: u16 = 0;
-/// The trigger of a key that the program enqueued.
-const EXTERNAL: u16 = 1;
-/// The trigger of the primary informer. The other sources follow in order.
-pub(super) const PRIMARY: u16 = 2;
-/// The trigger of every source that was added to the running controller.
-pub(super) const ADDED: u16 = u16::MAX;
+/// A running reconcile is logged after this long, and again each time its age has doubled.
+pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
+
+/// Returns the keys that the controller would reconcile if it started now.
+pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
 
 /// A running controller, without its workers.
 pub struct ControllerCore {
+    /// For its reconciles, which must not keep it alive.
+    pub(super) this: Weak<ControllerCore>,
     pub(super) state: Mutex<State>,
     /// The primary resource is cluster-scoped.
     pub(super) cluster_scoped: bool,
@@ -106,6 +105,15 @@ pub(super) struct Running {
     /// When to report it as slow.
     pub(super) report_at: Time,
     _namespaces: Vec<NamespaceGuard>,
+}
+
+/// How far a controller has come with a plan.
+#[derive(Default)]
+pub(super) struct PlanProgress {
+    /// The keys that a start would reconcile. `None` until the sources have synced.
+    pub(super) expected: Option<Vec<Key>>,
+    /// The keys that have had their turn.
+    pub(super) taken: BTreeSet<Key>,
 }
 
 /// Something to pass to the observer after the lock is released.
@@ -268,6 +276,14 @@ impl ControllerCore {
         });
     }
 
+    /// Enqueues a waiting parent for each free slot of the rollout.
+    pub(super) fn fill_rollout_slots(&self, staging: &Staging) {
+        let keys = staging.slots.lock().wake(staging);
+        if !keys.is_empty() {
+            self.enqueue_from(keys, Priority::Normal, PRIMARY);
+        }
+    }
+
     /// Enqueues a key if it was held because its object did not decode.
     pub(super) fn release(&self, key: &Key) {
         self.update(|State { admission, machine, .. }| {
@@ -419,14 +435,8 @@ impl ControllerCore {
             let resource = self.resource.clone();
             self.panics.record(PanicSite { resource, key: Some(run.key().clone()), handler: None }, text);
         }
-        if !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
-            let failures = run.attempt() - 1;
-            let is_exact = self.is_for_kube && matches!(verdict, Verdict::RetryAfter(..));
-            let backoff =
-                guard::call(|| if is_exact { Duration::ZERO } else { self.limiter.backoff(run.key(), failures) });
-            run.delay_retry(backoff.unwrap_or_else(|_| Limiter::default().backoff(failures)));
-            run.delay_retry(retry_after.unwrap_or_default().min(Limiter::CAP));
-        }
+        let backoff = Backoff { retry_after, keeps_requested_delay: self.is_for_kube };
+        backoff.apply(&mut run, &verdict, |key, failures| guard::call(|| self.limiter.backoff(key, failures)).ok());
         let now = self.clock.now();
         let trigger = run.source();
         let declarative = self.scope.declarative.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
@@ -450,7 +460,7 @@ impl ControllerCore {
         if let Some(declarative) = declarative {
             declarative.finished(&finished, trigger);
             if let Some(staging) = &declarative.staging {
-                staging.wake(self);
+                self.fill_rollout_slots(staging);
             }
         }
         finished.controller = Arc::clone(&self.name);

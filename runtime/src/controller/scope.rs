@@ -1,13 +1,13 @@
 //! The surroundings of one reconcile: cancellation, and the fence and record of its API calls.
 
-use super::declarative::{Declarative, Progress};
+use super::declarative::progress::Progress;
 use super::own_writes::ExpectedWrite;
 use super::running::{ControllerCore, State};
+use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget};
-use crate::factory::{AnyClient, RunCondition};
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::HoldReason;
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
@@ -16,37 +16,9 @@ use std::time::Duration;
 
 pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leadership";
 
-/// What all reconciles of a controller share. A context can keep it after the controller has ended.
-pub(super) struct ControllerScope {
-    pub(super) controller: Weak<ControllerCore>,
-    pub(super) client: Option<AnyClient>,
-    pub(super) declarative: Weak<Declarative>,
-    pub(super) tracks_writes: bool,
-    /// The primary resource, if the reconciler does not see its objects while they are being deleted.
-    pub(super) skipped_deletions: Option<Resource>,
-    pub(super) condition: RunCondition,
-    pub(super) aborted: AtomicBool,
-    /// How often the Lease was lost. Each reconcile belongs to one term.
-    pub(super) term: AtomicU64,
-    pub(super) has_terms: bool,
-    /// Notified on abort, and once at the end of each term. So its generation passes a term's number when that term ends.
-    pub(super) on_abort: Signal,
-}
-
-impl ControllerScope {
-    pub(super) fn abort(&self) {
-        self.aborted.store(true, Ordering::Release);
-        self.on_abort.notify();
-    }
-
-    /// True if the controller's reconciles have to end now.
-    pub(super) fn is_cancelled(&self) -> bool {
-        self.aborted.load(Ordering::Acquire) || self.condition.get().is_some_and(|may_run| !may_run())
-    }
-}
-
 pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerScope>,
+    pub(super) controller: Weak<ControllerCore>,
     pub(super) key: Key,
     pub(super) term: u64,
     /// A cache that it has read before that had synced.
@@ -54,7 +26,7 @@ pub(super) struct ReconcileScope {
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
     pub(super) progress: Mutex<Progress>,
-    /// [`Declarative::install_changes`] when the reconcile began.
+    /// `Declarative::install_changes` when the reconcile began.
     pub(super) install_changes: u64,
     /// Set if the reconcile is part of a plan.
     pub(super) plan: Option<PlanEntry>,
@@ -123,8 +95,8 @@ impl RequestScope for ReconcileScope {
     }
 
     fn track_write(&self) -> Option<WriteCallback> {
-        let (controller, key) =
-            (self.shared.controller.upgrade().filter(|_| self.shared.tracks_writes)?, self.key.clone());
+        let controller = self.controller.upgrade().filter(|_| self.shared.tracks_writes)?;
+        let key = self.key.clone();
         controller.state.lock().admission.write_started(&key);
         Some(Box::new(move |target, outcome| controller.write_ended(&key, target, outcome)))
     }

@@ -1,7 +1,8 @@
 //! A controller's sources: handlers that turn an informer's notifications into keys.
 
 use super::inferred_owner::InferredOwner;
-use super::running::{ControllerCore, PRIMARY};
+use super::running::{ControllerCore, Selection};
+use super::trigger::PRIMARY;
 use crate::guard::{self, Quiet};
 use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{AnyCache, ForAdapters, InformerHandle};
@@ -81,9 +82,6 @@ pub(super) fn primary<T: Object>(
     });
     attach(informer, options, sink, predicates, itself(), !built_in)
 }
-
-/// Returns the keys that the controller would reconcile if it started now.
-pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
 
 pub(super) fn selection<T: Object>(
     informer: &InformerHandle<T>,

@@ -7,7 +7,7 @@
 //! either ── a source has ended ──► ended
 //! ```
 
-use super::added::AddedSource;
+use crate::factory::Lease;
 use crate::handler::Registration;
 use crate::informer::{AnyCache, InformerHandle, Status};
 use crate::observe::Awaited;
@@ -26,6 +26,22 @@ pub(super) struct Source {
     status: Arc<Status>,
     cache: Weak<dyn AnyCache>,
     factory_is_stopping: Box<dyn Fn() -> bool + Send>,
+}
+
+/// A source that was added to the running controller.
+///
+/// Dropping it removes its handler, which may drop user code. Do that under no lock.
+pub(super) struct AddedSource {
+    pub(super) source: Source,
+    /// When it was added; `None` once it has synced or was reported as late.
+    pub(super) waiting_since: Option<Time>,
+    pub(super) _lease: Lease,
+}
+
+impl Drop for AddedSource {
+    fn drop(&mut self) {
+        self.source.registration().remove();
+    }
 }
 
 /// A source that has ended.

@@ -1,6 +1,7 @@
 //! A controller's state, for metrics and the status page.
 
-use super::running::{ControllerCore, PRIMARY};
+use super::running::ControllerCore;
+use super::trigger::PRIMARY;
 use crate::error::Lagging;
 use crate::factory::FactoryCore;
 use crate::sync::Arc;

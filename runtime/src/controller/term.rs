@@ -1,6 +1,6 @@
 //! Ends the work that a factory's controllers do under one term of a Lease, and keeps their queues and caches for the next.
 
-use super::running::PRIMARY;
+use super::trigger::PRIMARY;
 use crate::factory::FactoryCore;
 use crate::sync::atomic::Ordering;
 

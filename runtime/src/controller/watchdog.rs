@@ -1,13 +1,10 @@
 //! Reports reconciles that take long. It runs beside the workers, which may all be blocked.
 
-use super::running::ControllerCore;
+use super::running::{ControllerCore, SLOW_RECONCILE};
 use crate::observe::Observed;
 use crate::sync::{Signal, deadline};
 use informer_core::controller::Overdue;
 use std::time::{Duration, Instant};
-
-/// A running reconcile is logged after this long, and again each time its age has doubled.
-pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
 
 /// The shortest interval between checks while nothing is running.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,7 +1,7 @@
 //! [`AppliedChild`]: the result of `cx.apply_child`.
 
 use super::kinds::Cached;
-use super::session::decode;
+use super::response::decode;
 use crate::error::Error;
 use crate::sync::Arc;
 use informer_core::__private::{ReadinessRule, child_readiness, decode_json, readiness_needs_status};

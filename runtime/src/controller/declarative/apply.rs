@@ -3,7 +3,8 @@
 use super::applied::{AppliedChild, ChildState, State};
 use super::kinds::{Cached, ChildKind, Target};
 use super::records::{ChildRecord, Seen, UpToDate};
-use super::session::{Header, MAX_CONFLICTS, Pending, Revision, SendRequest, Session, decode};
+use super::response::{Header, Revision, decode};
+use super::session::{MAX_CONFLICTS, Pending, SendRequest, Session};
 use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;

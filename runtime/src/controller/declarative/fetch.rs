@@ -3,63 +3,16 @@
 //! The informer decides whether the object exists, and how new it must be. A copy that is at least that new is as fresh as a
 //! cached object would be. Copies are kept while a key has read them.
 
-use super::reads::ReadSource;
-use super::session::{Header, Pending, Revision, SendRequest, decode};
+use super::read_source::{Json, KeptObject, ReadSource, Stamp};
+use super::response::{Header, Revision, decode};
+use super::session::{Pending, SendRequest};
 use crate::api::adapter::Verbs;
-use crate::cache::lister::Lister;
 use crate::controller::Context;
 use crate::error::Error;
+use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Mutex};
 use informer_core::__private::{Query, decode_json};
-use informer_core::object::DecodeError;
-use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
-use serde::Deserialize;
-use std::collections::HashMap;
-use std::sync::LazyLock;
-
-/// An object of which nothing is cached but the key, uid and version in its handle. Even its annotations are dropped, because
-/// kubectl's `last-applied-configuration` repeats the data.
-#[derive(Deserialize)]
-pub(crate) struct Stamp {}
-
-impl Object for Stamp {
-    type Meta = LossyObjectMeta;
-    const DYNAMIC: bool = true;
-
-    fn resource() -> Resource {
-        unreachable!("its informer is created for a given resource")
-    }
-
-    fn metadata(&self) -> &LossyObjectMeta {
-        static EMPTY: LazyLock<LossyObjectMeta> = LazyLock::new(LossyObjectMeta::default);
-        &EMPTY
-    }
-
-    fn is_metadata_only() -> bool {
-        true
-    }
-
-    fn decode(_: &[u8], _: &Resource) -> Result<Self, DecodeError> {
-        Ok(Stamp {})
-    }
-}
-
-/// The objects of one kind that a controller has fetched.
-pub(crate) struct Fetched {
-    pub(super) stamps: Lister<Stamp>,
-    /// Locked after the source's dependencies.
-    pub(super) copies: Mutex<HashMap<Key, KeptObject>>,
-}
-
-pub(super) struct KeptObject {
-    json: Json,
-    version: Version,
-    /// The informer's lists before the request. A restored server reuses versions, and makes the informer list again.
-    lists: u64,
-}
-
-type Json = std::sync::Arc<[u8]>;
+use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 
 /// How a fetch continues after it has looked at the caches.
 enum Start {

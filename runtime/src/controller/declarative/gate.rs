@@ -2,9 +2,11 @@
 
 use super::applied::ChildState;
 use super::kinds::Cached;
+use super::progress::Gate;
 use super::readiness::readiness;
-use super::rollout::Staging;
-use super::session::{Gate, MAX_CONFLICTS, Pending, SendRequest, Session, decode};
+use super::response::decode;
+use super::session::{MAX_CONFLICTS, Pending, SendRequest, Session};
+use super::staging::Staging;
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;

@@ -2,7 +2,7 @@
 
 use super::apply::Apply;
 use super::records::Success;
-use super::session::Header;
+use super::response::Header;
 use crate::api::PatchType;
 use crate::error::Error;
 use informer_core::__private::{Note, Notes, Stored};

@@ -2,8 +2,9 @@
 
 use super::gate::finish_rollout;
 use super::kinds::{Target, Unwanted};
+use super::progress::{Gate, Progress};
 use super::records::{ChildRecord, Spared};
-use super::session::{Deleted, Gate, MAX_CONFLICTS, Pending, Progress, SendRequest, Session};
+use super::session::{Deleted, MAX_CONFLICTS, Pending, SendRequest, Session};
 use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;

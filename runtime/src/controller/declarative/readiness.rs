@@ -1,8 +1,8 @@
 //! Implements `cx.readiness` and `cx.ready_condition`.
 
-use super::Declarative;
 use super::applied::{ChildState, State};
-use super::session::Gate;
+use super::progress::Gate;
+use super::state::Declarative;
 use crate::controller::Context;
 use crate::controller::scope::ReconcileScope;
 use crate::error::Error;

@@ -1,15 +1,14 @@
 //! Tracked reads: a key is reconciled again when the result of one of its reads changes.
 
-use super::fetch::{Fetched, Stamp};
+use super::read_source::ReadSource;
 use crate::cache::lister::{Index, Lister};
 use crate::cache::store::SharedStore;
-use crate::clock::random_seed;
 use crate::controller::Context;
 use crate::controller::source::{self, Attached, Sink};
 use crate::error::Error;
-use crate::informer::{AnyCache, ForAdapters, InformerHandle};
-use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Dependencies, Query, index_values};
+use crate::informer::{ForAdapters, InformerHandle};
+use crate::sync::Arc;
+use informer_core::__private::{Query, index_values};
 use informer_core::listener::{Cause, Notification};
 use informer_core::lister::Objects;
 use informer_core::queue::Priority;
@@ -115,47 +114,7 @@ fn undecodable<K>(object: &Undecodable<K>) -> Error {
     Error::Context(format!("cannot read {}: it does not decode; the log names the field", object.key()))
 }
 
-/// An informer that was passed to `Controller::reads`, or created by `Controller::fetches`.
-pub(crate) struct ReadSource {
-    pub(super) cache: Arc<dyn AnyCache>,
-    /// The address of its store, which `cache` keeps alive.
-    store: usize,
-    pub(super) dependencies: Mutex<Dependencies>,
-    /// Set if it was declared with `Controller::fetches`.
-    pub(super) fetched: Option<Fetched>,
-}
-
 impl ReadSource {
-    pub(crate) fn new<K: Object>(informer: &InformerHandle<K>) -> Arc<Self> {
-        ReadSource::with(informer, None)
-    }
-
-    pub(crate) fn fetching(informer: &InformerHandle<Stamp>) -> Arc<Self> {
-        ReadSource::with(informer, Some(Fetched { stamps: informer.lister(), copies: Mutex::default() }))
-    }
-
-    fn with<K: Object>(informer: &InformerHandle<K>, fetched: Option<Fetched>) -> Arc<Self> {
-        Arc::new(ReadSource {
-            cache: informer.0.clone(),
-            store: Arc::as_ptr(&informer.0.store).addr(),
-            dependencies: Mutex::new(Dependencies::new(random_seed())),
-            fetched,
-        })
-    }
-
-    /// Lets `remove` drop reads of `reader`, and then frees the fetched objects that no key reads any more.
-    pub(super) fn remove_reads(&self, reader: &Key, remove: impl FnOnce(&mut Dependencies)) {
-        let mut dependencies = self.dependencies.lock();
-        let Some(fetched) = &self.fetched else { return remove(&mut dependencies) };
-        let reads: Vec<Query> = dependencies.of(reader).cloned().collect();
-        remove(&mut dependencies);
-        for query in reads.iter().filter(|query| !dependencies.is_read(query)) {
-            if let Query::Key(key) = query {
-                fetched.copies.lock().remove(key);
-            }
-        }
-    }
-
     pub(in crate::controller) fn attach<K: Object>(
         self: Arc<Self>,
         informer: &InformerHandle<K>,

@@ -4,7 +4,7 @@
 use super::kinds::{Cached, ChildKind};
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Carried, Cause, Diagnosis, Note, Rewrites, Verified};
+use informer_core::__private::{Carried, Cause, Diagnosis, Note, Rewrites, StatedFields, Verified};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -17,12 +17,22 @@ const MAX_ERROR_CHARS: usize = 300;
 pub(crate) struct KeyRecord {
     /// Sorted by kind and key.
     pub(super) children: Vec<ChildRecord>,
-    pub(super) status: Option<super::set_status::StatusRecord>,
+    pub(super) status: Option<StatusRecord>,
     pub(super) runs: VecDeque<RunRecord>,
     /// A reconcile has called `may_roll_out`.
     pub(super) has_reached_gate: bool,
     /// The most lasting children that the parent has had while it waits for a rollout.
     pub(super) children_while_waiting: usize,
+}
+
+/// What a controller remembers about the status of one object.
+#[derive(Clone)]
+pub(super) struct StatusRecord {
+    /// The object when its status last matched an update, or before a write that may have failed.
+    pub(super) seen: Seen,
+    /// Of the update that it matched.
+    pub(super) fingerprint: Option<u64>,
+    pub(super) fields: Option<StatedFields>,
 }
 
 pub(super) struct ChildRecord {

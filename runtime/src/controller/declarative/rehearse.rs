@@ -2,7 +2,7 @@
 
 use super::applied::State;
 use super::apply::{Apply, Next};
-use super::session::decode;
+use super::response::decode;
 use crate::api::adapter::Verbs;
 use crate::api::plan_log::PlanEntry;
 use crate::api::{FieldValidation, PatchType, PropagationPolicy};

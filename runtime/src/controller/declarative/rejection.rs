@@ -3,7 +3,8 @@
 use super::apply::{Apply, Next};
 use super::kinds::Target;
 use super::records::{Circumstances, Rejection};
-use super::session::{Deleted, MAX_CONFLICTS, Session, decode};
+use super::response::decode;
+use super::session::{Deleted, MAX_CONFLICTS, Session};
 use crate::api::adapter::Verbs;
 use crate::api::{Operation, PatchType};
 use crate::error::{ApiError, Error};

@@ -1,8 +1,8 @@
 //! [`Session`]: one call of a reconciler about its children or status.
 
-use super::Declarative;
-use super::applied::ChildState;
 use super::kinds::Target;
+use super::response::{Header, decode};
+use super::state::Declarative;
 use crate::api::adapter::Verbs;
 use crate::api::{DeleteOptions, Operation, PatchType, PropagationPolicy};
 use crate::controller::scope::ReconcileScope;
@@ -11,13 +11,10 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::observe::{ChildAction, ChildChange, Observed};
 use crate::sync::Arc;
-use informer_core::__private::{Dependents, Parent, RolloutState, Setback};
-use informer_core::object::DecodeError;
-use informer_core::{DynamicObject, Key, LossyObjectMeta, Obj, Object, Resource, Version};
-use serde::Deserialize;
+use informer_core::__private::{Dependents, Parent};
+use informer_core::{DynamicObject, Key, Obj, Object, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::task::{Poll, Waker};
 
@@ -41,42 +38,6 @@ pub fn finish_blocking<R>(mut call: Pending<'_, R>) -> Result<R, Error> {
     }
 }
 
-/// What one reconcile has done so far.
-#[derive(Default)]
-pub(crate) struct Progress {
-    /// The fingerprints of the stated children, by the index of their kind.
-    pub(super) stated: BTreeMap<(usize, Key), u64>,
-    /// The children that were passed to `skip_child`, by the index of their kind.
-    pub(super) skipped: BTreeSet<(usize, Key)>,
-    pub(super) changes: Vec<ChildChange>,
-    /// The results of `apply_child`.
-    pub(super) applied: Vec<Arc<ChildState>>,
-    /// The result of `may_roll_out`.
-    pub(super) gate: Option<Gate>,
-    /// This reconcile has admitted the parent to a rollout, and has not written a child since.
-    pub(super) is_untouched: bool,
-    /// Calls of `apply_child` that have not succeeded.
-    pub(super) unapplied: usize,
-    pub(super) has_pruned: bool,
-    /// `prune_children` has also succeeded.
-    pub(crate) has_finished_pruning: bool,
-    /// The version after the last write to the reconciled object itself.
-    pub(crate) parent_version: Option<Version>,
-    pub(crate) has_ended: bool,
-}
-
-/// Whether a reconcile may change the parent's children.
-#[derive(Clone)]
-pub(super) enum Gate {
-    /// With the parent's state, unless it is being deleted or this is a plan.
-    Open(Option<RolloutState>),
-    Closed {
-        /// Its spec has changed since it last passed.
-        has_pending_edit: bool,
-        setback: Option<Setback>,
-    },
-}
-
 pub(super) struct Session {
     pub(super) scope: Arc<ReconcileScope>,
     pub(super) state: Arc<Declarative>,
@@ -93,26 +54,6 @@ pub(super) enum Deleted {
     Terminating,
     /// Another client was faster.
     AlreadyGone,
-}
-
-/// The part of a response that is decoded.
-#[derive(Deserialize)]
-pub(super) struct Header<M = LossyObjectMeta> {
-    pub(super) metadata: M,
-}
-
-/// All that is needed of the response to a write.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub(super) struct Revision {
-    pub(super) uid: String,
-    pub(super) resource_version: String,
-    pub(super) generation: Option<i64>,
-}
-
-pub(super) fn decode<R: DeserializeOwned>(body: &[u8]) -> Result<R, Error> {
-    serde_json::from_slice(body)
-        .map_err(|error| Error::Context(format!("the response is not an object: {}", DecodeError::from(error))))
 }
 
 impl Session {
@@ -197,7 +138,7 @@ impl Session {
     }
 
     pub(super) fn controller(&self) -> Result<Arc<ControllerCore>, Error> {
-        self.scope.shared.controller.upgrade().ok_or(Error::Stopped)
+        self.scope.controller.upgrade().ok_or(Error::Stopped)
     }
 
     /// Logs and counts a change, and keeps it for `cx.child_changes`. A plan changes nothing, so it reports nothing.

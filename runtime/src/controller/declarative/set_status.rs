@@ -1,8 +1,10 @@
 //! Implements `cx.set_status`.
 
 use super::kinds::Cached;
-use super::records::Seen;
-use super::session::{Gate, MAX_CONFLICTS, Pending, SendRequest, Session, decode};
+use super::progress::Gate;
+use super::records::{Seen, StatusRecord};
+use super::response::decode;
+use super::session::{MAX_CONFLICTS, Pending, SendRequest, Session};
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
@@ -14,16 +16,6 @@ use informer_core::wire::rfc3339;
 use informer_core::{DynamicObject, Obj, Object};
 use serde::Serialize;
 use serde_json::Value;
-
-/// What a controller remembers about the status of one object.
-#[derive(Clone)]
-pub(super) struct StatusRecord {
-    /// The object when its status last matched an update, or before a write that may have failed.
-    seen: Seen,
-    /// Of the update that it matched.
-    fingerprint: Option<u64>,
-    fields: Option<StatedFields>,
-}
 
 /// Implements `ContextExt::set_status`.
 pub fn set_status<T: Object + Serialize>(

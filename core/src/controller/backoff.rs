@@ -1,0 +1,32 @@
+//! [`Backoff`]: how long a key waits after a failed reconcile.
+
+use super::dispatch::Run;
+use super::outcome::Verdict;
+use crate::object::Key;
+use crate::queue::Limiter;
+use crate::time::Duration;
+
+/// What decides the delay besides the controller's rate limiter.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Backoff {
+    /// The `Retry-After` of the reconcile's last response.
+    pub retry_after: Option<Duration>,
+    /// The delay of a [`Verdict::RetryAfter`] is not raised to the backoff, as in kube-runtime.
+    pub keeps_requested_delay: bool,
+}
+
+impl Backoff {
+    /// Sets the shortest delay before `run` is retried. `limiter` receives the key and its earlier failures in a row. If it
+    /// returns `None`, the default limiter decides.
+    pub fn apply(self, run: &mut Run, verdict: &Verdict, limiter: impl FnOnce(&Key, u32) -> Option<Duration>) {
+        if matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
+            return;
+        }
+        if !(self.keeps_requested_delay && matches!(verdict, Verdict::RetryAfter(..))) {
+            let failures = run.attempt() - 1;
+            let delay = limiter(run.key(), failures).unwrap_or_else(|| Limiter::default().backoff(failures));
+            run.delay_retry(delay);
+        }
+        run.delay_retry(self.retry_after.unwrap_or_default().min(Limiter::CAP));
+    }
+}

@@ -1,0 +1,87 @@
+//! [`Declarative`]: what a controller keeps for its children, tracked reads and status.
+
+use super::kinds::ChildKind;
+use super::read_source::ReadSource;
+use super::records::KeyRecord;
+use super::staging::Staging;
+use crate::informer::AnyCache;
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Mutex, Weak};
+use informer_core::__private::{Dependencies, ReadinessRule};
+use informer_core::controller::{Finished, Verdict};
+use informer_core::{Key, Resource};
+use std::collections::HashMap;
+
+/// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
+pub(in crate::controller) struct Declarative {
+    pub(in crate::controller) primary: Weak<dyn AnyCache>,
+    pub(in crate::controller) field_manager: Option<Arc<str>>,
+    /// An earlier controller of the same informer has the same field manager.
+    pub(in crate::controller) is_duplicate: bool,
+    /// `set_status` writes `status.observedGeneration`.
+    pub(in crate::controller) writes_generation: bool,
+    pub(in crate::controller) kinds: Vec<Box<dyn ChildKind>>,
+    /// A later rule for a resource replaces an earlier one.
+    pub(in crate::controller) rules: Vec<(Resource, ReadinessRule)>,
+    pub(in crate::controller) staging: Option<Staging>,
+    pub(in crate::controller) reads: Vec<Arc<ReadSource>>,
+    pub(in crate::controller) records_runs: bool,
+    pub(in crate::controller) records: Mutex<HashMap<Key, KeyRecord>>,
+}
+
+impl Declarative {
+    /// Grows whenever a kind of children is installed or removed.
+    pub(in crate::controller) fn install_changes(&self) -> u64 {
+        self.kinds.iter().map(|kind| kind.cache().status().install_changes.load(Ordering::SeqCst)).sum()
+    }
+
+    /// Call it before the key can run again.
+    pub(in crate::controller) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
+        let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
+    }
+
+    /// Calls `remove` with the dependencies on each source, under their lock.
+    fn remove_reads(&self, key: &Key, remove: impl Fn(&mut Dependencies)) {
+        for source in &self.reads {
+            source.remove_reads(key, &remove);
+        }
+        for kind in &self.kinds {
+            remove(&mut kind.waiting().lock());
+        }
+    }
+
+    /// Lets every delayed repair go ahead. For the test kit.
+    pub(in crate::controller) fn skip_repair_delays(&self) {
+        self.records.lock().values_mut().for_each(KeyRecord::skip_repair_delays);
+    }
+
+    pub(in crate::controller) fn finished(&self, finished: &Finished, trigger: u16) {
+        if self.records_runs {
+            self.record(&finished.key, |record| record.add_run(finished, trigger));
+        }
+        if let Some(record) = self.records.lock().get_mut(&finished.key) {
+            record.drop_deleted_children(&self.kinds);
+        }
+        self.forget_if_deleted(&finished.key);
+    }
+
+    pub(in crate::controller) fn forget_if_deleted(&self, key: &Key) {
+        let primary = self.primary.upgrade();
+        let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));
+        if !is_deleted() {
+            return;
+        }
+        self.records.lock().remove(key);
+        self.remove_reads(key, |dependencies| {
+            // Checked again under the lock, because a new object of this name may be registering its reads.
+            if is_deleted() {
+                dependencies.forget(key);
+            }
+        });
+    }
+
+    pub(super) fn record<R>(&self, key: &Key, access: impl FnOnce(&mut KeyRecord) -> R) -> R {
+        access(self.records.lock().entry(key.clone()).or_default())
+    }
+}

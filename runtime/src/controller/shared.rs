@@ -1,0 +1,35 @@
+//! [`ControllerScope`]: what a controller shares with its reconciles.
+
+use super::declarative::state::Declarative;
+use crate::factory::{AnyClient, RunCondition};
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::sync::{Signal, Weak};
+use informer_core::Resource;
+
+/// What all reconciles of a controller share. A context can keep it after the controller has ended.
+pub(super) struct ControllerScope {
+    pub(super) client: Option<AnyClient>,
+    pub(super) declarative: Weak<Declarative>,
+    pub(super) tracks_writes: bool,
+    /// The primary resource, if the reconciler does not see its objects while they are being deleted.
+    pub(super) skipped_deletions: Option<Resource>,
+    pub(super) condition: RunCondition,
+    pub(super) aborted: AtomicBool,
+    /// How often the Lease was lost. Each reconcile belongs to one term.
+    pub(super) term: AtomicU64,
+    pub(super) has_terms: bool,
+    /// Notified on abort, and once at the end of each term. So its generation passes a term's number when that term ends.
+    pub(super) on_abort: Signal,
+}
+
+impl ControllerScope {
+    pub(super) fn abort(&self) {
+        self.aborted.store(true, Ordering::Release);
+        self.on_abort.notify();
+    }
+
+    /// True if the controller's reconciles have to end now.
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.aborted.load(Ordering::Acquire) || self.condition.get().is_some_and(|may_run| !may_run())
+    }
+}

@@ -105,6 +105,25 @@ impl Inner {
         thread.unwrap_or_else(|error| spawn_failed(name, &error));
         self.core.take_unstarted().into_iter().for_each(|drive| self.send_to_driver(Message::Start(drive)));
     }
+
+    fn synced(&self, timeout: Duration) -> Result<(), Error> {
+        self.core.wait_synced(timeout)
+    }
+
+    fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
+        let wait = FactoryCatchUp::new(&self.core)?;
+        let deadline = informer_runtime::sync::deadline(Instant::now(), timeout);
+        while let Some(seen) = wait.poll(Instant::now() >= deadline)? {
+            self.core.changed().wait_past(seen, Some(deadline));
+        }
+        Ok(())
+    }
+
+    fn stop(&self, timeout: Duration) -> Result<(), Error> {
+        guard::refuse_inside("stop()")?;
+        self.request_stop();
+        self.core.lives().wait_none(timeout)
+    }
 }
 
 informer_runtime::factory_methods!(ListerWatcher, from_blocking);
@@ -133,51 +152,6 @@ impl Factory {
     /// If the driver thread cannot be spawned. Nothing is started in that case, and the next call tries again.
     pub fn start(&self) {
         self.inner.start();
-    }
-
-    /// Waits until every informer has completed its first list. Handlers may still be processing that list.
-    ///
-    /// # Errors
-    ///
-    /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned immediately if an
-    ///   informer was never started.
-    /// - [`Error::Stopped`] if the factory has stopped.
-    /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
-    #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
-    pub fn synced(&self, within: Duration) -> Result<(), Error> {
-        self.inner.core.wait_synced(within)
-    }
-
-    /// Waits until every cache contains all writes that the server had completed before this call.
-    ///
-    /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
-    /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
-    /// [`Error::Stopped`] if the factory has stopped.
-    pub fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
-        let wait = FactoryCatchUp::new(&self.inner.core)?;
-        let deadline = informer_runtime::sync::deadline(Instant::now(), timeout);
-        while let Some(seen) = wait.poll(Instant::now() >= deadline)? {
-            self.inner.core.changed().wait_past(seen, Some(deadline));
-        }
-        Ok(())
-    }
-
-    /// Stops everything, and waits until all threads, handler calls and reconciles have ended. Caches stay readable.
-    ///
-    /// # Errors
-    ///
-    /// - [`Error::StillRunning`] if user code is still running after `within`. You can call `stop` again.
-    /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
-    ///   [`request_stop`](Self::request_stop) there.
-    #[doc(alias = "Shutdown")]
-    pub fn stop(&self, within: Duration) -> Result<(), Error> {
-        guard::refuse_inside("stop()")?;
-        self.request_stop();
-        self.inner.core.lives().wait_none(within)
     }
 
     /// Returns how many of this factory's threads are running.

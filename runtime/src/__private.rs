@@ -22,6 +22,7 @@ pub use crate::observe::panics::PanicSite;
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
 use crate::controller::ControllerBuilder;
+use crate::events::acked::{ItemSource, Items};
 use crate::factory::{FactoryCore, FactoryOptions};
 use std::any::Any;
 use std::sync::Arc;
@@ -34,6 +35,11 @@ pub fn client_settings(config: &Config) -> ClientSettings {
 /// Makes the adapter's client available to the factory's reconcilers.
 pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sync) -> FactoryOptions {
     FactoryOptions { client: Some(Arc::new(client)), ..options }
+}
+
+/// The blocking iterator over `source`.
+pub fn items_from_source<T>(source: ItemSource<T>) -> Items<T> {
+    Items(source)
 }
 
 /// Lets a client write regardless of the Lease and of the reconcile that it came from.

@@ -431,7 +431,7 @@ impl<T> fmt::Debug for Item<T> {
 /// It ends, discarding pending items and retries, when the informer stops or the
 /// [registration](ItemSource::registration) is removed.
 #[must_use = "changes wait until they are taken, and dropping this removes it"]
-pub struct Items<T>(ItemSource<T>);
+pub struct Items<T>(pub(crate) ItemSource<T>);
 
 impl<T> Clone for Items<T> {
     fn clone(&self) -> Self {

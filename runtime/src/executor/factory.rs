@@ -57,14 +57,13 @@ impl AsyncFactory {
         self.discard_obsolete();
         self.executor.wait_none(informer.lives(), timeout).await
     }
-}
 
-impl FactoryCatchUp<'_> {
-    /// Waits on a task.
-    pub async fn wait(self, factory: &AsyncFactory, timeout: Duration) -> Result<(), Error> {
-        let deadline = factory.executor.deadline(timeout);
-        while let Some(seen) = self.poll(factory.executor.now() >= deadline)? {
-            factory.executor.timeout_at(deadline, factory.core.changed().past(seen)).await;
+    /// Implements `Factory::catch_up`.
+    pub async fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
+        let wait = FactoryCatchUp::new(&self.core)?;
+        let deadline = self.executor.deadline(timeout);
+        while let Some(seen) = wait.poll(self.executor.now() >= deadline)? {
+            self.executor.timeout_at(deadline, self.core.changed().past(seen)).await;
         }
         Ok(())
     }

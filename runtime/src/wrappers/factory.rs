@@ -5,11 +5,12 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! factory_methods {
-    ($source:ident, $erase:ident) => {
+    ($source:ident, $erase:ident $(, $async:ident $await:ident)?) => {
         mod common {
             use super::Factory;
             use crate::{Client, Error, FactoryOptions, FedSpec, Feeder, Informer, InformerSpec, Lagging, Leased};
             use crate::{Health, Object, Resource};
+            use std::time::Duration;
             use $crate::sync::Arc;
             use $crate::sync::Lives;
 
@@ -28,6 +29,44 @@ macro_rules! factory_methods {
             }
 
             impl Factory {
+                /// Waits until every informer has completed its first list. Handlers may still be processing that list.
+                ///
+                /// # Errors
+                ///
+                /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned immediately if an
+                ///   informer was never started or its driver panicked.
+                /// - [`Error::Stopped`] if the factory has stopped.
+                /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
+                #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
+                pub $($async)? fn synced(&self, within: Duration) -> Result<(), Error> {
+                    self.inner.synced(within)$(.$await)?
+                }
+
+                /// Waits until every cache contains all writes that the server had completed before this call.
+                ///
+                /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
+                /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
+                ///
+                /// # Errors
+                ///
+                /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
+                /// [`Error::Stopped`] if the factory has stopped.
+                pub $($async)? fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
+                    self.inner.catch_up(timeout)$(.$await)?
+                }
+
+                /// Stops everything, and waits until all tasks or threads, handler calls and reconciles have ended. Caches stay readable.
+                ///
+                /// # Errors
+                ///
+                /// - [`Error::StillRunning`] if user code is still running after `within`. You can call `stop` again.
+                /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
+                ///   [`request_stop`](Self::request_stop) there.
+                #[doc(alias = "Shutdown")]
+                pub $($async)? fn stop(&self, within: Duration) -> Result<(), Error> {
+                    self.inner.stop(within)$(.$await)?
+                }
+
                 /// Creates a factory with default options. Nothing runs until [`start`](Self::start).
                 #[doc(alias = "NewSharedInformerFactory")]
                 pub fn new(client: Client) -> Self {
@@ -250,9 +289,8 @@ macro_rules! factory_methods {
 #[macro_export]
 macro_rules! async_factory {
     ($(#[$doc:meta])*) => {
-        use crate::{Client, Error, FactoryOptions};
+        use crate::{Client, FactoryOptions};
         use std::fmt;
-        use std::time::Duration;
         use $crate::executor::AsyncFactory;
         use $crate::factory::FactoryCore;
         use $crate::sync::Arc;
@@ -296,7 +334,7 @@ macro_rules! async_factory {
             }
         }
 
-        $crate::factory_methods!(AsyncListerWatcher, from_async);
+        $crate::factory_methods!(AsyncListerWatcher, from_async, async await);
 
         impl Factory {
             /// Creates a factory with options, such as an observer.
@@ -312,44 +350,6 @@ macro_rules! async_factory {
             /// Returns the client that the factory was created with.
             pub fn client(&self) -> &Client {
                 &self.client
-            }
-
-            /// Waits until every informer has completed its first list. Handlers may still be processing that list.
-            ///
-            /// # Errors
-            ///
-            /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned immediately if an
-            ///   informer was never started or its task panicked.
-            /// - [`Error::Stopped`] if the factory has stopped.
-            /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
-            #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
-            pub async fn synced(&self, within: Duration) -> Result<(), Error> {
-                self.inner.synced(within).await
-            }
-
-            /// Waits until every cache contains all writes that the server had completed before this call.
-            ///
-            /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
-            /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
-            ///
-            /// # Errors
-            ///
-            /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
-            /// [`Error::Stopped`] if the factory has stopped.
-            pub async fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
-                $crate::__private::FactoryCatchUp::new(&self.inner.core)?.wait(&self.inner, timeout).await
-            }
-
-            /// Stops everything, and waits until all tasks, handler calls and reconciles have ended. Caches stay readable.
-            ///
-            /// # Errors
-            ///
-            /// - [`Error::StillRunning`] if user code is still running after `within`. You can call `stop` again.
-            /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
-            ///   [`request_stop`](Self::request_stop) there.
-            #[doc(alias = "Shutdown")]
-            pub async fn stop(&self, within: Duration) -> Result<(), Error> {
-                self.inner.stop(within).await
             }
 
             /// Returns how many of this factory's tasks are running.

@@ -1,13 +1,24 @@
 //! The adapters' `Informer`.
 
-/// Adds the methods that all adapters share to `Informer`, which has the fields `handle` and `factory`.
+/// Adds the methods that all adapters share to `Informer`, which has the fields `handle` and `factory`. The adapter names its types of
+/// events and items, and defines the methods `items_of`, `wait_for_version` and `wait_for_condition`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! informer_methods {
-    () => {
+    (async, $events:ident, $items:ident) => {
+        $crate::informer_methods!(@define $events, $items, "async ", ".await", async await);
+    };
+    (blocking, $events:ident, $items:ident) => {
+        $crate::informer_methods!(@define $events, $items, "", "",);
+    };
+    (@define $events:ident, $items:ident, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
         mod common {
-            use super::Informer;
-            use crate::{HandlerOptions, InformerHandle, Notification, Obj, Registration};
+            use super::{Informer, $events, $items};
+            use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Seen, Version};
+            use std::time::Duration;
+            use $crate::__private::ConditionWait;
+            use $crate::events::acked::ItemSource;
+            use $crate::informer::ForAdapters;
             use std::fmt;
             use std::ops::Deref;
             use $crate::events::filtered;
@@ -26,6 +37,152 @@ macro_rules! informer_methods {
                     function: impl FnMut(&Notification<T>) + Send + 'static,
                 ) -> Registration {
                     self.handle_with(options, filtered(keep, function))
+                }
+
+                /// Returns the notifications that a handler would receive, as a stream or, on threads, a blocking iterator. It ends when the
+                /// informer stops. Dropping it removes the handler.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Informer")]
+                ///
+                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
+                /// let mut events = pods.events();
+                #[doc = concat!(" while let Some(event) = events.next()", $doc_await, " {")]
+                ///     println!("{event}");
+                /// }
+                /// # }
+                /// ```
+                #[doc(alias = "watcher")]
+                pub fn events(&self) -> $events<T> {
+                    self.events_with(HandlerOptions::default())
+                }
+
+                /// Like [`events`](Self::events), with a name, a resync period or an overflow policy.
+                pub fn events_with(&self, options: HandlerOptions) -> $events<T> {
+                    $events::new(&self.handle, options)
+                }
+
+                /// Like [`events`](Self::events), filtered as in [`handle_filtered`](Self::handle_filtered).
+                pub fn events_filtered(
+                    &self,
+                    options: HandlerOptions,
+                    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+                ) -> $events<T> {
+                    $events::filtered(&self.handle, options, keep)
+                }
+
+                /// Returns the changed keys, as a stream or, on threads, a blocking iterator. Acknowledge each item with `done`, `retry` or `give_up`.
+                ///
+                /// Its clones share its items. Dropping the last clone removes the handler.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Informer, Key")]
+                ///
+                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
+                #[doc = concat!(" # ", $doc_async, "fn copy(_: &DynamicObject) -> std::io::Result<()> { Ok(()) }")]
+                #[doc = concat!(" # ", $doc_async, "fn erase(_: &Key) -> std::io::Result<()> { Ok(()) }")]
+                /// let mut items = pods.items(Default::default());
+                #[doc = concat!(" while let Some(item) = items.next()", $doc_await, " {")]
+                ///     let outcome = match item.object() {
+                #[doc = concat!("         Some(pod) => copy(pod)", $doc_await, ",")]
+                #[doc = concat!("         None => erase(item.key())", $doc_await, ",")]
+                ///     };
+                ///     match outcome {
+                ///         Ok(()) => item.done(),
+                ///         Err(error) => item.retry(error), // redelivered after a backoff, with the latest state
+                ///     }
+                /// }
+                /// # }
+                /// ```
+                pub fn items(&self, options: ItemOptions) -> $items<T> {
+                    self.items_of(ItemSource::new(&self.handle, options))
+                }
+
+                /// Like [`items`](Self::items), but only for objects that match `keep`. An object that stops matching is
+                /// delivered as deleted. See [`ItemSource::filtered`] for details.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Informer, Meta, Object, handlers::ItemOptions")]
+                ///
+                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
+                /// let mut items = pods.items_filtered(ItemOptions::default(), |pod| pod.metadata().label("tier") == Some("web"));
+                #[doc = concat!(" while let Some(item) = items.next()", $doc_await, " {")]
+                ///     match item.object() {
+                ///         Some(pod) => println!("{} matches", pod.key()),
+                ///         None => println!("{} was deleted or no longer matches", item.key()),
+                ///     }
+                ///     item.done();
+                /// }
+                /// # }
+                /// ```
+                pub fn items_filtered(
+                    &self,
+                    options: ItemOptions,
+                    keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
+                ) -> $items<T> {
+                    self.items_of(ItemSource::filtered(&self.handle, options, keep))
+                }
+
+                /// Waits until the cache is synced to `version` or later, and returns its lister. `version` is the resource
+                /// version from a write or list response.
+                ///
+                /// # Errors
+                ///
+                /// [`Error::Behind`], with the cache's version, after `within` or as soon as waiting cannot help.
+                pub $($async)? fn at_least(&self, version: &Version, within: Duration) -> Result<Lister<T>, Error> {
+                    self.wait_for_version(self.handle.catch_up_to(version), within)$(.$await)??;
+                    Ok(self.lister())
+                }
+
+                /// Waits until the object at `key`, or the cache as a whole, has reached `version`. [`Seen`] reports whether
+                /// the object still exists.
+                ///
+                /// # Errors
+                ///
+                /// The same as [`at_least`](Self::at_least).
+                pub $($async)? fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error> {
+                    self.wait_for_version(self.handle.catch_up_with(key, version), within)$(.$await)?
+                }
+
+                /// Waits until `condition` is true for the object at `key`, and returns that state. `None` means that the object does
+                /// not exist, or is outside the informer's selectors or shard.
+                ///
+                /// The condition sees the cached state once the cache has synced, and then each later one in order; it can miss one only
+                /// in a relist, or when it is 1,024 states behind. A new uid counts as a deletion followed by a creation. An object that
+                /// cannot be decoded is skipped. The cache may lag behind your own write, so compare the generation or uid after one.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Error, Informer, Key")]
+                ///
+                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>, key: Key) -> Result<(), Error> {")]
+                #[doc = concat!(" pods.wait_until(&key, |pod| pod.is_none(), std::time::Duration::from_secs(60))", $doc_await, "?;")]
+                /// # Ok(())
+                /// # }
+                /// ```
+                ///
+                /// # Errors
+                ///
+                /// - [`Error::ConditionNotMet`], with the object's last state, after `timeout` or if the informer is not running.
+                /// - [`Error::InvalidSpec`] if the informer is limited to another namespace than that of `key`.
+                #[doc(alias = "await_condition")]
+                pub $($async)? fn wait_until(
+                    &self,
+                    key: &Key,
+                    condition: impl FnMut(Option<&Obj<T>>) -> bool,
+                    timeout: Duration,
+                ) -> Result<Option<Obj<T>>, Error> {
+                    self.wait_for_condition(ConditionWait::new(&self.handle, key, condition)?, timeout)$(.$await)?
+                }
+
+                /// Stops only this informer, and waits until its driver, request and handler calls have ended.
+                ///
+                /// # Errors
+                ///
+                /// - [`Error::StillRunning`] if a handler is still running after `within`. You can call `stop` again.
+                /// - [`Error::WouldDeadlock`] inside a handler or reconciler. Use
+                ///   [`request_stop`](InformerHandle::request_stop) there.
+                pub $($async)? fn stop(&self, within: Duration) -> Result<(), Error> {
+                    self.factory.stop_informer(&self.handle, within)$(.$await)?
                 }
             }
 
@@ -57,13 +214,14 @@ macro_rules! informer_methods {
 #[macro_export]
 macro_rules! async_informer {
     () => {
-        use crate::{Error, EventStream, HandlerOptions, InformerHandle, ItemOptions, ItemStream, Key, Lister};
-        use crate::{Notification, Obj, Registration, Seen, Version};
+        use crate::{Error, EventStream, HandlerOptions, InformerHandle, ItemStream, Notification, Obj, Registration};
         use std::time::Duration;
+        use $crate::__private::ConditionWait;
         use $crate::events::acked::ItemSource;
         use $crate::events::filtered_async;
         use $crate::executor::AsyncFactory;
         use $crate::informer::ForAdapters;
+        use $crate::informer::wait::CatchUp;
         use $crate::sync::Arc;
 
         /// A cache of one resource and scope that notifies handlers of changes.
@@ -167,153 +325,23 @@ macro_rules! async_informer {
                 self.factory.spawn_async_handler(&self.handle, options, filtered_async(keep, function))
             }
 
-            /// Returns a `Stream` of the notifications that a handler would receive. Dropping it removes the handler.
-            ///
-            /// ```no_run
-            #[doc = $crate::doc_use!("DynamicObject, Informer")]
-            ///
-            /// # async fn example(pods: Informer<DynamicObject>) {
-            /// let mut events = pods.events();
-            /// while let Some(event) = events.next().await {
-            ///     println!("{event}");
-            /// }
-            /// # }
-            /// ```
-            #[doc(alias = "watcher")]
-            pub fn events(&self) -> EventStream<T> {
-                self.events_with(HandlerOptions::default())
+            fn items_of(&self, source: ItemSource<T>) -> ItemStream<T> {
+                ItemStream::new(source)
             }
 
-            /// Like [`events`](Self::events), with a name, a resync period or an overflow policy.
-            pub fn events_with(&self, options: HandlerOptions) -> EventStream<T> {
-                EventStream::new(&self.handle, options)
+            async fn wait_for_version<R>(&self, wait: CatchUp<T, R>, timeout: Duration) -> Result<R, Error> {
+                self.factory.executor.wait_for_version(wait, timeout).await
             }
 
-            /// Like [`events`](Self::events), filtered as in [`handle_filtered`](Self::handle_filtered).
-            pub fn events_filtered(
+            async fn wait_for_condition(
                 &self,
-                options: HandlerOptions,
-                keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
-            ) -> EventStream<T> {
-                EventStream::filtered(&self.handle, options, keep)
-            }
-
-            /// Returns a stream of changed keys. Acknowledge each item with `done`, `retry` or `give_up`.
-            ///
-            /// Clones of the stream share its items. Dropping the last clone removes the handler.
-            ///
-            /// ```no_run
-            #[doc = $crate::doc_use!("DynamicObject, Informer, Key")]
-            ///
-            /// # async fn example(pods: Informer<DynamicObject>) {
-            /// # async fn copy(_: &DynamicObject) -> std::io::Result<()> { Ok(()) }
-            /// # async fn erase(_: &Key) -> std::io::Result<()> { Ok(()) }
-            /// let mut items = pods.items(Default::default());
-            /// while let Some(item) = items.next().await {
-            ///     let outcome = match item.object() {
-            ///         Some(pod) => copy(pod).await,
-            ///         None => erase(item.key()).await,
-            ///     };
-            ///     match outcome {
-            ///         Ok(()) => item.done(),
-            ///         Err(error) => item.retry(error), // redelivered after a backoff, with the latest state
-            ///     }
-            /// }
-            /// # }
-            /// ```
-            pub fn items(&self, options: ItemOptions) -> ItemStream<T> {
-                ItemStream::new(ItemSource::new(&self.handle, options))
-            }
-
-            /// Like [`items`](Self::items), but only for objects that match `keep`. An object that stops matching is
-            /// delivered as deleted. See [`ItemSource::filtered`] for details.
-            ///
-            /// ```no_run
-            #[doc = $crate::doc_use!("DynamicObject, Informer, Meta, Object, handlers::ItemOptions")]
-            ///
-            /// # async fn example(pods: Informer<DynamicObject>) {
-            /// let mut items = pods.items_filtered(ItemOptions::default(), |pod| pod.metadata().label("tier") == Some("web"));
-            /// while let Some(item) = items.next().await {
-            ///     match item.object() {
-            ///         Some(pod) => println!("{} matches", pod.key()),
-            ///         None => println!("{} was deleted or no longer matches", item.key()),
-            ///     }
-            ///     item.done();
-            /// }
-            /// # }
-            /// ```
-            pub fn items_filtered(
-                &self,
-                options: ItemOptions,
-                keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
-            ) -> ItemStream<T> {
-                ItemStream::new(ItemSource::filtered(&self.handle, options, keep))
-            }
-
-            /// Waits until the cache is synced to `version` or later, and returns its lister. `version` is the resource
-            /// version from a write or list response.
-            ///
-            /// # Errors
-            ///
-            /// [`Error::Behind`], with the cache's version, after `within` or as soon as waiting cannot help.
-            pub async fn at_least(&self, version: &Version, within: Duration) -> Result<Lister<T>, Error> {
-                self.factory.executor.wait_for_version(self.handle.catch_up_to(version), within).await?;
-                Ok(self.lister())
-            }
-
-            /// Waits until the object at `key`, or the cache as a whole, has reached `version`. [`Seen`] reports whether
-            /// the object still exists.
-            ///
-            /// # Errors
-            ///
-            /// The same as [`at_least`](Self::at_least).
-            pub async fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error> {
-                self.factory.executor.wait_for_version(self.handle.catch_up_with(key, version), within).await
-            }
-
-            /// Waits until `condition` is true for the object at `key`, and returns that state. `None` means that the object does
-            /// not exist, or is outside the informer's selectors or shard.
-            ///
-            /// The condition sees the cached state once the cache has synced, and then each later one in order; it can miss one only
-            /// in a relist, or when it is 1,024 states behind. A new uid counts as a deletion followed by a creation. An object that
-            /// cannot be decoded is skipped. The cache may lag behind your own write, so compare the generation or uid after one.
-            ///
-            /// ```no_run
-            #[doc = $crate::doc_use!("DynamicObject, Error, Informer, Key")]
-            ///
-            /// # async fn example(pods: Informer<DynamicObject>, key: Key) -> Result<(), Error> {
-            /// pods.wait_until(&key, |pod| pod.is_none(), std::time::Duration::from_secs(60)).await?;
-            /// # Ok(())
-            /// # }
-            /// ```
-            ///
-            /// # Errors
-            ///
-            /// - [`Error::ConditionNotMet`], with the object's last state, after `timeout` or if the informer is not running.
-            /// - [`Error::InvalidSpec`] if the informer is limited to another namespace than that of `key`.
-            #[doc(alias = "await_condition")]
-            pub async fn wait_until(
-                &self,
-                key: &Key,
-                condition: impl FnMut(Option<&Obj<T>>) -> bool,
+                wait: ConditionWait<T, impl FnMut(Option<&Obj<T>>) -> bool>,
                 timeout: Duration,
             ) -> Result<Option<Obj<T>>, Error> {
-                let timer = self.factory.executor.sleep(timeout);
-                $crate::__private::ConditionWait::new(&self.handle, key, condition)?.wait_with(timer).await
-            }
-
-            /// Stops only this informer, and waits until its driver, request and handler calls have ended.
-            ///
-            /// # Errors
-            ///
-            /// - [`Error::StillRunning`] if a handler is still running after `within`. You can call `stop` again.
-            /// - [`Error::WouldDeadlock`] inside a handler or reconciler. Use
-            ///   [`request_stop`](InformerHandle::request_stop) there.
-            pub async fn stop(&self, within: Duration) -> Result<(), Error> {
-                self.factory.stop_informer(&self.handle, within).await
+                wait.wait_with(self.factory.executor.sleep(timeout)).await
             }
         }
 
-        $crate::informer_methods!();
+        $crate::informer_methods!(async, EventStream, ItemStream);
     };
 }

@@ -39,7 +39,9 @@ fn stop_before_start_closes_handlers_and_streams() {
         assert_eq!(task_count(&factory), 0);
         assert!(matches!(factory.try_informer(fast_retries()), Err(Error::Stopped)));
         let late = maps.handle(|_| {});
-        assert!(late.is_finished(), "a handler added after the stop is not kept");
+        // On the blocking adapter, the handler's thread has to exit first.
+        assert!(IS_BLOCKING || late.is_finished(), "a handler added after the stop is not kept");
+        wait_finished(&late);
         assert!(!handler_syncs(&late));
     });
 }

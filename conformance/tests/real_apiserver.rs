@@ -10,12 +10,16 @@
 //! half a minute or more each. `INFORMER_FAULT_SEED=N` chooses another random schedule of network faults.
 #![cfg(unix)]
 
+#[path = "real_apiserver/balancer.rs"]
+mod balancer;
 #[path = "real_apiserver/certificate.rs"]
 mod certificate;
 #[path = "real_apiserver/children.rs"]
 mod children;
 #[path = "real_apiserver/client/mod.rs"]
 mod client;
+#[path = "real_apiserver/collection_delete.rs"]
+mod collection_delete;
 #[path = "real_apiserver/compare.rs"]
 mod compare;
 #[path = "real_apiserver/content.rs"]
@@ -40,6 +44,8 @@ mod http;
 mod kinds;
 #[path = "real_apiserver/kubectl.rs"]
 mod kubectl;
+#[path = "real_apiserver/late_etcd.rs"]
+mod late_etcd;
 #[path = "real_apiserver/late_watches.rs"]
 mod late_watches;
 #[path = "real_apiserver/leader_task.rs"]
@@ -78,11 +84,15 @@ mod rollouts;
 mod sharding;
 #[path = "real_apiserver/soak.rs"]
 mod soak;
+#[path = "real_apiserver/standby.rs"]
+mod standby;
 #[path = "real_apiserver/status.rs"]
 mod status;
 #[path = "real_apiserver/sync.rs"]
 mod sync;
 #[path = "real_apiserver/testkit.rs"]
 mod testkit;
+#[path = "real_apiserver/two_servers.rs"]
+mod two_servers;
 #[path = "real_apiserver/watcher.rs"]
 mod watcher;

@@ -10,6 +10,7 @@ use informer_core::reflector::ListStrategy;
 use informer_runtime::Config;
 use std::fs;
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, id};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -28,9 +29,48 @@ pub(crate) struct Cluster {
 pub(crate) fn cluster() -> MutexGuard<'static, Cluster> {
     static CLUSTER: OnceLock<Mutex<Cluster>> = OnceLock::new();
     // A test that failed may have left it down; what it asserted does not matter to this one.
-    let cluster = CLUSTER.get_or_init(|| Mutex::new(Cluster::start())).lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster =
+        CLUSTER.get_or_init(|| Mutex::new(Cluster::start("", &[]))).lock().unwrap_or_else(PoisonError::into_inner);
     cluster.heal();
     cluster
+}
+
+/// Servers that one test has for itself. Dropping it stops them.
+pub(crate) struct OwnCluster(Cluster);
+
+impl OwnCluster {
+    /// Starts etcd and kube-apiserver. `flags` apply to every start of the server.
+    pub(crate) fn start(name: &str, flags: &[&str]) -> Self {
+        OwnCluster::start_with(name, &[&["--"], flags].concat())
+    }
+
+    /// Starts another kube-apiserver with the keys and flags of `first`, which reaches its etcd at this port of 127.0.0.1.
+    pub(crate) fn join(name: &str, first: &Cluster, etcd_port: u16) -> Self {
+        let flags = fs::read_to_string(first.dir.join("apiserver.flags")).expect("the script wrote the flags");
+        let etcd_port = etcd_port.to_string();
+        let mut arguments = vec!["--join", first.dir.to_str().expect("the path is UTF-8"), &etcd_port, "--"];
+        arguments.extend(flags.lines());
+        OwnCluster::start_with(name, &arguments)
+    }
+
+    fn start_with(name: &str, arguments: &[&str]) -> Self {
+        OwnCluster(Cluster::start(&format!("-{name}"), arguments))
+    }
+}
+
+impl Deref for OwnCluster {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        &self.0
+    }
+}
+
+impl Drop for OwnCluster {
+    fn drop(&mut self) {
+        // If this fails, the servers end with the process.
+        drop(self.run("stop", &[]));
+    }
 }
 
 fn scripts() -> PathBuf {
@@ -38,11 +78,11 @@ fn scripts() -> PathBuf {
 }
 
 impl Cluster {
-    fn start() -> Self {
+    fn start(suffix: &str, arguments: &[&str]) -> Self {
         let base = Path::new(env!("CARGO_TARGET_TMPDIR"));
         remove_old(base);
-        let cluster = Cluster { dir: base.join(format!("real-apiserver-{}", id())) };
-        cluster.must("start", &["--owner", &id().to_string()]);
+        let cluster = Cluster { dir: base.join(format!("real-apiserver-{}{suffix}", id())) };
+        cluster.must("start", &[&["--owner", &id().to_string()], arguments].concat());
         cluster
     }
 
@@ -91,6 +131,11 @@ impl Cluster {
     /// Brings the API server back with an extra flag, for this start only.
     pub(crate) fn start_server_with(&self, flag: &str) {
         self.must("start-server", &["--", flag]);
+    }
+
+    /// Starts kube-controller-manager. Its garbage collector takes up to 30 s to notice a CRD that is created later.
+    pub(crate) fn start_controllers(&self, program: &str) {
+        self.must("start-controllers", &[program]);
     }
 
     /// Keeps a copy of etcd's data as it is now.
@@ -218,7 +263,7 @@ fn remove_old(base: &Path) {
     for entry in entries.flatten() {
         let name = entry.file_name();
         let owner = name.to_str().and_then(|name| name.strip_prefix("real-apiserver-"));
-        let Some(owner) = owner.and_then(|owner| owner.parse::<u32>().ok()) else { continue };
+        let Some(owner) = owner.and_then(|owner| owner.split('-').next()?.parse::<u32>().ok()) else { continue };
         let alive = Command::new("kill").args(["-0", &owner.to_string()]).output();
         if alive.is_ok_and(|output| !output.status.success()) {
             // Its servers may run for another second: they are found by the files in the folder, so they end first.

@@ -10,6 +10,9 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 
+/// The flag that kube-apiserver needs for a [`Watch`], because it otherwise stores built-in kinds as protobuf.
+pub(crate) const JSON_STORAGE: &str = "--storage-media-type=application/json";
+
 const PREFIXES: [(&str, Kind); 6] = [
     ("/registry/example.com/apps/", Kind::App),
     ("/registry/deployments/", Kind::Deployment),
@@ -19,33 +22,34 @@ const PREFIXES: [(&str, Kind); 6] = [
     ("/registry/leases/", Kind::Lease),
 ];
 
-pub(super) struct Watch {
+pub(crate) struct Watch {
     etcd: Endpoint,
     curl: Child,
     lines: Receiver<String>,
     /// The revision of the last change that was read.
-    pub(super) revision: u64,
+    pub(crate) revision: u64,
 }
 
 impl Watch {
-    pub(super) fn start(etcd: Endpoint) -> Self {
+    pub(crate) fn start(etcd: Endpoint) -> Self {
         let revision = latest_revision(&etcd);
         let all = json!({"key": "AA==", "range_end": "AA==", "start_revision": revision + 1});
         let url = format!("http://{}/v3/watch", etcd.0.server.authority());
         let mut curl = Command::new("curl");
         curl.args(["-sSN", "--noproxy", "*", "-d", &json!({"create_request": all}).to_string(), &url]);
         let mut curl = curl.stdout(Stdio::piped()).spawn().unwrap();
-        let (output, (sender, lines)) = (BufReader::new(curl.stdout.take().unwrap()), channel());
+        let output = BufReader::new(curl.stdout.take().unwrap());
+        let (sender, lines) = channel();
         std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
         Watch { etcd, curl, lines, revision }
     }
 
-    pub(super) fn latest_revision(&self) -> u64 {
+    pub(crate) fn latest_revision(&self) -> u64 {
         latest_revision(&self.etcd)
     }
 
     /// The changes that have arrived since the last call.
-    pub(super) fn changes(&mut self) -> Vec<Change> {
+    pub(crate) fn changes(&mut self) -> Vec<Change> {
         let mut changes = Vec::new();
         loop {
             let response: Value = match self.lines.try_recv() {
@@ -82,7 +86,7 @@ fn parse(event: &Value, revision: u64) -> Option<Change> {
     Some(Change { revision, kind, namespace: namespace.into(), name: name.into(), object })
 }
 
-fn latest_revision(etcd: &Endpoint) -> u64 {
+pub(crate) fn latest_revision(etcd: &Endpoint) -> u64 {
     number(&etcd.must("POST", "/v3/kv/range", r#"{"key": "AA=="}"#)["header"]["revision"])
 }
 

@@ -1,5 +1,7 @@
 //! [`Fleet`]: runs the replicas of one namespace as a kubelet would, and injects faults.
 
+use super::history::History;
+use super::replica::LIST;
 use super::usage::Usage;
 use crate::harness::Cluster;
 use crate::late_watches::LateWatches;
@@ -15,6 +17,11 @@ use std::time::{Duration, Instant};
 /// The first replica connects directly, with HTTP/2 and the Role's permissions. The others use a proxy.
 pub(super) const SLOTS: usize = 3;
 
+const SHARDS: usize = 6;
+
+/// The informers that all controllers of a replica share: Deployments, Services, Secrets and ConfigMaps.
+const SHARED_INFORMERS: usize = 4;
+
 pub(super) struct Fleet {
     namespace: String,
     is_sharded: bool,
@@ -26,13 +33,24 @@ pub(super) struct Fleet {
     is_measuring: bool,
     /// How often each fault was injected, and how often replicas exited for each reason.
     counts: BTreeMap<&'static str, usize>,
+    /// The lists of each current replica since the last call of `take_lists`.
+    lists: BTreeMap<String, usize>,
 }
 
 struct Replica {
     process: Process,
     was_told_to_exit: bool,
+    /// The lists in its log that were already counted or skipped.
+    lists_read: usize,
     /// Set if it has run since the measurement started.
     usage: Option<Usage>,
+}
+
+impl Replica {
+    fn new_lists(&mut self) -> usize {
+        let all = self.process.log().lines().filter(|line| line.starts_with(LIST)).count();
+        all - std::mem::replace(&mut self.lists_read, all)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -60,6 +78,7 @@ impl Fleet {
             started: 0,
             is_measuring: false,
             counts: BTreeMap::new(),
+            lists: BTreeMap::new(),
         };
         fleet.replicas = (0..SLOTS).map(|slot| fleet.spawn(slot, "released", Command::new(released))).collect();
         fleet
@@ -69,10 +88,10 @@ impl Fleet {
         self.started += 1;
         let identity = format!("{program}-{}", self.started);
         command.env("REPLICA_IDENTITY", &identity).env("REPLICA_KUBECONFIG", &self.kubeconfig);
-        command.envs(self.is_sharded.then_some(("REPLICA_SHARDS", "6")));
+        command.envs(self.is_sharded.then_some(("REPLICA_SHARDS", SHARDS.to_string())));
         command.envs(self.proxies[slot].as_ref().map(|proxy| ("REPLICA_SERVER", proxy.config.server.to_string())));
         let log = self.kubeconfig.with_extension(format!("{identity}.log"));
-        Replica { process: Process::spawn(identity, command, log), was_told_to_exit: false, usage: None }
+        Replica { process: Process::spawn(identity, command, log), was_told_to_exit: false, lists_read: 0, usage: None }
     }
 
     pub(super) fn upgrade(&mut self, slot: usize) {
@@ -88,8 +107,10 @@ impl Fleet {
     /// Plans a random fault, and returns its description.
     pub(super) fn inject(&mut self, rng: &mut Rng, leader: Option<&str>) -> String {
         let leader = self.replicas.iter().position(|replica| Some(&*replica.process.identity) == leader);
-        let (any, prefers_leader) = (rng.below(SLOTS as u64) as usize, rng.below(2) == 0);
-        let (kind, mut length) = (rng.below(5), Duration::from_secs(1) + rng.span(Duration::from_secs(24)));
+        let any = rng.below(SLOTS as u64) as usize;
+        let prefers_leader = rng.below(2) == 0;
+        let kind = rng.below(5);
+        let mut length = Duration::from_secs(1) + rng.span(Duration::from_secs(24));
         let target = leader.filter(|_| prefers_leader).unwrap_or(any);
         let victim = match (self.is_measuring, self.is_sharded) {
             (false, _) => target,
@@ -119,13 +140,15 @@ impl Fleet {
         format!("{name}, {}, {length:.1?}", self.replicas[slot].process.identity)
     }
 
-    /// Runs the actions that are due, and restarts replicas. Panics if one has exited without a reason.
-    pub(super) fn supervise(&mut self) {
+    /// Runs the actions that are due, and restarts replicas. Returns the panics, and the exits that the test did not request.
+    pub(super) fn supervise(&mut self) -> Vec<String> {
+        let mut failures = Vec::new();
         let now = Instant::now();
         let due: Vec<_>;
         (due, self.plan) = self.plan.iter().partition(|(at, ..)| *at <= now);
         for (_, slot, action) in due {
-            let (replica, proxy) = (&mut self.replicas[slot], &self.proxies[slot]);
+            let replica = &mut self.replicas[slot];
+            let proxy = &self.proxies[slot];
             match action {
                 // A second SIGTERM would abort the shutdown.
                 Action::Exit("TERM") if replica.was_told_to_exit => {}
@@ -139,27 +162,63 @@ impl Fleet {
             }
         }
         for slot in 0..SLOTS {
-            let Replica { process, was_told_to_exit, usage } = &mut self.replicas[slot];
+            let Replica { process, was_told_to_exit, usage, .. } = &mut self.replicas[slot];
             let Some(status) = process.child.try_wait().unwrap() else {
                 usage.iter_mut().for_each(|usage| usage.sample(process.child.id()));
                 continue;
             };
             let log = process.log();
-            assert!(!log.contains("panicked"), "{} of {} panicked", process.identity, self.namespace);
             let last_line = log.lines().last().unwrap_or_default();
-            let reason = if *was_told_to_exit && (status.success() || matches!(status.signal(), Some(9 | 15))) {
-                "exit on request"
-            } else if !self.is_sharded && status.code() == Some(1) && last_line.contains("lost the Lease") {
-                "exit after losing the Lease"
+            let is_released = process.identity.starts_with("released");
+            let reason = if log.contains("panicked") {
+                None
+            } else if *was_told_to_exit && (status.success() || matches!(status.signal(), Some(9 | 15))) {
+                Some("exit on request")
+            } else if is_released && !self.is_sharded && last_line.contains("lost the Lease") {
+                Some("exit of the release after losing the Lease")
             } else {
-                panic!("{} of {} ended with {status}: {last_line}", process.identity, self.namespace)
+                None
             };
-            *self.counts.entry(reason).or_default() += 1;
+            match reason {
+                Some(reason) => *self.counts.entry(reason).or_default() += 1,
+                None => failures.push(format!("{} ended with {status}: {last_line}", process.identity)),
+            }
+            self.count_lists();
             let mut command = Command::new(std::env::current_exe().unwrap());
             command.args(["--exact", "soak::soak", "--ignored", "--nocapture", "--quiet"]);
             let program = ["tokio", "threads"][if slot < 2 { slot } else { self.started % 2 }];
             self.replicas[slot] = self.spawn(slot, program, command);
         }
+        failures
+    }
+
+    pub(super) fn count_lists(&mut self) {
+        for replica in &mut self.replicas {
+            *self.lists.entry(replica.process.identity.clone()).or_default() += replica.new_lists();
+        }
+    }
+
+    /// Ignores the lists since the last count, because the server was down and refused their connections.
+    pub(super) fn skip_lists(&mut self) {
+        for replica in &mut self.replicas {
+            replica.new_lists();
+        }
+    }
+
+    /// Returns the lists of each replica since the last call.
+    pub(super) fn take_lists(&mut self) -> BTreeMap<String, usize> {
+        self.count_lists();
+        std::mem::take(&mut self.lists)
+    }
+
+    /// The most informers that one replica can have.
+    pub(super) fn informers(&self) -> usize {
+        SHARED_INFORMERS + if self.is_sharded { SHARDS } else { 1 }
+    }
+
+    /// True if every Lease was last held by a replica that still runs.
+    pub(super) fn holds_all_leases(&self, history: &History) -> bool {
+        history.holders().all(|holder| self.replicas.iter().any(|replica| replica.process.identity == holder))
     }
 
     /// Returns an error while a fault lasts.

@@ -6,6 +6,7 @@
 use example_operator::{App, tasks, threads};
 use informer_blocking::prelude::{Config, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions, Sharding};
 use informer_blocking::{Context, Key, Lister, Meta, Observed, Outcome, controller_reference};
+use informer_core::wire::Verb;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::{Value, json};
 use std::env;
@@ -15,16 +16,16 @@ use std::time::{Duration, UNIX_EPOCH};
 /// Shorter than many of the faults that hold back watches.
 const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Starts the line that a replica logs for each list.
+pub(super) const LIST: &str = "list of ";
+
 /// Returns a manager of `$runtime` with both controllers.
 macro_rules! manager {
-    ($runtime:ident, $example:ident, $config:expr, $identity:expr, $create_token:expr) => {{
-        let (namespace, shards) = ($config.namespace.clone(), env::var("REPLICA_SHARDS").ok());
-        let mut options = ManagerOptions::new().factory(FactoryOptions::observed(Arc::new(log)));
-        if shards.is_none() {
-            options = options.leader_election(LeaderElection::new("app-operator").identity($identity));
-        }
+    ($runtime:ident, $example:ident, $config:expr, $options:expr, $sharding:expr, $create_token:expr) => {{
+        let namespace = $config.namespace.clone();
+        let options = $options.standby_on_lease_loss();
         let mut manager = $runtime::Manager::new($runtime::Client::connect($config).unwrap(), options).unwrap();
-        // No Deployment becomes ready on this server, so each App would keep its slot until the timeout.
+        // Without a node no Deployment becomes ready, so each App would keep its slot until the timeout.
         let mut release = tasks::Release::new(None);
         release.rollout = release.rollout.repair_timeout(Duration::from_secs(1));
         let operator = $example::Operator::with_release(manager.factory(), &namespace, release);
@@ -39,15 +40,24 @@ macro_rules! manager {
             });
         };
         let spec = move || InformerSpec::new().namespace(&namespace);
-        match shards {
-            Some(shards) => {
-                let sharding = Sharding::new("apps", shards.parse().unwrap()).identity($identity);
-                manager.sharded(sharding, spec, move |apps, _| setup(apps)).unwrap();
-            }
+        match $sharding {
+            Some(sharding) => manager.sharded(sharding, spec, move |apps, _| setup(apps)).unwrap(),
             None => setup(manager.factory().informer_with(spec())),
         }
         manager
     }};
+}
+
+pub(crate) fn on_tokio(config: Config, options: ManagerOptions, sharding: Option<Sharding>) -> informer_tokio::Manager {
+    manager!(informer_tokio, tasks, config, options, sharding, create_token_on_tokio)
+}
+
+pub(crate) fn on_threads(
+    config: Config,
+    options: ManagerOptions,
+    sharding: Option<Sharding>,
+) -> informer_blocking::Manager {
+    manager!(informer_blocking, threads, config, options, sharding, create_token_on_threads)
 }
 
 pub(super) fn run(identity: &str) {
@@ -57,11 +67,17 @@ pub(super) fn run(identity: &str) {
         config = Config::from_url(&url).unwrap();
         config.namespace = namespace;
     }
+    let shards = env::var("REPLICA_SHARDS").ok();
+    let sharding = shards.map(|shards| Sharding::new("apps", shards.parse().unwrap()).identity(identity));
+    let mut options = ManagerOptions::new().factory(FactoryOptions::observed(Arc::new(log)));
+    if sharding.is_none() {
+        options = options.leader_election(LeaderElection::new("app-operator").identity(identity));
+    }
     let result = if identity.starts_with("tokio") {
-        let manager = manager!(informer_tokio, tasks, config, identity, create_token_on_tokio);
+        let manager = on_tokio(config, options, sharding);
         tokio::runtime::Runtime::new().unwrap().block_on(manager.run())
     } else {
-        manager!(informer_blocking, threads, config, identity, create_token_on_threads).run()
+        on_threads(config, options, sharding).run()
     };
     if let Err(error) = result {
         println!("{error}");
@@ -70,9 +86,21 @@ pub(super) fn run(identity: &str) {
 }
 
 fn log(observed: &Observed<'_>) {
-    if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
-        println!("{} {observed}", UNIX_EPOCH.elapsed().unwrap().as_millis());
+    let now = UNIX_EPOCH.elapsed().unwrap().as_millis();
+    if let Some(path) = listed_path(observed) {
+        println!("{LIST}{path} at {now}");
+    } else if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
+        println!("{now} {observed}");
     }
+}
+
+/// The path of a request that starts a paged or streaming list for a cache. A list of one object only reads the version.
+pub(crate) fn listed_path<'a>(observed: &Observed<'a>) -> Option<&'a str> {
+    let Observed::Request(request) = observed else { return None };
+    let is_first_page = request.verb == Verb::List && request.query_value("continue").is_none();
+    let is_list = is_first_page || request.query_value("sendInitialEvents") == Some("true");
+    (is_list && request.query_value("limit") != Some("1") && !request.path.ends_with("/leases"))
+        .then_some(&request.path)
 }
 
 fn missing_token(key: &Key, cx: &Context<App>, tokens: &Lister<ConfigMap>) -> Option<Value> {

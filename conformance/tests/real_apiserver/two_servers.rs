@@ -1,0 +1,268 @@
+//! Two kube-apiservers on one etcd behind one address, one of them with a watch cache that is behind.
+//!
+//! The replicas, the edits and the checks of the history are those of the soak test.
+
+use crate::balancer::Balancer;
+use crate::harness::{OwnCluster, PATIENCE, eventually};
+use crate::late_etcd::LateEtcd;
+use crate::soak::editor::Editor;
+use crate::soak::etcd::{JSON_STORAGE, Watch};
+use crate::soak::history::{History, Kind};
+use crate::soak::replica::{on_threads, on_tokio};
+use informer_blocking::prelude::*;
+use informer_blocking::{ManagerHandle, Observed};
+use informer_core::rng::Rng;
+use informer_runtime::config::Endpoint;
+use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::thread::{JoinHandle, spawn};
+use std::time::Instant;
+
+const LEASE_DURATION: Duration = Duration::from_secs(3);
+const RENEW_DEADLINE: Duration = Duration::from_secs(2);
+const RETRY_PERIOD: Duration = Duration::from_millis(200);
+/// How long the lag lasts after a takeover. One that does not wait for its caches does its damage in a fraction of this.
+const EXPOSURE: Duration = Duration::from_secs(2);
+
+/// With these behind, a replica sees an App without the children that it has.
+const CHILDREN: [&str; 3] = ["/registry/configmaps/", "/registry/deployments/", "/registry/services/"];
+/// With these behind, a replica sees children that are newer than what they are made from.
+const INPUTS: [&str; 2] = ["/registry/example.com/apps/", "/registry/secrets/"];
+
+const WAITING: &str = "with-wait";
+const NOT_WAITING: &str = "without-wait";
+
+#[test]
+#[ignore = "needs a real API server"]
+fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
+    let servers = Servers::start();
+    let mut scene = Scene::new(&servers, WAITING);
+
+    println!("a failover to a replica whose children are behind");
+    let second = scene.fail_over_with_late_children();
+    scene.converge();
+
+    println!("a lost Lease, beside a standby whose Apps and Secret are behind");
+    servers.balancer.send_to(&[servers.lagging.address()]);
+    let third = scene.start_replica("tokio-third");
+    servers.spread();
+    servers.etcd.hold(&INPUTS);
+    scene.change_everything();
+    let losses = second.losses.load(SeqCst);
+    scene.take_lease();
+    scene.edit_until("the leader notices the loss", |_| second.losses.load(SeqCst) > losses);
+    scene.edit_until("a replica has the Lease", |_| second.handle.is_leader() || third.handle.is_leader());
+    scene.edit_for(EXPOSURE);
+    servers.etcd.release();
+    scene.converge();
+    second.stop();
+
+    println!("a restart of the current server, which moves its connections to the other");
+    servers.balancer.send_to(&[servers.current.address()]);
+    let fourth = scene.start_replica("tokio-fourth");
+    servers.spread();
+    servers.etcd.hold(&[&CHILDREN[..], &INPUTS].concat());
+    scene.change_everything();
+    third.stop();
+    scene.converge();
+    // The leader's caches are now ahead of the only server that is left.
+    servers.current.kill();
+    std::thread::scope(|scope| {
+        let restart = scope.spawn(|| servers.current.start_server());
+        scene.edit_until("the server is back", |_| restart.is_finished());
+    });
+    servers.etcd.release();
+    scene.converge();
+    fourth.stop();
+    scene.read_history();
+    assert!(scene.violations.is_empty(), "{}", scene.violations.join("\n"));
+    println!("{}", scene.history.summary());
+
+    println!("the first failover again, without the wait for fresh caches");
+    let mut scene = Scene::new(&servers, NOT_WAITING);
+    scene.fail_over_with_late_children().stop();
+    assert!(scene.has_duplicate());
+}
+
+/// The fields are dropped in this order, so that no server outlasts what it connects to.
+struct Servers {
+    balancer: Balancer,
+    lagging: OwnCluster,
+    etcd: LateEtcd,
+    current: OwnCluster,
+}
+
+impl Servers {
+    fn start() -> Self {
+        let current = OwnCluster::start("current", &[JSON_STORAGE]);
+        for namespace in [WAITING, NOT_WAITING] {
+            let mut config = current.config("admin");
+            config.namespace = namespace.into();
+            example_operator::cluster::Cluster::connect(config).unwrap().install().unwrap();
+        }
+        let etcd = LateEtcd::to(current.etcd().0.server.authority().to_string());
+        let lagging = OwnCluster::join("lagging", &current, etcd.port());
+        Servers { balancer: Balancer::to(&[current.address()]), lagging, etcd, current }
+    }
+
+    fn spread(&self) {
+        self.balancer.send_to(&[self.lagging.address(), self.current.address()]);
+    }
+}
+
+struct Replica {
+    handle: ManagerHandle,
+    /// How often it has stopped leading.
+    losses: Arc<AtomicUsize>,
+    run: JoinHandle<()>,
+}
+
+impl Replica {
+    fn stop(self) {
+        assert!(!self.run.is_finished(), "the replica has stopped by itself");
+        self.handle.stop();
+        self.run.join().unwrap();
+    }
+}
+
+/// One namespace. Its edits go to the lagging server, which is never down.
+struct Scene<'a> {
+    servers: &'a Servers,
+    namespace: &'static str,
+    watch: Watch,
+    editor: Editor,
+    history: History,
+    violations: Vec<String>,
+}
+
+impl<'a> Scene<'a> {
+    fn new(servers: &'a Servers, namespace: &'static str) -> Self {
+        let watch = Watch::start(servers.current.etcd());
+        let secret = json!({"metadata": {"name": "credentials"}, "stringData": {"PASSWORD": "initial"}});
+        servers.current.admin().must("POST", &format!("/api/v1/namespaces/{namespace}/secrets"), &secret.to_string());
+        let editor = Editor::new(&servers.lagging, servers.current.etcd(), namespace, Rng::new(1));
+        Scene { servers, namespace, watch, editor, history: History::default(), violations: Vec::new() }
+    }
+
+    /// Returns when its watches are open. `identity` starts with the runtime.
+    fn start_replica(&self, identity: &'static str) -> Replica {
+        let mut config = self.servers.current.config("admin");
+        config.server = Endpoint::parse(&format!("https://{}", self.servers.balancer.address())).unwrap();
+        config.namespace = self.namespace.into();
+        let losses = Arc::new(AtomicUsize::new(0));
+        let count = Arc::clone(&losses);
+        let observer = move |observed: &Observed<'_>| {
+            if let Observed::Election { event: informer_blocking::ElectionEvent::StoppedLeading(_), .. } = observed {
+                count.fetch_add(1, SeqCst);
+            }
+            if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
+                println!("  {identity}: {observed}");
+            }
+        };
+        let election = LeaderElection::new("app-operator").identity(identity);
+        let mut options = ManagerOptions::new()
+            .handle_signals(false)
+            .leader_election(election.timing(LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD))
+            .factory(FactoryOptions::observed(Arc::new(observer)));
+        if self.namespace == NOT_WAITING {
+            options = options.without_freshness_wait();
+        }
+        let replica = if identity.starts_with("tokio") {
+            let manager = on_tokio(config, options, None);
+            let runtime = tokio::runtime::Runtime::new().unwrap();
+            Replica {
+                handle: manager.handle(),
+                losses,
+                run: spawn(move || _ = runtime.block_on(manager.run()).unwrap()),
+            }
+        } else {
+            let manager = on_threads(config, options, None);
+            Replica { handle: manager.handle(), losses, run: spawn(|| _ = manager.run().unwrap()) }
+        };
+        crate::failover::until("the replica is ready", || replica.handle.is_ready());
+        replica
+    }
+
+    /// Stops a leader on the current server, whose last children the lagging server has not seen. Returns its successor.
+    fn fail_over_with_late_children(&mut self) -> Replica {
+        let servers = self.servers;
+        // On tokio, one HTTP/2 connection carries all requests. On threads, each watch has its own.
+        servers.balancer.send_to(&[servers.current.address()]);
+        let first = self.start_replica("tokio-first");
+        self.editor.apply_app("app-0");
+        self.converge();
+        servers.balancer.send_to(&[servers.lagging.address()]);
+        let second = self.start_replica("threads-second");
+        servers.spread();
+
+        servers.etcd.hold(&CHILDREN);
+        self.change_everything();
+        self.converge();
+        let cached = format!("/api/v1/namespaces/{}/configmaps?resourceVersion=0", self.namespace);
+        let cached = servers.lagging.admin().must("GET", &cached, "")["items"].as_array().unwrap().len();
+        assert!(cached < self.history.all(Kind::Token).count(), "the server does not lag");
+
+        first.stop();
+        self.edit_until("the standby has the Lease", |_| second.handle.is_leader());
+        if self.namespace == NOT_WAITING {
+            self.edit_until("a child is duplicated", Scene::has_duplicate);
+        } else {
+            self.edit_for(EXPOSURE);
+        }
+        servers.etcd.release();
+        second
+    }
+
+    fn has_duplicate(&self) -> bool {
+        self.violations.iter().any(|violation| violation.contains("duplicate"))
+    }
+
+    fn change_everything(&mut self) {
+        self.editor.change_secret();
+        for app in 0..4 {
+            self.editor.apply_app(&format!("app-{app}"));
+        }
+    }
+
+    /// Gives the Lease to a replica that does not exist.
+    fn take_lease(&self) {
+        let lease = format!("/apis/coordination.k8s.io/v1/namespaces/{}/leases/app-operator", self.namespace);
+        self.servers.current.admin().must("PATCH", &lease, r#"{"spec": {"holderIdentity": "nobody"}}"#);
+    }
+
+    fn edit_for(&mut self, duration: Duration) {
+        let until = Instant::now() + duration;
+        self.edit_until("the time has passed", |_| Instant::now() >= until);
+    }
+
+    fn edit_until(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) {
+        let began = Instant::now();
+        while !is_done(self) {
+            assert!(began.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}");
+            self.editor.edit(&mut self.history);
+            std::thread::sleep(RETRY_PERIOD);
+            self.read_history();
+        }
+    }
+
+    /// Without a garbage collector, the ConfigMaps of deleted Apps stay.
+    fn converge(&mut self) {
+        eventually("the children match their Apps", || {
+            self.read_history();
+            assert!(self.violations.is_empty(), "{}", self.violations.join("\n"));
+            self.history.check_converged()
+        });
+    }
+
+    /// Checks every change up to etcd's current revision.
+    fn read_history(&mut self) {
+        let revision = self.watch.latest_revision();
+        eventually("the history is complete", || {
+            for change in self.watch.changes().into_iter().filter(|change| change.namespace == self.namespace) {
+                self.violations.extend(self.history.apply(change).err());
+            }
+            (self.watch.revision >= revision).then_some(()).ok_or_else(String::new)
+        });
+    }
+}

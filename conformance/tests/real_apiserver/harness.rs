@@ -133,7 +133,7 @@ impl Cluster {
         self.must("start-server", &["--", flag]);
     }
 
-    /// Starts kube-controller-manager. Its garbage collector takes up to 30 s to notice a CRD that is created later.
+    /// Starts or restarts kube-controller-manager. Its garbage collector takes up to 30 s to notice a CRD that is created later.
     pub(crate) fn start_controllers(&self, program: &str) {
         self.must("start-controllers", &[program]);
     }

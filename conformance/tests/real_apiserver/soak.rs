@@ -239,12 +239,16 @@ impl<'a> Soak<'a> {
             self.tick();
         }
         if matches!(fault, ServerFault::Pause) {
-            return self.cluster.thaw();
+            self.cluster.thaw();
+        } else {
+            for site in &mut self.sites {
+                site.fleet.skip_lists();
+            }
+            self.cluster.start_server();
         }
-        for site in &mut self.sites {
-            site.fleet.skip_lists();
-        }
-        self.cluster.start_server();
+        // In a cluster, it exits when it loses its Lease. If it continued, its garbage collector would miss the deletion of
+        // an App that is recreated before it lists again, and never delete that App's ConfigMap.
+        self.cluster.start_controllers(&setting("SOAK_CONTROLLER_MANAGER"));
     }
 
     fn edit_for(&mut self, duration: Duration) {

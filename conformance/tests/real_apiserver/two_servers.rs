@@ -53,25 +53,28 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
     scene.take_lease();
     scene.edit_until("the leader notices the loss", |_| second.losses.load(SeqCst) > losses);
     scene.edit_until("a replica has the Lease", |_| second.handle.is_leader() || third.handle.is_leader());
+    scene.edit_for(EXPOSURE / 2);
+    second.stop();
+    scene.edit_until("the standby has the Lease", |_| third.handle.is_leader());
     scene.edit_for(EXPOSURE);
     servers.etcd.release();
     scene.converge();
-    second.stop();
 
     println!("a restart of the current server, which moves its connections to the other");
     servers.balancer.send_to(&[servers.current.address()]);
     let fourth = scene.start_replica("tokio-fourth");
-    servers.spread();
     servers.etcd.hold(&[&CHILDREN[..], &INPUTS].concat());
     scene.change_everything();
     third.stop();
     scene.converge();
     // The leader's caches are now ahead of the only server that is left.
+    servers.balancer.send_to(&[servers.lagging.address()]);
     servers.current.kill();
     std::thread::scope(|scope| {
         let restart = scope.spawn(|| servers.current.start_server());
         scene.edit_until("the server is back", |_| restart.is_finished());
     });
+    servers.spread();
     servers.etcd.release();
     scene.converge();
     fourth.stop();

@@ -35,12 +35,9 @@ const ROUND: Duration = Duration::from_secs(60);
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Longer than the Lease duration and two retry periods, so a Lease that is going to move has moved by then.
 const SETTLING_TIME: Duration = Duration::from_secs(20);
-/// The lists that a replica may send for each of its informers after a fault of a replica: one to start or to catch up.
-const LISTS_PER_FAULT: usize = 1;
-/// The same after a fault of the server: one because the watch has expired, and the three that catching up may use in a row.
-const LISTS_PER_SERVER_FAULT: usize = 4;
-/// The same without a fault, when Leases can still be moving after the last one.
-const LISTS_AT_REST: usize = 1;
+/// Between two checks, a replica may send one list for each informer and fault, and this many more for each informer: a cache
+/// that has to catch up repeatedly lists three times in a row.
+const EXTRA_LISTS: usize = 3;
 
 /// A namespace with its replicas.
 struct Site {
@@ -60,13 +57,6 @@ enum ServerFault {
     Down,
 }
 
-/// The faults that each fleet has had since its lists were last checked.
-#[derive(Default)]
-struct Faults {
-    of_replicas: usize,
-    of_server: usize,
-}
-
 struct Soak<'a> {
     cluster: &'a Cluster,
     watch: Watch,
@@ -75,7 +65,8 @@ struct Soak<'a> {
     began: Instant,
     /// `None` while released replicas run, which do not repair all hand edits.
     next_hand_edit: Option<Instant>,
-    faults: Faults,
+    /// The faults that each fleet has had since its lists were last checked, including those of the server.
+    faults: usize,
     /// The figures of the summary.
     counts: BTreeMap<String, u64>,
     /// They fail the test at its end, so that one run shows all of them.
@@ -137,7 +128,7 @@ impl<'a> Soak<'a> {
             rng: Rng::new(seed),
             began: Instant::now(),
             next_hand_edit: None,
-            faults: Faults::default(),
+            faults: 0,
             counts: BTreeMap::new(),
             failures: Vec::new(),
         }
@@ -154,7 +145,7 @@ impl<'a> Soak<'a> {
             for site in &mut self.sites {
                 site.fleet.upgrade(slot);
             }
-            self.faults.of_replicas += 1;
+            self.faults += 1;
             self.edit_for(Duration::from_secs(12));
         }
         self.converge();
@@ -171,7 +162,7 @@ impl<'a> Soak<'a> {
                 let fault = site.fleet.inject(&mut self.rng, site.history.leader());
                 log(self.began, format!("{}: {fault}", site.namespace));
             }
-            self.faults.of_replicas += 1;
+            self.faults += 1;
             let gap = Duration::from_secs(2) + self.rng.span(Duration::from_secs(12));
             self.edit_for(gap);
             elapsed += gap;
@@ -220,7 +211,7 @@ impl<'a> Soak<'a> {
             ServerFault::Pause | ServerFault::Down => Duration::from_secs(20) + self.rng.span(Duration::from_secs(40)),
         };
         log(self.began, format!("API server: {fault:?}, {length:.1?}"));
-        self.faults.of_server += 1;
+        self.faults += 1;
         *self.counts.entry(format!("API server, {fault:?}")).or_default() += 1;
         // Every App is being reconciled when the fault begins.
         for site in &mut self.sites {
@@ -315,19 +306,16 @@ impl<'a> Soak<'a> {
     /// Checks each replica's lists since the last call against the faults since then.
     fn check_lists(&mut self, period: &str) {
         let faults = std::mem::take(&mut self.faults);
-        let count = (faults.of_replicas + faults.of_server).max(1);
-        let per_informer =
-            (faults.of_replicas * LISTS_PER_FAULT + faults.of_server * LISTS_PER_SERVER_FAULT).max(LISTS_AT_REST);
         let mut failures = Vec::new();
         for site in &mut self.sites {
             let namespace = site.namespace;
-            let limit = per_informer * site.fleet.informers();
+            let limit = (faults + EXTRA_LISTS) * site.fleet.informers();
             let lists = site.fleet.take_lists();
-            log(self.began, format!("{namespace}: {count} faults, at most {limit} lists each: {lists:?}"));
+            log(self.began, format!("{namespace}: {faults} faults, at most {limit} lists each: {lists:?}"));
             for (identity, lists) in lists {
                 let most = self.counts.entry(format!("{namespace}, {period}, most lists of a replica per fault"));
                 let most = most.or_default();
-                *most = (*most).max(lists.div_ceil(count) as u64);
+                *most = (*most).max(lists.div_ceil(faults.max(1)) as u64);
                 *self.counts.entry(format!("{namespace}, {period}, lists")).or_default() += lists as u64;
                 if lists > limit {
                     failures.push(format!("{namespace}: {identity} sent {lists} lists, and the limit is {limit}"));

@@ -69,7 +69,7 @@ const PAUSES: [Duration; 3] = [Duration::from_secs(60), Duration::from_millis(60
 /// It asserts the number of lists, and only prints the times. `docs/performance.md` has the results.
 #[test]
 #[ignore = "needs a real API server and Go"]
-fn slow_leader_with_20000_pods_resumes_after_a_paused_server_without_a_list() {
+fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
     let cluster = OwnCluster::start("pause", &[]);
     store_pods(&cluster);
     cluster.admin().must("POST", "/api/v1/namespaces/default/configmaps", r#"{"metadata": {"name": "work"}}"#);

@@ -3,6 +3,7 @@
 //! The replicas, the edits and the checks of the history are those of the soak test.
 
 use crate::balancer::Balancer;
+use crate::failover::until;
 use crate::harness::{OwnCluster, PATIENCE, eventually};
 use crate::late_etcd::LateEtcd;
 use crate::soak::editor::Editor;
@@ -10,7 +11,7 @@ use crate::soak::etcd::{JSON_STORAGE, Watch};
 use crate::soak::history::{History, Kind};
 use crate::soak::replica::{on_threads, on_tokio};
 use informer_blocking::prelude::*;
-use informer_blocking::{ManagerHandle, Observed};
+use informer_blocking::{ElectionEvent, ManagerHandle, Observed};
 use informer_core::rng::Rng;
 use informer_runtime::config::Endpoint;
 use serde_json::json;
@@ -22,8 +23,10 @@ use std::time::Instant;
 const LEASE_DURATION: Duration = Duration::from_secs(3);
 const RENEW_DEADLINE: Duration = Duration::from_secs(2);
 const RETRY_PERIOD: Duration = Duration::from_millis(200);
-/// How long the lag lasts after a takeover. One that does not wait for its caches does its damage in a fraction of this.
-const EXPOSURE: Duration = Duration::from_secs(2);
+/// How long the lag lasts after a takeover. A replica that does not wait for its caches acts on them at once.
+const EXPOSURE: Duration = Duration::from_secs(1);
+/// Longer than the 3 s for which kube-apiserver lets a consistent list wait for its watch cache.
+const LONG_EXPOSURE: Duration = Duration::from_secs(4);
 
 /// With these behind, a replica sees an App without the children that it has.
 const CHILDREN: [&str; 3] = ["/registry/configmaps/", "/registry/deployments/", "/registry/services/"];
@@ -49,14 +52,15 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
     servers.spread();
     servers.etcd.hold(&INPUTS);
     scene.change_everything();
-    let losses = second.losses.load(SeqCst);
+    let losses = || second.losses.load(SeqCst) + third.losses.load(SeqCst);
+    let before = losses();
     scene.take_lease();
-    scene.edit_until("the leader notices the loss", |_| second.losses.load(SeqCst) > losses);
+    scene.edit_until("the leader notices the loss", |_| losses() > before);
     scene.edit_until("a replica has the Lease", |_| second.handle.is_leader() || third.handle.is_leader());
-    scene.edit_for(EXPOSURE / 2);
+    scene.edit_for(EXPOSURE);
     second.stop();
     scene.edit_until("the standby has the Lease", |_| third.handle.is_leader());
-    scene.edit_for(EXPOSURE);
+    scene.edit_for(LONG_EXPOSURE);
     servers.etcd.release();
     scene.converge();
 
@@ -156,7 +160,7 @@ impl<'a> Scene<'a> {
         let losses = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&losses);
         let observer = move |observed: &Observed<'_>| {
-            if let Observed::Election { event: informer_blocking::ElectionEvent::StoppedLeading(_), .. } = observed {
+            if let Observed::Election { event: ElectionEvent::StoppedLeading(_), .. } = observed {
                 count.fetch_add(1, SeqCst);
             }
             if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
@@ -164,13 +168,13 @@ impl<'a> Scene<'a> {
             }
         };
         let election = LeaderElection::new("app-operator").identity(identity);
-        let mut options = ManagerOptions::new()
-            .handle_signals(false)
-            .leader_election(election.timing(LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD))
-            .factory(FactoryOptions::observed(Arc::new(observer)));
-        if self.namespace == NOT_WAITING {
-            options = options.without_freshness_wait();
-        }
+        let options = ManagerOptions::new().handle_signals(false).factory(FactoryOptions::observed(Arc::new(observer)));
+        let options = if self.namespace == WAITING {
+            options.leader_election(election.timing(LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD))
+        } else {
+            // The Lease is long, so that a busy machine causes no takeover before the planned one.
+            options.leader_election(election.timing(PATIENCE * 2, PATIENCE, RETRY_PERIOD)).without_freshness_wait()
+        };
         let replica = if identity.starts_with("tokio") {
             let manager = on_tokio(config, options, None);
             let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -183,7 +187,7 @@ impl<'a> Scene<'a> {
             let manager = on_threads(config, options, None);
             Replica { handle: manager.handle(), losses, run: spawn(|| _ = manager.run().unwrap()) }
         };
-        crate::failover::until("the replica is ready", || replica.handle.is_ready());
+        until("the replica is ready", || replica.handle.is_ready());
         replica
     }
 
@@ -235,8 +239,8 @@ impl<'a> Scene<'a> {
     }
 
     fn edit_for(&mut self, duration: Duration) {
-        let until = Instant::now() + duration;
-        self.edit_until("the time has passed", |_| Instant::now() >= until);
+        let began = Instant::now();
+        self.edit_until("the time has passed", |_| began.elapsed() >= duration);
     }
 
     fn edit_until(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) {

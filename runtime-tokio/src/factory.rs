@@ -62,7 +62,7 @@ impl Factory {
             )
         };
         // Creating a timer is the only way to check for a time driver. tokio's panic message explains the fix.
-        drop(tokio::time::sleep(Duration::ZERO));
+        drop(tokio::time::sleep(std::time::Duration::ZERO));
         self.inner.start(&spawner);
     }
 }

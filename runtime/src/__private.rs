@@ -9,6 +9,7 @@ pub use crate::controller::declarative::{
     Pending, SendRequest, apply_child, delete_children, finish_blocking, may_roll_out, prune_children, set_status,
 };
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
+pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
 pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::factory::supervisor::is_sharded;
 pub use crate::informer::condition::ConditionWait;
@@ -16,6 +17,7 @@ pub use crate::leader::host::{Host, Job, run_blocking};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
 pub use crate::manager::task::{Task, TaskBody};
 pub use crate::observe::panics::PanicSite;
+pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;

@@ -24,6 +24,7 @@ mod source;
 mod startup;
 mod status;
 mod testing;
+pub(crate) mod traced;
 mod watchdog;
 
 pub use crate::observe::Awaited;

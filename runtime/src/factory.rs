@@ -27,6 +27,7 @@ use crate::informer::namespaces::{Namespaces, checked_names};
 use crate::informer::source::Source;
 use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
 use crate::observe::panics::PanicLog;
+use crate::observe::trace::Trace;
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
@@ -83,6 +84,7 @@ impl FactoryCore {
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
                 panics: Arc::default(),
+                trace: Trace::default(),
                 on_response: options.on_response,
                 seed: options.seed.unwrap_or_else(random_seed),
                 defaults: options.defaults,
@@ -150,6 +152,10 @@ impl FactoryCore {
 
     pub(crate) fn panics(&self) -> &Arc<PanicLog> {
         &self.shared.panics
+    }
+
+    pub(crate) fn trace(&self) -> &Trace {
+        &self.shared.trace
     }
 
     /// Reports an event to the observer.

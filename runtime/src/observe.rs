@@ -4,6 +4,7 @@ mod child_change;
 mod election;
 mod event;
 pub(crate) mod panics;
+pub(crate) mod trace;
 pub(crate) mod tracing;
 
 pub use crate::clock::WallClock;

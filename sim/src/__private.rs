@@ -1,6 +1,7 @@
 //! Plumbing for `informer-testkit` and the `informer` command. Not part of the public API.
 
 pub use crate::fault::{Effect, Rules, Subject, injected_status};
+pub use crate::server::client_log::{ClientLog, ClientRead, ClientWarning};
 pub use crate::server::observe::{Author, Write};
 use crate::{Config, Server};
 use informer_core::Resource;
@@ -24,4 +25,9 @@ pub fn stored_resources(server: &Server) -> impl Iterator<Item = &Resource> {
 /// Takes the warnings of the requests made through `Server::call`, oldest first and without duplicates.
 pub fn take_warnings(server: &mut Server) -> Vec<String> {
     server.take_call_warnings()
+}
+
+/// The reads, conditional writes and warnings of the server's clients.
+pub fn client_log(server: &mut Server) -> &mut ClientLog {
+    server.client_log()
 }

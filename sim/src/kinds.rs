@@ -3,6 +3,8 @@
 //! Kinds are named as in `schema/builtin.txt`. Stored objects may have any shape, so no function here assumes one.
 
 pub(crate) mod autoscaler;
+mod exclusive;
+mod immutable;
 pub(crate) mod status;
 
 use crate::schema::normalize::fill_defaults;
@@ -57,13 +59,7 @@ pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
             if let Some(strategy) = object.pointer_mut("/spec/strategy").filter(|it| it["type"] == "RollingUpdate") {
                 default(strategy, "rollingUpdate", json!({"maxUnavailable": "25%", "maxSurge": "25%"}));
             }
-            for list in ["/spec/template/spec/containers", "/spec/template/spec/initContainers"] {
-                for container in items_mut(object, list) {
-                    let image = text(&container["image"]).rsplit('/').next().unwrap_or_default();
-                    let latest = image.ends_with(":latest") || !(image.is_empty() || image.contains(':'));
-                    default(container, "imagePullPolicy", if latest { "Always" } else { "IfNotPresent" }.into());
-                }
-            }
+            default_pull_policies(object, "/spec/template/spec");
         }
         "core.Service" => {
             for port in items_mut(object, "/spec/ports") {
@@ -81,6 +77,16 @@ pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
             }
         }
         _ => {}
+    }
+}
+
+fn default_pull_policies(object: &mut Value, pod_spec: &str) {
+    for list in ["containers", "initContainers"] {
+        for container in items_mut(object, &format!("{pod_spec}/{list}")) {
+            let image = text(&container["image"]).rsplit('/').next().unwrap_or_default();
+            let latest = image.ends_with(":latest") || !(image.is_empty() || image.contains(':'));
+            default(container, "imagePullPolicy", if latest { "Always" } else { "IfNotPresent" }.into());
+        }
     }
 }
 
@@ -123,10 +129,16 @@ pub(crate) fn allocate_address(service: &mut Value, old: Option<&Value>, serial:
 }
 
 /// Checks the immutable and required fields that controllers most often get wrong.
-pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>, schema: Schema<'_>) -> Vec<Cause> {
     let mut causes = Vec::new();
+    if old.is_none_or(|old| old["spec"] != new["spec"]) {
+        causes.extend(exclusive::check(kind, &new["spec"]));
+    }
+    if let Some(old) = old {
+        causes.extend(immutable::check(kind, new, old, schema));
+    }
     let immutable = match kind {
-        "apps.Deployment" | "apps.ReplicaSet" | "apps.DaemonSet" | "apps.StatefulSet" => "spec.selector",
+        "apps.Deployment" | "apps.ReplicaSet" | "apps.DaemonSet" => "spec.selector",
         "core.Secret" => "type",
         "core.Service" if new["spec"]["type"] != "ExternalName" => "spec.clusterIP",
         "events.Event" => "regarding reason note type eventTime action related reportingController reportingInstance",

@@ -11,6 +11,7 @@
 //! Each open call is in `calls` exactly once; a call is in the ready queue only while it has something to send and is
 //! not paused.
 
+pub(crate) mod client_log;
 mod cluster;
 mod crd;
 mod delete;
@@ -83,6 +84,7 @@ pub struct Server {
     faults: Rules,
     rejection: rejection::Rejection,
     client_writes: u64,
+    client_log: client_log::ClientLog,
     observation: observe::Observation,
     collector: Option<garbage::Collector>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
@@ -158,6 +160,7 @@ impl Server {
             faults: Rules::default(),
             rejection: Default::default(),
             client_writes: 0,
+            client_log: Default::default(),
             observation: Default::default(),
             collector: None,
             dry_run: false,
@@ -428,9 +431,11 @@ impl Server {
         if self.rejects(&request) {
             return self.answer(id, &request, Err(Status::injected(500)));
         }
+        self.cause_due_conflict(&request);
         let before = self.version;
         let answer = self.write_as(observe::Author::Client, |server| server.route(&request));
         self.dry_run = false;
+        let answer = self.log_request(&request, answer, self.version > before);
         if self.version > before {
             let background = self.target(&request.path).is_ok_and(|it| is_background(&self.tables[it.table].resource));
             self.client_writes += u64::from(!background);

@@ -256,7 +256,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If a file cannot be read or applied, or the folder has none.
+    /// If a file cannot be read or applied, or if the file or folder has no object, as after a failed `helm template`.
     pub fn apply_file(&self, file: impl AsRef<Path>) -> Result<(), Error> {
         let fixtures = fixtures::from_path(file.as_ref())?;
         self.objects(|server| objects::apply(server, fixtures))

@@ -10,6 +10,7 @@ use std::path::Path;
 /// Several times the largest public CRD bundles.
 const MAX_BYTES: usize = 64 << 20;
 
+#[derive(Clone, Debug)]
 pub(crate) struct Fixture {
     pub(crate) object: Value,
     /// The file and the document's number, for errors.
@@ -29,11 +30,17 @@ pub(crate) fn from_text(text: &str) -> Result<Vec<Fixture>, Error> {
     Ok(fixtures)
 }
 
-/// Of a folder, reads the YAML and JSON files in the order of their names, and no subfolders.
+/// Of a folder, reads the YAML and JSON files in the order of their names, and no subfolders. As for kubectl, some of its
+/// files may be empty, but not all.
 pub(crate) fn from_path(path: &Path) -> Result<Vec<Fixture>, Error> {
-    if !path.is_dir() {
-        return from_file(path);
+    let fixtures = if path.is_dir() { from_folder(path)? } else { from_file(path)? };
+    if fixtures.is_empty() {
+        return Err(Error::setup(path.display(), "no objects passed to apply; did the command that wrote it fail?"));
     }
+    Ok(fixtures)
+}
+
+fn from_folder(path: &Path) -> Result<Vec<Fixture>, Error> {
     let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut files: Vec<_> = entries.map_err(|error: io::Error| Error::setup(path.display(), error))?;
     files.retain(|file| {
@@ -55,11 +62,26 @@ fn from_file(path: &Path) -> Result<Vec<Fixture>, Error> {
         let mut bytes = Vec::new();
         let result = File::open(path).and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
         check_size(result.map_err(|error| Error::setup("cannot read it", error))?)?;
-        from_text(str::from_utf8(&bytes).map_err(|error| Error::setup("invalid YAML", error))?)
+        from_text(&decode(bytes)?)
     };
     let mut fixtures = read().map_err(|error| Error::setup(path.display(), error))?;
     fixtures.iter_mut().for_each(|fixture| fixture.origin = format!("{}, {}", path.display(), fixture.origin));
     Ok(fixtures)
+}
+
+/// Reads UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it.
+fn decode(bytes: Vec<u8>) -> Result<String, Error> {
+    let invalid = |error: &dyn std::fmt::Display| Error::setup("invalid YAML", error);
+    let unit: fn([u8; 2]) -> u16 = match bytes[..] {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => {
+            let text = String::from_utf8(bytes).map_err(|error| invalid(&error))?;
+            return Ok(text.strip_prefix('\u{feff}').map(String::from).unwrap_or(text));
+        }
+    };
+    let (pairs, []) = bytes[2..].as_chunks() else { return Err(invalid(&"the UTF-16 text ends within a character")) };
+    String::from_utf16(&Vec::from_iter(pairs.iter().copied().map(unit))).map_err(|error| invalid(&error))
 }
 
 fn check_size(bytes: usize) -> Result<(), Error> {

@@ -335,6 +335,13 @@ impl Controller {
         self.check_step();
     }
 
+    /// Ends the delays that would end by `until`. For the test kit.
+    #[doc(hidden)]
+    pub fn skip_delays_until(&mut self, now: Time, until: Time) {
+        self.queue.skip_delays_until(self.clock.advance(now), until);
+        self.check_step();
+    }
+
     /// The next run to start; call it until it returns `None`, after every other call and at every deadline.
     ///
     /// `None` if no worker is free, no key is ready, the caches are not synced, or the controller is stopping.

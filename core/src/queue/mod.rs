@@ -302,6 +302,12 @@ impl<K> WorkQueue<K> {
         self.end_delays(now, Time::from_nanos(u64::MAX));
     }
 
+    /// Ends the delays that would end by `until`.
+    pub(crate) fn skip_delays_until(&mut self, now: Time, until: Time) {
+        let now = self.clock.advance(now);
+        self.end_delays(now, until);
+    }
+
     fn end_delays(&mut self, now: Time, until: Time) {
         // Ends: each round takes one timer out and none sets one.
         loop {

@@ -6,6 +6,7 @@
 use crate::cache::page_views::Part;
 use crate::cache::pages::{Page, Pages};
 use crate::cache::store::SharedStore;
+use crate::observe::trace::note_lookup;
 use crate::sync::Arc;
 use informer_core::lister::{Detached, HANDLES_AT_ONCE, Lister as CoreLister, Objects, TokenError, View};
 use informer_core::selector::LabelSelector;
@@ -59,14 +60,18 @@ impl<T> Lister<T> {
     #[doc(alias = "GetByKey")]
     pub fn get(&self, key: &Key<impl AsRef<str>>) -> Option<Obj<T>> {
         let scope = self.scope();
-        self.store.get(key).filter(|object| scope.is_empty() || object.key().namespace() == scope)
+        let object = self.store.get(key).filter(|object| scope.is_empty() || object.key().namespace() == scope);
+        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), object.is_some());
+        object
     }
 
     /// Returns whether the object with this key is present, gone or undecodable.
     ///
     /// Use this instead of [`get`](Self::get) before acting on the absence of an object.
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
-        if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone }
+        let found = if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone };
+        note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), !matches!(found, Lookup::Gone));
+        found
     }
 
     /// The objects in the lister's scope whose newest version could not be decoded, sorted by key.
@@ -95,7 +100,9 @@ impl<T> Lister<T> {
 
     /// The object called `name`: in the lister's namespace, or cluster-scoped.
     pub fn named(&self, name: &str) -> Option<Obj<T>> {
-        self.store.read(|store| CoreLister::new(store).namespace(self.scope()).get(name).cloned())
+        let object = self.store.read(|store| CoreLister::new(store).namespace(self.scope()).get(name).cloned());
+        note_lookup(self.store.name(), || Key::new(self.scope(), name), object.is_some());
+        object
     }
 
     /// Restricts the lister to one namespace; `""` means all, as in client-go. Like

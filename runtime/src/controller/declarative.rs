@@ -32,6 +32,7 @@ pub use session::{Pending, SendRequest, finish_blocking};
 pub use set_status::set_status;
 
 use crate::informer::AnyCache;
+use crate::observe::trace::StatedChild;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, Weak};
 use informer_core::__private::{Dependencies, ReadinessRule};
@@ -79,6 +80,21 @@ impl Declarative {
     /// Lets every delayed repair go ahead. For the test kit.
     pub(super) fn skip_repair_delays(&self) {
         self.records.lock().values_mut().for_each(KeyRecord::skip_repair_delays);
+    }
+
+    /// The children of one reconcile. For the test kit.
+    pub(super) fn stated_children(&self, progress: &Progress) -> Vec<StatedChild> {
+        let describe = |child @ (kind, key): &(usize, Key)| StatedChild {
+            resource: self.kinds[*kind].resource().to_string(),
+            key: key.clone(),
+            keeps_values: progress.skipped.contains(child) || progress.keeping_values.contains(child),
+        };
+        progress.stated.keys().chain(&progress.skipped).map(describe).collect()
+    }
+
+    /// How many informers of `resource` were passed to `Controller::reads`. For the test kit.
+    pub(super) fn read_sources(&self, resource: &str) -> usize {
+        self.reads.iter().filter(|source| source.cache.scope().resource.to_string() == resource).count()
     }
 
     pub(super) fn finished(&self, finished: &Finished, trigger: u16) {

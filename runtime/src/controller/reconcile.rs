@@ -5,7 +5,8 @@ use super::running::ControllerCore;
 use super::scope::ReconcileScope;
 use crate::api::{RequestScope, with_scope};
 use crate::guard;
-use crate::informer::InformerHandle;
+use crate::informer::{AnyCache, InformerHandle};
+use crate::observe::trace::{Lookups, Trace};
 use crate::observe::tracing::Span;
 use crate::sync::{Arc, Mutex};
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
@@ -28,6 +29,7 @@ impl ControllerCore {
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
         let verdict = result.map_or_else(Verdict::Panicked, Verdict::from);
         self.record_in_plan(&scope.scope, &verdict);
+        self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
     }
 
@@ -72,6 +74,7 @@ impl ControllerCore {
             }
         };
         self.record_in_plan(&scope.scope, &verdict);
+        self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
     }
 
@@ -95,7 +98,15 @@ impl ControllerCore {
             scope: Some(Arc::clone(&scope)),
             ..Context::new(informer.lister())
         };
-        (Entered { scope, span: Span::reconcile(self.name(), run, self.trigger(run.source())) }, context)
+        let span = Span::reconcile(self.name(), run, self.trigger(run.source()));
+        let lookups = informer.0.shared().trace.is_enabled().then(Lookups::default);
+        (Entered { scope, span, lookups }, context)
+    }
+
+    fn record_in_trace(&self, trace: &Trace, entered: &Entered, verdict: &Verdict) {
+        if let Some(lookups) = &entered.lookups {
+            trace.record(self.summarize(&entered.scope, lookups.take(), verdict));
+        }
     }
 }
 
@@ -103,11 +114,17 @@ impl ControllerCore {
 struct Entered {
     scope: Arc<ReconcileScope>,
     span: Span,
+    /// Present if the test kit traces the factory.
+    lookups: Option<Lookups>,
 }
 
 impl Entered {
     /// Runs the reconciler, or one poll of it.
     fn run<R>(&self, work: impl FnOnce() -> R) -> R {
+        let work = || match &self.lookups {
+            Some(lookups) => lookups.collect(work),
+            None => work(),
+        };
         self.span.in_scope(|| with_scope(&(Arc::clone(&self.scope) as Arc<dyn RequestScope>), work))
     }
 

@@ -1,6 +1,7 @@
 //! What `informer-testkit` needs from a controller.
 
 use super::running::{ControllerCore, State};
+use informer_core::time::Duration;
 
 #[doc(hidden)]
 impl ControllerCore {
@@ -21,6 +22,11 @@ impl ControllerCore {
     /// Ends the delays of the keys that wait for a retry or requeue. Keys that wait for their writes are released too if
     /// `caches_current_after` is still the number of reconciles.
     pub fn run_postponed_keys(&self, caches_current_after: Option<u64>) {
+        self.run_keys_due_within(None, caches_current_after);
+    }
+
+    /// Like [`run_postponed_keys`](Self::run_postponed_keys), but keys that are due after `horizon` keep waiting.
+    pub fn run_keys_due_within(&self, horizon: Option<Duration>, caches_current_after: Option<u64>) {
         if let Some(declarative) = self.scope.declarative.upgrade() {
             declarative.skip_repair_delays();
         }
@@ -29,7 +35,10 @@ impl ControllerCore {
         if caches_current_after == Some(machine.counts().reconciles) {
             admission.forget_writes();
         }
-        machine.skip_delays(now);
+        match horizon {
+            Some(horizon) => machine.skip_delays_until(now, now + horizon),
+            None => machine.skip_delays(now),
+        }
         drop(state);
         self.signal.notify();
     }

@@ -4,6 +4,7 @@ use super::defaults::InformerDefaults;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
+use crate::observe::trace::Trace;
 use crate::observe::{Observed, Observer, ResponseHook, tell};
 use crate::sync::{Arc, Signal};
 
@@ -15,6 +16,7 @@ pub(crate) struct Shared {
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
     pub(crate) panics: Arc<PanicLog>,
+    pub(crate) trace: Trace,
     pub(crate) on_response: Option<ResponseHook>,
     pub(crate) defaults: InformerDefaults,
     /// The URL of the server.

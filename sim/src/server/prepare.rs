@@ -217,7 +217,7 @@ impl Server {
             causes = if target.table == self.crds() && !target.is_status() {
                 definition::validate::all(new, old)
             } else {
-                kinds::validate(shape.builtin_name(), new, old)
+                kinds::validate(shape.builtin_name(), new, old, shape.schema())
             };
         }
         if causes.is_empty() { Ok(()) } else { Err(Status::invalid(&self.by_kind(target), causes)) }

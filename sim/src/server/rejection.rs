@@ -39,15 +39,18 @@ impl Server {
         let is_candidate = self.rejection.at == Some(self.client_writes)
             && request.method != "GET"
             && self.target(&request.path).is_ok_and(|it| !is_background(&self.tables[it.table].resource));
-        if !is_candidate {
-            return false;
-        }
-        (self.dry_run, self.rejection.would_write) = (true, Some(false));
+        let is_rejected = is_candidate && self.would_write(request);
+        self.rejection.at.take_if(|_| is_rejected).is_some()
+    }
+
+    /// True if the request would change something.
+    pub(super) fn would_write(&mut self, request: &HttpRequest) -> bool {
+        self.dry_run = true;
+        self.rejection.would_write = Some(false);
         _ = self.route(request);
         self.dry_run = false;
         self.warnings.clear();
-        let would_write = self.rejection.would_write.take() == Some(true);
-        self.rejection.at.take_if(|_| would_write).is_some()
+        self.rejection.would_write.take() == Some(true)
     }
 
     /// Takes the request's own `dryRun` option. Such a request is not a write.

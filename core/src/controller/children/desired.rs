@@ -113,6 +113,11 @@ impl Desired {
         !self.options.outlive_parent
     }
 
+    /// True if the stored child may rightly differ from a new one: it is create-only, runs once or has released fields.
+    pub fn keeps_values(&self) -> bool {
+        self.options.create_only || self.options.run_once || !self.options.released.is_empty()
+    }
+
     /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
     pub fn recreation(&self) -> Option<Dependents> {
         self.options.recreate.filter(|_| !self.options.create_only)

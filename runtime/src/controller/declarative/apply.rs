@@ -136,6 +136,9 @@ impl<'a> Apply<'a> {
         if *progress.stated.entry((self.index, self.desired.key.clone())).or_insert(fingerprint) != fingerprint {
             return Err(self.error(Error::Context, "this reconcile has already applied it with other contents"));
         }
+        if self.desired.keeps_values() {
+            progress.keeping_values.push((self.index, self.desired.key.clone()));
+        }
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use super::gate::finish_rollout;
 use super::kinds::{Target, Unwanted};
 use super::records::{ChildRecord, Spared};
-use super::session::{Deleted, Gate, MAX_CONFLICTS, Pending, Progress, SendRequest, Session};
+use super::session::{Deleted, MAX_CONFLICTS, Pending, Progress, SendRequest, Session};
 use crate::api::PatchType;
 use crate::controller::Context;
 use crate::error::Error;
@@ -72,7 +72,7 @@ impl<T> Context<T> {
 async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     let session = session?;
     // A parent that waits has not applied the children after the gate.
-    let is_waiting = matches!(session.scope.progress.lock().gate, Some(Gate::Closed { .. }));
+    let is_waiting = session.scope.progress.lock().awaits_rollout();
     if session.parent.is_terminating || is_waiting {
         return Ok(());
     }

@@ -48,6 +48,8 @@ pub(crate) struct Progress {
     pub(super) stated: BTreeMap<(usize, Key), u64>,
     /// The children that were passed to `skip_child`, by the index of their kind.
     pub(super) skipped: BTreeSet<(usize, Key)>,
+    /// The stated children that are meant to keep earlier values.
+    pub(super) keeping_values: Vec<(usize, Key)>,
     pub(super) changes: Vec<ChildChange>,
     /// The results of `apply_child`.
     pub(super) applied: Vec<Arc<ChildState>>,
@@ -63,6 +65,13 @@ pub(crate) struct Progress {
     /// The version after the last write to the reconciled object itself.
     pub(crate) parent_version: Option<Version>,
     pub(crate) has_ended: bool,
+}
+
+impl Progress {
+    /// True if `may_roll_out` has returned false.
+    pub(crate) fn awaits_rollout(&self) -> bool {
+        matches!(self.gate, Some(Gate::Closed { .. }))
+    }
 }
 
 /// Whether a reconcile may change the parent's children.

@@ -1,0 +1,87 @@
+//! Fills a factory's [trace](crate::observe::trace) of reconciles, and reads it for `informer-testkit`.
+
+use super::running::ControllerCore;
+use super::scope::ReconcileScope;
+use crate::factory::FactoryCore;
+use crate::observe::trace::{CacheLookup, Reconciled};
+use crate::sync::Arc;
+use informer_core::controller::Verdict;
+
+/// How a controller learns of the changes of a resource.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subscription {
+    /// It has no source of the resource.
+    None,
+    /// It only has `Controller::reads`.
+    TrackedReads,
+    /// It is the primary resource, or has `owns`, `manages` or `watches`.
+    Source,
+}
+
+/// Makes the factory keep the last reconcile of each key.
+pub fn trace_reconciles(factory: &FactoryCore) {
+    factory.trace().enable();
+}
+
+/// The last reconcile of each key since [`trace_reconciles`].
+pub fn last_reconciles(factory: &FactoryCore) -> Vec<Reconciled> {
+    let caches = factory.registry().caches();
+    let mut reconciles = factory.trace().last();
+    for reconciled in &mut reconciles {
+        reconciled.lookups.retain_mut(|lookup| {
+            let Some(cache) = caches.iter().find(|cache| *cache.status().subject == lookup.resource) else {
+                return false;
+            };
+            lookup.resource = cache.scope().resource.to_string();
+            true
+        });
+    }
+    reconciles
+}
+
+/// Enqueues the key of `reconciled`, unless it has no object or the controller's predicates exclude it.
+pub fn reconcile_again(factory: &FactoryCore, reconciled: &Reconciled) {
+    if let Some(controller) = controller_of(factory, reconciled)
+        && (controller.selection)().contains(&reconciled.key)
+    {
+        controller.enqueue(reconciled.key.clone());
+    }
+}
+
+/// How the controller of `reconciled` learns of the changes of `resource`.
+pub fn subscription(factory: &FactoryCore, reconciled: &Reconciled, resource: &str) -> Subscription {
+    let Some(controller) = controller_of(factory, reconciled) else { return Subscription::None };
+    let sources = controller.source_names.iter().filter(|name| *name == resource).count();
+    let read_sources = controller.scope.declarative.upgrade().map_or(0, |state| state.read_sources(resource));
+    match sources {
+        0 => Subscription::None,
+        _ if sources == read_sources => Subscription::TrackedReads,
+        _ => Subscription::Source,
+    }
+}
+
+fn controller_of(factory: &FactoryCore, reconciled: &Reconciled) -> Option<Arc<ControllerCore>> {
+    factory.controllers().into_iter().find(|controller| controller.id() == reconciled.controller)
+}
+
+impl ControllerCore {
+    fn id(&self) -> usize {
+        std::ptr::from_ref(self).addr()
+    }
+
+    pub(super) fn summarize(&self, scope: &ReconcileScope, lookups: Vec<CacheLookup>, verdict: &Verdict) -> Reconciled {
+        let progress = scope.progress.lock();
+        let children = self.scope.declarative.upgrade().map(|state| state.stated_children(&progress));
+        Reconciled {
+            controller: self.id(),
+            resource: self.resource.clone(),
+            key: scope.key.clone(),
+            serial: 0,
+            verdict: verdict.clone(),
+            lookups,
+            children: children.unwrap_or_default(),
+            has_pruned: progress.has_finished_pruning,
+            awaits_rollout: progress.awaits_rollout(),
+        }
+    }
+}

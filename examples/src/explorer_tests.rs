@@ -1,11 +1,15 @@
 //! Tests of the explorer. Most have a buggy controller and its correct twin.
 
+mod declared;
 mod failures;
 mod false_alarms;
 mod history;
 mod invariants;
+mod leftovers;
 mod managers;
 mod random;
+mod restarts;
+mod verdicts;
 
 use informer_blocking::prelude::*;
 use informer_blocking::{Api, RunningController};
@@ -174,6 +178,26 @@ fn clean_report(explorer: Explorer<Factory>) -> Report {
 #[track_caller]
 fn passes(explorer: Explorer<Factory>) {
     _ = clean_report(explorer);
+}
+
+/// Checks that there is no finding without a fault, nor with this one.
+#[track_caller]
+fn passes_fault(explorer: Explorer<Factory>, id: &str) {
+    let report = explorer.replay(id).unwrap();
+    assert_eq!((report.findings.len(), report.runs), (0, 1), "{report}");
+}
+
+#[track_caller]
+fn passes_checks(explorer: Explorer<Factory>) {
+    passes_fault(explorer, "clean");
+}
+
+/// Explores with the default settings, which must give exactly one finding.
+#[track_caller]
+fn only_finding(explorer: Explorer<Factory>, id: &str, object: &str, difference: &str) -> Finding {
+    let report = explorer.run().unwrap();
+    assert_eq!(report.findings.len(), 1, "{report}");
+    found(&report, id, object, difference).clone()
 }
 
 #[track_caller]

@@ -19,9 +19,11 @@ macro_rules! on_both_servers {
     };
 }
 
+mod check;
 mod fixtures;
 mod manager;
 mod plan;
+mod validation;
 
 use crate::reconcile::ConfigMap;
 use informer_blocking::prelude::*;

@@ -1,20 +1,23 @@
 //! [`Cluster`]: a simulated or real API server, and the changes that a test makes to it.
 
 use crate::error::Error;
-use crate::fixtures;
+use crate::fixtures::{self, Fixture};
 use crate::objects::{self, Objects, key, lookup};
 use crate::pod_state::PodState;
 use crate::real::{Identity, Real};
+use crate::script::{Change, Script};
+use crate::state::{self, Fields};
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
 use informer_runtime::testing::AnyFactory;
+use informer_sim::__private::{ClientWarning, client_log};
 use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -34,6 +37,7 @@ pub struct Cluster {
     identity: Option<Identity>,
     pub(crate) timeout: Duration,
     pub(crate) max_writes: usize,
+    script: Arc<Mutex<Script>>,
 }
 
 #[derive(Clone, Debug)]
@@ -71,7 +75,7 @@ impl Cluster {
     ///
     /// If no port is free.
     pub fn simulated() -> Result<Cluster, Error> {
-        Cluster::simulate(0)
+        Cluster::seeded(0)
     }
 
     /// Starts `etcd` and `kube-apiserver` from the folder in `KUBEBUILDER_ASSETS`, which takes a few seconds. They end
@@ -91,14 +95,6 @@ impl Cluster {
 
     /// A simulator for exploration. Each seed gives other uids, generated names and resource versions.
     pub(crate) fn seeded(seed: u64) -> Result<Cluster, Error> {
-        if is_real_wanted()? {
-            let cause = "it needs the simulator's stale caches, history and garbage collection; skip this test";
-            return Err(Error::setup("exploration cannot run with INFORMER_TEST_SERVER=real", cause));
-        }
-        Cluster::simulate(seed)
-    }
-
-    fn simulate(seed: u64) -> Result<Cluster, Error> {
         let first_version = 1 + seed * 1_000;
         let mut server =
             informer_sim::__private::new_cluster(informer_sim::Config { seed, first_version, ..Default::default() });
@@ -109,7 +105,7 @@ impl Cluster {
     }
 
     fn on(backend: Backend) -> Cluster {
-        Cluster { backend, identity: None, timeout: DEFAULT_TIMEOUT, max_writes: 5_000 }
+        Cluster { backend, identity: None, timeout: DEFAULT_TIMEOUT, max_writes: 5_000, script: Arc::default() }
     }
 
     /// Sets how long [`wait_idle`](Self::wait_idle), and the garbage collection after a [`delete`](Self::delete), may take.
@@ -247,8 +243,7 @@ impl Cluster {
     ///
     /// If a document is invalid, its kind is not served, or its object is being deleted. Earlier documents stay applied.
     pub fn apply(&self, yaml: &str) -> Result<(), Error> {
-        let fixtures = fixtures::from_text(yaml)?;
-        self.objects(|server| objects::apply(server, fixtures))
+        self.apply_fixtures(fixtures::from_text(yaml)?)
     }
 
     /// [Applies](Self::apply) a file, or the `.yaml`, `.yml` and `.json` files of a folder in the order of their names.
@@ -258,8 +253,13 @@ impl Cluster {
     ///
     /// If a file cannot be read or applied, or if the file or folder has no object, as after a failed `helm template`.
     pub fn apply_file(&self, file: impl AsRef<Path>) -> Result<(), Error> {
-        let fixtures = fixtures::from_path(file.as_ref())?;
-        self.objects(|server| objects::apply(server, fixtures))
+        self.apply_fixtures(fixtures::from_path(file.as_ref())?)
+    }
+
+    pub(crate) fn apply_fixtures(&self, fixtures: Vec<Fixture>) -> Result<(), Error> {
+        self.objects(|server| objects::apply(server, fixtures.clone()))?;
+        self.script().add(Change::Apply(fixtures));
+        Ok(())
     }
 
     /// Applies a JSON merge patch. A `status` in it is written too, so a test can act as the kubelet or as another
@@ -275,6 +275,7 @@ impl Cluster {
             objects::patch(server, &path, "application/merge-patch+json", "", patch)?;
             server.await_effects()
         })?;
+        self.script().add(Change::Patch { resource: resource.into(), name: name.into(), patch: patch.clone() });
         let may_leave_garbage = ["/metadata/finalizers", "/metadata/ownerReferences"];
         if may_leave_garbage.iter().any(|field| patch.pointer(field).is_some()) {
             self.await_collection()?;
@@ -299,6 +300,7 @@ impl Cluster {
                 false => Err(Error::setup(format_args!("cannot delete {resource} {name}"), "not found")),
             }
         })?;
+        self.script().add(Change::Delete { resource: resource.into(), name: name.into() });
         self.await_collection()
     }
 
@@ -325,6 +327,33 @@ impl Cluster {
             let resource = lookup(server, resource)?;
             server.read_all(&resource)
         })
+    }
+
+    pub(crate) fn script(&self) -> MutexGuard<'_, Script> {
+        self.script.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The unmasked fields of the objects, by `resource key`. Of a real server, only the resources that were written.
+    pub(crate) fn snapshot(&self) -> Result<BTreeMap<String, Fields>, Error> {
+        let objects = match &self.backend {
+            Backend::Real(real) => real.written_objects()?,
+            Backend::Simulated(_) => self.server(|server| {
+                let of = |it: &Resource| Vec::from_iter(server.list(it).iter().map(|object| (it.clone(), parse(object))));
+                state::resources(server).flat_map(of).collect()
+            }),
+        };
+        let entry = |(resource, object): (Resource, Value)| {
+            (format!("{resource} {}", objects::key_of(&object)), state::fields(&object))
+        };
+        Ok(objects.into_iter().map(entry).collect())
+    }
+
+    /// The warnings that clients have received since the last call.
+    pub(crate) fn take_warnings(&self) -> Vec<ClientWarning> {
+        match &self.backend {
+            Backend::Simulated(_) => self.server(|server| client_log(server).take_warnings()),
+            Backend::Real(real) => real.gateway.take_warnings(),
+        }
     }
 
     fn await_collection(&self) -> Result<(), Error> {
@@ -357,7 +386,7 @@ impl Cluster {
     }
 }
 
-fn is_real_wanted() -> Result<bool, Error> {
+pub(crate) fn is_real_wanted() -> Result<bool, Error> {
     match &*std::env::var_os("INFORMER_TEST_SERVER").unwrap_or_default().to_string_lossy() {
         "real" => Ok(true),
         "" | "simulated" => Ok(false),

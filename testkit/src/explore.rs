@@ -1,23 +1,38 @@
-//! [`Explorer`]: finds controller bugs by comparing runs that have one fault each with runs that have none.
+//! [`Explorer`]: finds controller bugs by checking what must hold without faults, and then comparing runs that have one fault each.
 
+mod agreement;
 mod baseline;
+mod check;
+mod deletes;
+mod difference;
+mod family;
+mod fresh;
 mod history;
+mod inputs;
+mod intent;
 mod invariant;
 mod journal;
+mod leftover;
+mod missed;
+mod order;
 mod plan;
+mod play;
 mod random;
 mod replica;
 mod report;
+mod restart;
 mod rollback;
 mod rules;
 mod run;
 mod search;
 mod times;
+mod view;
+mod warnings;
 
 pub use invariant::Objects;
 pub use report::{Finding, Report};
 
-use crate::cluster::{Cluster, DEFAULT_TIMEOUT};
+use crate::cluster::{Cluster, is_real_wanted};
 use crate::error::{BoxError, Error};
 use informer_runtime::__private::AnyManager;
 use informer_runtime::testing::AnyFactory;
@@ -25,25 +40,24 @@ use invariant::Invariant;
 use plan::Plan;
 use replica::Replica;
 use rules::Rules;
-use run::{Start, Workload};
+use run::Workload;
 use search::Search;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Runs a controller through a workload once for each point at which a fault can happen.
+/// Checks that a controller's results follow from its inputs, and then runs it once for each point at which a fault can happen.
 ///
-/// The faults are a rejected write, a lost response, a crash, a lagging cache, a restart or failover with a stale cache, and
-/// changes that the controller never sees. After each step the objects must equal those of a run without faults, the same
-/// objects must have been deleted, and no field may have gone back to an earlier value. Nothing may panic, and no key may
-/// still fail at the end. The method follows Sieve (OSDI 2022), and `docs/exploration.md` has the exact rules.
+/// Without any fault, a restart must change nothing, equal inputs must give equal children, the state after each step must be
+/// the one that its inputs give afresh, and the server must send no warning. The faults are a failed read or write, a
+/// conflict, a lost response, a crash, a stale cache, and changes that the controller never sees. They must not change the
+/// result or delete anything else. The method follows Sieve (OSDI 2022), and `docs/exploration.md` has the exact rules.
 ///
 /// `F` is the `Factory` of any runtime. The calling thread blocks, so on tokio enter a multi-threaded runtime first.
 #[must_use = "call `run`"]
 pub struct Explorer<F> {
     workload: Workload<F>,
     rules: Rules,
-    skipped: Vec<String>,
 }
 
 impl<F: AnyFactory> Explorer<F> {
@@ -65,22 +79,14 @@ impl<F: AnyFactory> Explorer<F> {
         Explorer::starting(Box::new(move |host, timeout| Replica::managed(host, &build, timeout)))
     }
 
-    fn starting(start: Start<F>) -> Self {
-        let workload = Workload {
-            start,
-            resets: Vec::new(),
-            manifests: Vec::new(),
-            steps: vec![("start".into(), Box::new(|_| Ok(())))],
-            invariants: Vec::new(),
-            timeout: DEFAULT_TIMEOUT,
-            max_writes: 300,
-        };
-        Explorer { workload, rules: Rules::default(), skipped: Vec::new() }
+    fn starting(start: run::Start<F>) -> Self {
+        Explorer { workload: Workload::new(start), rules: Rules::default() }
     }
 
     /// Adds CRDs and objects that are [applied](Cluster::apply) before the controller starts.
     pub fn manifest(mut self, yaml: impl Into<String>) -> Self {
-        self.workload.manifests.push(yaml.into());
+        let yaml = yaml.into();
+        self.workload.fixtures.push(Box::new(move |cluster| cluster.apply(&yaml)));
         self
     }
 
@@ -128,9 +134,9 @@ impl<F: AnyFactory> Explorer<F> {
         self
     }
 
-    /// Leaves out the fault with this [id](Finding::id), or all below it, as in `stale` or `crash/2`.
+    /// Leaves out the fault or check with this [id](Finding::id), or all below it, as in `stale`, `crash/2` or `history`.
     pub fn skip(mut self, id: &str) -> Self {
-        self.skipped.push(format!("{id}/"));
+        self.rules.skipped.push(format!("{id}/"));
         self
     }
 
@@ -153,29 +159,29 @@ impl<F: AnyFactory> Explorer<F> {
         self
     }
 
-    /// Tries every fault.
+    /// Runs the checks that need no fault and, if they find nothing but warnings, tries every fault.
     ///
     /// # Errors
     ///
-    /// If the workload cannot be run, if it creates different objects from run to run without any fault, if it causes
-    /// no reconcile, if a [skipped](Self::skip) id names no kind of fault, on a timeout, or if `INFORMER_TEST_SERVER` is
-    /// `real`.
+    /// If the workload cannot be run, if it causes no reconcile, if a [skipped](Self::skip) id names no kind of fault or
+    /// check, on a timeout, or if `INFORMER_TEST_SERVER` is `real`.
     pub fn run(&self) -> Result<Report, Error> {
-        if let Some(id) =
-            self.skipped.iter().find(|id| !plan::KINDS.iter().any(|kind| id.split('/').next() == Some(kind)))
-        {
+        let is_known = |id: &str| plan::KINDS.iter().chain(&plan::CHECKS).any(|kind| id.split('/').next() == Some(kind));
+        if let Some(id) = self.rules.skipped.iter().find(|id| !is_known(id)) {
             let what = format!("cannot skip {:?}", id.trim_end_matches('/'));
-            return Err(Error::setup(what, format_args!("the kinds of fault are {}", plan::KINDS.join(", "))));
+            let [kinds, checks] = [&plan::KINDS[..], &plan::CHECKS].map(|names| names.join(", "));
+            return Err(Error::setup(what, format_args!("the kinds of fault are {kinds}, and the checks are {checks}")));
         }
-        let is_wanted = |plan: &Plan| !self.skipped.iter().any(|id| format!("{plan}/").starts_with(id));
+        require_simulator()?;
+        let is_wanted = |plan: &Plan| !self.rules.skips(&plan.to_string());
         let has_invariants = !self.workload.invariants.is_empty();
         Search::run(&self.workload, &self.rules, |baseline| {
             baseline.plans(has_invariants).into_iter().filter(is_wanted).collect()
         })
     }
 
-    /// Tries only the fault with this [id](Finding::id). It happens at the same point of the workload; the scheduling
-    /// of threads is not replayed.
+    /// Runs the checks that need no fault, and then tries only the fault with this [id](Finding::id). It happens at the same
+    /// point of the workload; the scheduling of threads is not replayed.
     ///
     /// # Errors
     ///
@@ -183,8 +189,17 @@ impl<F: AnyFactory> Explorer<F> {
     pub fn replay(&self, id: &str) -> Result<Report, Error> {
         let plan = Plan::parse(id).filter(|plan| plan.last < self.workload.steps.len());
         let plan = plan.ok_or_else(|| Error::Setup(format!("{id:?} is not the id of a fault in this workload")))?;
+        require_simulator()?;
         Search::run(&self.workload, &self.rules, |_| vec![plan])
     }
+}
+
+fn require_simulator() -> Result<(), Error> {
+    if is_real_wanted()? {
+        let cause = "it needs the simulator's stale caches, history and garbage collection; skip this test";
+        return Err(Error::setup("exploration cannot run with INFORMER_TEST_SERVER=real", cause));
+    }
+    Ok(())
 }
 
 impl<F> fmt::Debug for Explorer<F> {

@@ -29,6 +29,18 @@ const WHILE_CLUSTER_IS_BUSY: Duration = Duration::from_millis(20);
 /// How often retries and requeues must run without changing anything before they count as periodic.
 const QUIET_ROUNDS: usize = 3;
 
+/// A requeue that is shorter than this polls for something. A longer one is a safety net, which is too slow to rely on.
+/// It lies well between the usual delays of 2 and 5 minutes, so the time that a run takes does not matter.
+pub(crate) const POLLING_LIMIT: Duration = Duration::from_secs(200);
+
+/// Which of the keys that wait for a retry or requeue a wait runs at once.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timers {
+    All,
+    /// Those with a delay below [`POLLING_LIMIT`].
+    Polling,
+}
+
 /// The result of [`Cluster::wait_idle`].
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -94,12 +106,13 @@ impl Cluster {
 
     /// Waits until the controllers on the simulator are idle, or until `give_up` returns true. It does not wait for a
     /// manager to lead.
-    pub(crate) fn settle(&self, factory: &FactoryCore, give_up: impl Fn(&Server) -> bool) -> Result<Idle, Error> {
-        Wait::new(self, factory, None).run(|| self.server(|server| give_up(server)))
+    pub(crate) fn settle(&self, factory: &FactoryCore, timers: Timers, give_up: impl Fn(&mut Server) -> bool) -> Result<Idle, Error> {
+        Wait::new(self, factory, None).run(timers, || self.server(&give_up))
     }
 
-    fn wait(&self, factory: &FactoryCore, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
-        let mut idle = Wait::new(self, factory, Some(factory.clock().now())).run(give_up)?;
+    pub(crate) fn wait(&self, factory: &FactoryCore, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
+        let mut idle = Wait::new(self, factory, Some(factory.clock().now())).run(Timers::All, give_up)?;
+        self.script().end_step();
         let failing = testing::with_shards(factory, failing_keys);
         for panic in panics::take(factory) {
             let site = &panic.site;
@@ -150,7 +163,8 @@ impl<'a> Wait<'a> {
         Wait { cluster, factory, observer: Observer::new(cluster), since: Instant::now(), manager_since }
     }
 
-    fn run(&self, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
+    fn run(&self, timers: Timers, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
+        let horizon = (timers == Timers::Polling).then_some(POLLING_LIMIT);
         let (mut last, mut quiet) = (None, 0);
         while !give_up() {
             self.observer.check_writes(self.cluster.max_writes)?;
@@ -162,7 +176,7 @@ impl<'a> Wait<'a> {
                 if quiet < QUIET_ROUNDS {
                     let current = !self.observer.holds_any(&watched);
                     for (controller, count) in &controllers {
-                        controller.run_postponed_keys(current.then_some(*count));
+                        controller.run_keys_due_within(horizon, current.then_some(*count));
                     }
                     self.pause("retries or requeues keep changing objects")?;
                     continue;

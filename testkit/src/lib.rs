@@ -2,8 +2,8 @@
 //!
 //! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
 //!   controllers are idle, so that tests need no sleeps. With kube-controller-manager, workloads roll out there too.
-//! - [`Explorer`] runs a controller through a workload many times, each time with one crash, lost response, stale cache
-//!   or missed change, and reports the runs whose result or history differs. `docs/exploration.md` describes it.
+//! - [`Explorer`] checks that a controller's results follow from its inputs, and then runs it through a workload many times,
+//!   each time with one crash, failed request, stale cache or missed change. `docs/exploration.md` describes it.
 //!
 //! The manual's page `docs/testing.md` has examples.
 
@@ -16,6 +16,7 @@ mod objects;
 mod panics;
 mod pod_state;
 mod real;
+mod script;
 mod state;
 mod yaml;
 

@@ -136,10 +136,11 @@ impl Real {
     }
 
     /// The objects of every resource that was written, except Events and Leases.
-    pub(crate) fn written_objects(&self) -> Result<Vec<Value>, Error> {
+    pub(crate) fn written_objects(&self) -> Result<Vec<(Resource, Value)>, Error> {
         let mut objects = Vec::new();
         for resource in self.gateway.written().iter().filter(|it| !informer_sim::is_background(it)) {
-            objects.extend(self.gateway.list(&resource.path(None), "application/json")?);
+            let list = self.gateway.list(&resource.path(None), "application/json")?;
+            objects.extend(list.into_iter().map(|object| (resource.clone(), object)));
         }
         Ok(objects)
     }

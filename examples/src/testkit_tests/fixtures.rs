@@ -81,3 +81,27 @@ fn objects_are_read_and_written(cluster: Cluster) {
     cluster.patch("pods", "web/a", &json!({"metadata": {"finalizers": null}})).unwrap();
     assert_eq!(cluster.get("pods", "web/a").unwrap(), None);
 }
+
+#[test]
+fn an_empty_file_is_refused_and_utf_16_is_read() {
+    let cluster = Cluster::simulated().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("a.yaml");
+    for empty in ["", "# nothing\n---\n", "{kind: List, items: []}"] {
+        fs::write(&file, empty).unwrap();
+        for path in [&file, folder.path()] {
+            assert!(cluster.apply_file(path).unwrap_err().to_string().contains("no objects passed to apply"));
+        }
+    }
+
+    let text = |name: &str| format!("\u{feff}{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{a: é}}}}");
+    let little: Vec<u8> = text("little").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let big: Vec<u8> = text("big").encode_utf16().flat_map(u16::to_be_bytes).collect();
+    for (name, bytes) in [("little", &little[..]), ("big", &big), ("utf8", text("utf8").as_bytes())] {
+        fs::write(folder.path().join(format!("{name}.yaml")), bytes).unwrap();
+        cluster.apply_file(folder.path()).unwrap();
+        assert_eq!(cluster.get("configmaps", name).unwrap().unwrap()["data"]["a"], "é");
+    }
+    fs::write(&file, &little[..little.len() - 1]).unwrap();
+    assert!(cluster.apply_file(&file).unwrap_err().to_string().contains("ends within a character"));
+}

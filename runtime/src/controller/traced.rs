@@ -26,7 +26,13 @@ pub fn trace_reconciles(factory: &FactoryCore) {
 /// The last reconcile of each key since [`trace_reconciles`].
 pub fn last_reconciles(factory: &FactoryCore) -> Vec<Reconciled> {
     let caches = factory.registry().caches();
+    let controllers = factory.controllers();
     let mut reconciles = factory.trace().last();
+    reconciles.retain_mut(|reconciled| {
+        let position = controllers.iter().position(|controller| controller.id() == reconciled.controller);
+        reconciled.controller = position.unwrap_or_default();
+        position.is_some()
+    });
     for reconciled in &mut reconciles {
         reconciled.lookups.retain_mut(|lookup| {
             let Some(cache) = caches.iter().find(|cache| *cache.status().subject == lookup.resource) else {
@@ -61,7 +67,7 @@ pub fn subscription(factory: &FactoryCore, reconciled: &Reconciled, resource: &s
 }
 
 fn controller_of(factory: &FactoryCore, reconciled: &Reconciled) -> Option<Arc<ControllerCore>> {
-    factory.controllers().into_iter().find(|controller| controller.id() == reconciled.controller)
+    factory.controllers().into_iter().nth(reconciled.controller)
 }
 
 impl ControllerCore {

@@ -24,7 +24,7 @@ thread_local! {
 /// One finished reconcile.
 #[derive(Clone, Debug)]
 pub struct Reconciled {
-    /// Tells the controllers of one factory apart.
+    /// The controller's address. [`last_reconciles`](crate::__private::last_reconciles) replaces it with its position.
     pub controller: usize,
     /// The primary resource, as in `deployments.apps`.
     pub resource: String,

@@ -1,38 +1,38 @@
 //! [`Baseline`]: what the runs without faults did. It yields the faults to try, and judges their outcomes.
 
-use super::history::{Outcome, Place};
+use super::difference::{CHILD_MARKER, Difference, Place, differing, is_informational, is_secret, quote, values};
+use super::history::Outcome;
+use super::leftover::Dependence;
+use super::order;
 use super::plan::{Kind, Plan};
 use super::random::without_digits;
 use super::replica::Subject;
 use super::rules::Rules;
-use crate::error::Error;
 use crate::state::{Fields, State, TIME};
 use informer_runtime::__private::FailingKey;
 use informer_sim::__private::Author;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// The most characters of a value that a finding quotes.
-const QUOTED: usize = 200;
+const EXTRA_DELETE_CAUSE: &str = "the controller deletes an object that it should keep";
+
+const OMITTED_DELETE_CAUSE: &str = "the fault makes the controller skip the replacement of an object, or that replacement is \
+                                    needless without the fault";
 
 pub(super) struct Baseline<'a> {
     /// The outcome of each step of each run.
     pub(super) runs: Vec<Vec<Outcome>>,
-    /// The paths that differ between those runs, by label.
+    /// For each step, what depends on history in the first run.
+    pub(super) dependence: Vec<Dependence>,
+    /// By step, how many reads the controller makes in it and in a restart after it.
+    pub(super) reads: BTreeMap<usize, usize>,
+    /// The steps after which the configuration of a child first differed between the runs.
+    pub(super) unstable_steps: BTreeSet<usize>,
+    /// The paths that differ between those runs, by label. The empty path stands for the number of objects.
     unstable: BTreeMap<String, BTreeSet<String>>,
     pub(super) random: BTreeSet<Place>,
     pub(super) rules: &'a Rules,
     pub(super) subject: Subject,
-}
-
-/// How a run differs from the runs without faults.
-#[derive(Clone, PartialEq)]
-pub(super) struct Difference {
-    /// The path is empty if the whole object is meant.
-    pub(super) place: Place,
-    pub(super) how: String,
-    /// Timing alone can cause it, whatever the fault: a rollback, or a number in a status, which may be an elapsed time.
-    pub(super) may_be_chance: bool,
 }
 
 #[derive(Clone, PartialEq)]
@@ -48,38 +48,58 @@ type Pair<'s> = (&'s String, Vec<Fields>, Vec<Fields>);
 
 impl<'a> Baseline<'a> {
     pub(super) fn new(rules: &'a Rules) -> Self {
-        let (runs, unstable, random, subject) = Default::default();
-        Baseline { runs, unstable, random, rules, subject }
+        Baseline {
+            runs: Vec::new(),
+            dependence: Vec::new(),
+            reads: BTreeMap::new(),
+            unstable_steps: BTreeSet::new(),
+            unstable: BTreeMap::new(),
+            random: BTreeSet::new(),
+            rules,
+            subject: Subject::default(),
+        }
     }
 
     /// Learns from one more run without faults.
-    pub(super) fn add(&mut self, run: Vec<Outcome>) -> Result<(), Error> {
-        let mut unstable = Vec::new();
-        for (first, other) in self.runs.first().into_iter().flatten().zip(&run) {
-            for (label, a, b) in self.pairs(&first.state, &other.state) {
+    pub(super) fn add(&mut self, run: Vec<Outcome>) {
+        for (step, other) in run.iter().enumerate().filter(|_| !self.runs.is_empty()).collect::<Vec<_>>() {
+            let mut unstable = Vec::new();
+            for (label, a, b) in self.pairs(&self.runs[0][step].state, &other.state) {
                 if a.len() != b.len() {
-                    return Err(Error::Setup(format!(
-                        "runs without faults disagree on how many of {label} exist: the controller has a race, or uses \
-                         random names (see Explorer::ignore)"
-                    )));
+                    unstable.push((label.clone(), String::new()));
+                    continue;
                 }
                 let paths = a.iter().chain(&b).flat_map(Fields::keys);
                 let differing = paths.filter(|path| values(&a, path) != values(&b, path));
                 unstable.extend(differing.map(|path| (label.clone(), path.clone())));
             }
+            for (label, path) in unstable {
+                if !is_informational(&path) && !path.starts_with("spec.clusterIP") {
+                    self.unstable_steps.insert(step);
+                }
+                self.unstable.entry(label).or_default().insert(path);
+            }
         }
-        unstable.into_iter().for_each(|(label, path)| _ = self.unstable.entry(label).or_default().insert(path));
         self.runs.push(run);
         self.random = super::random::find(&self.runs);
         self.random.retain(|(label, path)| !self.rules.ignores(label, path));
-        Ok(())
+    }
+
+    /// True if the user ignores the place, or it differs between runs without faults.
+    pub(super) fn is_exempt(&self, (label, path): &Place) -> bool {
+        self.rules.ignores(label, path) || self.is_unstable(label, path) || self.is_unstable(label, "")
+    }
+
+    fn is_unstable(&self, label: &str, path: &str) -> bool {
+        self.unstable.get(label).is_some_and(|paths| paths.contains(path))
     }
 
     pub(super) fn plans(&self, has_invariants: bool) -> Vec<Plan> {
         let mut plans = Vec::new();
         for (step, outcome) in self.runs[0].iter().enumerate() {
             let mut add = |fault| plans.push(Plan::at(step, fault));
-            for write in 1..=self.most(step..=step, |outcome| Some(outcome.writes as usize)) as u64 {
+            let writes = 1..=self.most(step..=step, |outcome| Some(outcome.writes as usize)) as u64;
+            for write in writes.clone() {
                 // Only an invariant can see what happened outside the cluster before the write.
                 if has_invariants {
                     add(Kind::CrashBefore { write });
@@ -87,6 +107,13 @@ impl<'a> Baseline<'a> {
                 add(Kind::LostResponse { write });
                 add(Kind::Crash { write });
                 add(Kind::Rejected { write });
+            }
+            for write in 1..=self.most(step..=step, |outcome| Some(outcome.conditional_writes as usize)) as u64 {
+                add(Kind::Conflict { write });
+            }
+            let reads = self.reads.get(&step).copied().unwrap_or_else(|| self.most(step..=step, |it| Some(it.reads)));
+            for read in 1..=reads as u64 {
+                add(Kind::FailedRead { read });
             }
             let previous = step.saturating_sub(1);
             for resource in outcome.changes.keys() {
@@ -104,6 +131,10 @@ impl<'a> Baseline<'a> {
             for first in previous.max(1)..=step {
                 plans.extend([Kind::Missed, Kind::Down].map(|fault| Plan { first, last: step, fault }));
             }
+            // After the step's last write, this is the same as being down during the next step.
+            for write in (1..*writes.end()).filter(|_| step + 1 < self.runs[0].len()) {
+                plans.push(Plan { first: step, last: step + 1, fault: Kind::LongCrash { write } });
+            }
         }
         plans
     }
@@ -118,8 +149,19 @@ impl<'a> Baseline<'a> {
 
     /// Judges the outcome of the steps of `part`, in a run with `fault`.
     pub(super) fn compare(&self, fault: &Plan, part: &Plan, outcome: &Outcome, masked: impl FnMut(String)) -> Verdict {
+        if let Kind::Restart { .. } = fault.fault {
+            let is_exempt = |place: &Place| self.rules.ignores(&place.0, &place.1) || (is_informational(&place.1) && self.is_exempt(place));
+            let changed = outcome.repetitions.iter().find_map(|repetition| repetition.judge(is_exempt));
+            return changed.map_or(Verdict::Same, Verdict::Differs);
+        }
+        // What a hidden step calls for may be done in any later one.
+        let part = &Plan { first: if fault.hides_a_step() { fault.first } else { part.first }, ..part.clone() };
+        let extra_delete = || {
+            let difference = self.excess("deleted", part, outcome, |outcome| &outcome.deleted)?;
+            Some(difference.because(format!("{EXTRA_DELETE_CAUSE}; {}", fault.likely_cause())))
+        };
         let damage = (self.rules.panic(outcome))
-            .or_else(|| self.excess("deleted", part, outcome, |outcome| &outcome.deleted))
+            .or_else(extra_delete)
             .or_else(|| self.regenerated(part, outcome))
             .or_else(|| self.rollback(fault, part, outcome, masked));
         if let Some(difference) = damage {
@@ -130,15 +172,45 @@ impl<'a> Baseline<'a> {
         if pairs.iter().any(|pair| differs_through_test(pair, [expected, outcome])) {
             return Verdict::Incomparable;
         }
+        let is_compared = |place: &Place| !self.may_depend_on(fault, part.last, outcome, place);
         let transient = || self.excess("created", part, outcome, |outcome| &outcome.created);
-        let difference = (pairs.iter().find_map(difference))
-            .or_else(|| self.omitted_delete(part, outcome))
-            .or_else(|| self.omitted_time(part, outcome))
-            .or_else(|| self.extra_time(part, outcome))
-            .or_else(|| self.random_difference(part, outcome))
+        let difference = (pairs.iter().find_map(|pair| self.difference(pair, part.last, is_compared)))
+            .or_else(|| self.omitted_delete(part, outcome).filter(|it| is_compared(&it.place)))
+            .or_else(|| self.omitted_time(part, outcome).filter(|it| is_compared(&it.place)))
+            .or_else(|| self.random_difference(part, outcome, is_compared))
             .or_else(|| transient().filter(|_| self.rules.transient))
             .or_else(|| self.rules.failure(outcome, |key| self.may_fail(key, part.last), None));
         difference.map_or(Verdict::Same, Verdict::Differs)
+    }
+
+    /// Calls the value of the runs without faults the right one only if its inputs also give it afresh.
+    fn difference(&self, (label, expected, found): &Pair<'_>, step: usize, is_compared: impl Fn(&Place) -> bool) -> Option<Difference> {
+        let place = |path: &str| (label.to_string(), path.to_owned());
+        if expected.len() != found.len() {
+            let how = match (expected.len(), found.len(), self.is_confirmed(step, &place(""))) {
+                (1, 0, true) => "it is missing".into(),
+                (0, 1, true) => "it exists but should not".into(),
+                (expected, found, true) => format!("there are {found} instead of {expected}"),
+                (expected, found, false) => format!("there are {found} with the fault, and {expected} without it"),
+            };
+            return is_compared(&place("")).then(|| Difference::new(label, how));
+        }
+        let (expected, found, path) = expected.iter().zip(found).find_map(|(expected, found)| {
+            let paths = differing(expected, found).filter(|path| is_compared(&place(path)));
+            // The marker has a hash of the fields that matter.
+            Some((expected, found, paths.filter(|path| *path != CHILD_MARKER).min()?))
+        })?;
+        if let Some(list) = order::reordered(expected, found, path) {
+            return Some(Difference::in_field(&place(list), "has another order than without the fault").because(order::CAUSE));
+        }
+        let [usual, value] = [expected, found].map(|fields| quote(fields.get(path)));
+        let how = match self.is_confirmed(step, &place(path)) {
+            _ if is_secret(label) => "differs".into(),
+            true => format!("is {value} instead of {usual}"),
+            false => format!("is {value} with the fault, and {usual} without it"),
+        };
+        let may_be_chance = path.starts_with("status.") && without_digits(&usual) == without_digits(&value);
+        Some(Difference { may_be_chance, ..Difference::in_field(&place(path), &how) })
     }
 
     /// True if a run without faults also leaves this key failing after the step, and that is not the last one.
@@ -168,7 +240,7 @@ impl<'a> Baseline<'a> {
             let deletes = |outcome: &Outcome| outcome.deleted.get(label).copied().unwrap_or(0);
             let (count, usual) = (deletes(outcome), self.runs.iter().map(|run| deletes(&run[part.last])).min()?);
             (count < usual)
-                .then(|| Difference::new(label, format!("it was deleted {count} time(s) instead of {usual}")))
+                .then(|| Difference::new(label, format!("it was deleted {count} time(s) instead of {usual} as without the fault")).because(OMITTED_DELETE_CAUSE))
         })
     }
 
@@ -200,42 +272,17 @@ impl<'a> Baseline<'a> {
     /// The objects that are not the same in both states.
     fn pairs<'s>(&self, a: &'s State, b: &'s State) -> Vec<Pair<'s>> {
         let compared = |state: &State, label: &str| {
-            let is_unstable = |path: &str| self.unstable.get(label).is_some_and(|paths| paths.contains(path));
             let mut group = state.get(label).cloned().unwrap_or_default();
             for fields in &mut group {
-                fields.retain(|path, _| !self.rules.ignores(label, path) && !is_unstable(path));
+                fields.retain(|path, _| !self.rules.ignores(label, path) && !self.is_unstable(label, path));
             }
             group.sort();
             group
         };
         let labels: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
-        let labels = labels.into_iter().filter(|&label| a.get(label) != b.get(label) && !self.rules.ignores(label, ""));
+        let labels = labels.into_iter().filter(|&label| a.get(label) != b.get(label) && !self.is_exempt(&(label.clone(), String::new())));
         labels.map(|label| (label, compared(a, label), compared(b, label))).collect()
     }
-}
-
-impl Difference {
-    pub(super) fn new(label: &str, how: String) -> Self {
-        Difference { place: (label.into(), String::new()), how, may_be_chance: false }
-    }
-
-    pub(super) fn in_field(place: &Place, how: &str) -> Self {
-        Difference { place: place.clone(), how: format!("{} {how}", place.1), may_be_chance: false }
-    }
-}
-
-pub(super) fn quote(value: Option<&String>) -> String {
-    value.map_or("absent".into(), |value| format!("{value:.QUOTED$}"))
-}
-
-fn values<'a>(group: &'a [Fields], path: &str) -> Vec<Option<&'a String>> {
-    let mut values: Vec<_> = group.iter().map(|fields| fields.get(path)).collect();
-    values.sort_unstable();
-    values
-}
-
-fn differing<'a>(a: &'a Fields, b: &'a Fields) -> impl Iterator<Item = &'a String> {
-    a.keys().chain(b.keys()).filter(|&path| a.get(path) != b.get(path))
 }
 
 /// True if a field differs that the test wrote last, and that the controller wrote last in neither run.
@@ -246,23 +293,4 @@ fn differs_through_test((label, expected, found): &Pair<'_>, outcomes: [&Outcome
         let authors = outcomes.map(|outcome| outcome.fields.get(&place)?.author);
         authors.contains(&Some(Author::Test)) && !authors.contains(&Some(Author::Client))
     })
-}
-
-fn difference((label, expected, found): &Pair<'_>) -> Option<Difference> {
-    let whole = |how: String| Some(Difference::new(label, how));
-    match (expected.len(), found.len()) {
-        (1, 0) => return whole("it is missing".into()),
-        (0, 1) => return whole("it exists but should not".into()),
-        (expected, found) if expected != found => return whole(format!("there are {found} instead of {expected}")),
-        _ => {}
-    }
-    let (expected, found) = expected.iter().zip(found).find(|(expected, found)| expected != found)?;
-    let path = differing(expected, found).next()?;
-    let how = match label.starts_with("secrets ") {
-        true => "differs".into(),
-        false => format!("is {} instead of {}", quote(found.get(path)), quote(expected.get(path))),
-    };
-    let [expected, found] = [expected, found].map(|fields| fields.get(path).map(|value| without_digits(value)));
-    let may_be_chance = path.starts_with("status.") && expected == found;
-    Some(Difference { may_be_chance, ..Difference::in_field(&(label.to_string(), path.clone()), &how) })
 }

@@ -1,16 +1,16 @@
 //! [`History`]: the values that each field has had during a run, summarized for each step as an [`Outcome`].
 
+use super::difference::Place;
+use super::inputs::Inputs;
+use super::restart::Repetition;
 use crate::cluster::parse;
 use crate::panics::Panic;
 use crate::state::{self, Fields, Names, State};
 use informer_core::{Key, Resource};
-use informer_runtime::__private::FailingKey;
-use informer_sim::__private::{Author, Write};
+use informer_runtime::__private::{FailingKey, Reconciled};
+use informer_sim::__private::{Author, ClientWarning, Write};
 use informer_sim::{Server, StoredObject};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// An object's label, and the path of one of its fields.
-pub(super) type Place = (String, String);
 
 /// What some steps led to.
 #[derive(Default)]
@@ -29,8 +29,24 @@ pub(super) struct Outcome {
     pub(super) written_by_test: BTreeSet<String>,
     /// The objects that the controller wrote, if it had also created them.
     pub(super) written_children: BTreeSet<String>,
+    /// The objects that the controller has created in the whole run so far.
+    pub(super) children: BTreeSet<String>,
     /// The controller's requests that changed something.
     pub(super) writes: u64,
+    /// Those with a version precondition.
+    pub(super) conditional_writes: u64,
+    /// The controller's reads from the server, without further repetitions.
+    pub(super) reads: usize,
+    /// The objects that it did not find there, in the last step in which it read anything.
+    pub(super) missing_on_server: BTreeSet<String>,
+    /// The last reconcile of each key.
+    pub(super) reconciles: Vec<Reconciled>,
+    pub(super) warnings: Vec<ClientWarning>,
+    /// In a run that checks a restart.
+    pub(super) repetitions: Vec<Repetition>,
+    /// In a run without faults: what the test has written so far, and the writes of the step as a finding shows them.
+    pub(super) inputs: Inputs,
+    pub(super) lines: Vec<String>,
     /// The number of changes of each watched resource.
     pub(super) changes: BTreeMap<String, usize>,
     pub(super) failing: Vec<FailingKey>,
@@ -177,8 +193,11 @@ impl Object {
         if was_written_by(Author::Test) {
             outcome.written_by_test.insert(label.into());
         }
-        if was_written_by(Author::Client) && self.created.is_some_and(|(_, author)| author == Author::Client) {
-            outcome.written_children.insert(label.into());
+        if self.created.is_some_and(|(_, author)| author == Author::Client) {
+            outcome.children.insert(label.into());
+            if was_written_by(Author::Client) {
+                outcome.written_children.insert(label.into());
+            }
         }
     }
 }

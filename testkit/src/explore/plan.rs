@@ -4,8 +4,12 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 /// The first part of each fault's id.
-pub(super) const KINDS: [&str; 9] =
-    ["rejected", "lost-response", "crash", "crash-before", "lag", "stale", "failover", "missed", "down"];
+pub(super) const KINDS: [&str; 12] = [
+    "rejected", "failed-read", "conflict", "lost-response", "crash", "crash-before", "long-crash", "lag", "stale", "failover", "missed", "down",
+];
+
+/// The first part of the id of each check that needs no fault. The second is the step.
+pub(super) const CHECKS: [&str; 4] = ["restart", "repeat", "history", "warning"];
 
 /// A fault during the steps `first..=last`. Step 0 is the start of the controller.
 #[derive(Clone, Debug)]
@@ -19,6 +23,22 @@ pub(super) struct Plan {
 #[derive(Clone, Debug)]
 pub(super) enum Kind {
     Clean,
+    /// Not a fault: the controller restarts when it is idle after the step, and the run ends.
+    Restart {
+        times: usize,
+    },
+    /// If the step has fewer reads, the controller restarts after it, and its reads count too.
+    FailedRead {
+        read: u64,
+    },
+    /// Only writes with a version precondition count.
+    Conflict {
+        write: u64,
+    },
+    /// A crash during the first step, after which the controller is down during the second.
+    LongCrash {
+        write: u64,
+    },
     Rejected {
         write: u64,
     },
@@ -60,12 +80,32 @@ impl Plan {
         self.first..=self.last
     }
 
+    /// True if the controller may never see the inputs between two steps.
+    pub(super) fn hides_a_step(&self) -> bool {
+        self.first < self.last
+    }
+
+    /// True if the controller may see other combinations of inputs than without the fault.
+    pub(super) fn changes_view(&self) -> bool {
+        matches!(
+            self.fault,
+            Kind::LongCrash { .. } | Kind::Lag { .. } | Kind::Stale { .. } | Kind::Failover { .. } | Kind::Missed | Kind::Down
+        )
+    }
+
     pub(super) fn parse(id: &str) -> Option<Plan> {
         let parts: Vec<&str> = id.split('/').collect();
         let [name, step, ref rest @ ..] = *parts else { return (id == "clean").then_some(Plan::CLEAN) };
         let step: usize = step.parse().ok()?;
         let count = |text: &str| text.parse::<usize>().ok().filter(|&count| count > 0);
         let fault = match (name, rest) {
+            (check, []) if CHECKS.contains(&check) => Kind::Clean,
+            ("failed-read", [read]) => Kind::FailedRead { read: count(read)? as u64 },
+            ("conflict", [write]) => Kind::Conflict { write: count(write)? as u64 },
+            ("long-crash", [write]) => {
+                let fault = Kind::LongCrash { write: count(write)? as u64 };
+                return Some(Plan { first: step, last: step.checked_add(1)?, fault });
+            }
             ("rejected", [write]) => Kind::Rejected { write: count(write)? as u64 },
             ("lost-response", [write]) => Kind::LostResponse { write: count(write)? as u64 },
             ("crash", [write]) => Kind::Crash { write: count(write)? as u64 },
@@ -85,7 +125,16 @@ impl Plan {
     pub(super) fn describe<'a>(&self, name: impl Fn(usize) -> &'a str) -> String {
         let steps = self.steps().map(|step| format!("{:?}", name(step))).collect::<Vec<_>>().join(" and ");
         match &self.fault {
-            Kind::Clean => "no fault".into(),
+            Kind::Clean | Kind::Restart { .. } => "no fault".into(),
+            Kind::FailedRead { read } => format!("read {read} during {steps}, or after a restart then, fails with status 500"),
+            Kind::Conflict { write } => {
+                format!("another client changes the object just before conditional write {write} during {steps}")
+            }
+            Kind::LongCrash { write } => format!(
+                "the controller crashes after write {write} during {:?}, and is down during {:?}",
+                name(self.first),
+                name(self.last)
+            ),
             Kind::Rejected { write } => format!("write {write} during {steps} is rejected with status 500"),
             Kind::LostResponse { write } => format!("the response to write {write} during {steps} is lost"),
             Kind::Crash { write } => format!("the controller crashes after write {write} during {steps}"),
@@ -101,6 +150,25 @@ impl Plan {
             Kind::Down => format!("the controller is down during {steps}"),
         }
     }
+
+    /// What is usually wrong with a controller that this fault leads astray.
+    pub(super) fn likely_cause(&self) -> String {
+        match &self.fault {
+            Kind::Clean | Kind::Restart { .. } => "the controller goes wrong without any fault".into(),
+            Kind::Rejected { .. } => "the error of a write is dropped, or its retry skips or repeats work".into(),
+            Kind::FailedRead { .. } => "a failed read is taken for a missing object, or its error is dropped".into(),
+            Kind::Conflict { .. } => "a write that gets 409 Conflict is not retried, or its retry repeats work".into(),
+            Kind::LostResponse { .. } | Kind::Crash { .. } | Kind::CrashBefore { .. } | Kind::LongCrash { .. } => {
+                "a reconcile that is interrupted after a write does not resume correctly: the next one skips or repeats work, or has lost what was in memory".into()
+            }
+            Kind::Lag { resource } | Kind::Stale { resource, .. } | Kind::Failover { resource, .. } => {
+                format!("the controller trusts its cache of {resource}, which can be out of date")
+            }
+            Kind::Missed | Kind::Down => {
+                "the controller depends on seeing each change, but may see only the latest state".into()
+            }
+        }
+    }
 }
 
 impl fmt::Display for Plan {
@@ -108,6 +176,10 @@ impl fmt::Display for Plan {
         let Plan { first, last, fault } = self;
         match fault {
             Kind::Clean => f.write_str("clean"),
+            Kind::Restart { .. } => write!(f, "restart/{first}"),
+            Kind::FailedRead { read } => write!(f, "failed-read/{first}/{read}"),
+            Kind::Conflict { write } => write!(f, "conflict/{first}/{write}"),
+            Kind::LongCrash { write } => write!(f, "long-crash/{first}/{write}"),
             Kind::Rejected { write } => write!(f, "rejected/{first}/{write}"),
             Kind::LostResponse { write } => write!(f, "lost-response/{first}/{write}"),
             Kind::Crash { write } => write!(f, "crash/{first}/{write}"),

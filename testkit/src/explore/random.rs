@@ -1,7 +1,8 @@
 //! Compares random values, such as generated passwords, by whether they change and whether they equal each other.
 
-use super::baseline::{Baseline, Difference};
-use super::history::{Outcome, Place};
+use super::baseline::Baseline;
+use super::difference::{Difference, Place};
+use super::history::Outcome;
 use super::plan::Plan;
 use crate::state::TIME;
 use base64::Engine as _;
@@ -85,10 +86,10 @@ impl Baseline<'_> {
     }
 
     /// A random value that is missing, was not renewed, or does not relate to the others as it should.
-    pub(super) fn random_difference(&self, plan: &Plan, outcome: &Outcome) -> Option<Difference> {
+    pub(super) fn random_difference(&self, plan: &Plan, outcome: &Outcome, is_compared: impl Fn(&Place) -> bool) -> Option<Difference> {
         let clean: Vec<&Outcome> = self.runs.iter().map(|run| &run[plan.last]).collect();
         let mut present = Vec::new();
-        for place in &self.random {
+        for place in self.random.iter().filter(|place| is_compared(place)) {
             let usual: Vec<String> = clean.iter().filter_map(|outcome| text(outcome, place)).collect();
             // Changes may cancel out when the controller sees two steps at once.
             let must_change = plan.first == plan.last

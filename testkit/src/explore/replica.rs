@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::error::{BoxError, Error};
 use crate::panics::{self, Panic};
 use informer_core::Key;
-use informer_runtime::__private::{AnyManager, Explored, prepare_exploration};
+use informer_runtime::__private::{AnyManager, Explored, prepare_exploration, trace_reconciles};
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::testing::{self, AnyFactory};
 use informer_sim::Server;
@@ -44,6 +44,7 @@ impl<F: AnyFactory> Replica<F> {
         setup: impl Fn(&F) -> Result<R, BoxError>,
         timeout: Duration,
     ) -> Result<Self, Error> {
+        trace_reconciles(factory.core());
         let kept = setup(&factory).map_err(|error| Error::setup("starting the controller", error))?;
         require_controller(factory.core(), "the factory that was passed in")?;
         factory.start_informers();
@@ -63,6 +64,7 @@ impl<F: AnyFactory> Replica<F> {
         let sharded = "a sharded manager cannot be explored; pass its controller to Explorer::new";
         let explored = prepare_exploration(core, timeout).ok_or_else(|| Error::Setup(sharded.into()))?;
         require_controller(factory.core(), "the manager's factory")?;
+        trace_reconciles(factory.core());
         let (factory, (sender, exit)) = (factory.clone(), mpsc::channel());
         host.start_informers();
         manager.run_on(
@@ -131,14 +133,18 @@ impl<F: AnyFactory> Replica<F> {
 
     /// Waits until its reconciles have ended, and a manager's `run` has returned. Returns the panics that were not taken.
     pub(super) fn stop(self) -> Result<Vec<Panic>, Error> {
-        self.core().request_stop();
-        let stopped = self.core().lives().wait_none(self.timeout);
-        stopped.map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))?;
+        stop(self.core(), self.timeout)?;
         match self.manager.as_ref().map(|(_, exit)| exit.recv_timeout(self.timeout)) {
             Some(Err(mpsc::RecvTimeoutError::Timeout)) => Err(Error::Timeout("stopping the manager".into())),
             Some(Ok(_) | Err(mpsc::RecvTimeoutError::Disconnected)) | None => Ok(panics::take(self.core())),
         }
     }
+}
+
+/// Stops a factory, and waits until its reconciles have ended.
+pub(super) fn stop(factory: &FactoryCore, timeout: Duration) -> Result<(), Error> {
+    factory.request_stop();
+    factory.lives().wait_none(timeout).map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))
 }
 
 fn require_controller(factory: &FactoryCore, place: &str) -> Result<(), Error> {

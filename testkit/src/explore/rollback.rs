@@ -1,6 +1,7 @@
 //! Decides whether a field that went back to an earlier value is a bug.
 
-use super::baseline::{Baseline, Difference, quote};
+use super::baseline::Baseline;
+use super::difference::{Difference, is_secret, quote};
 use super::history::{Outcome, Rollback};
 use super::plan::{Kind, Plan};
 
@@ -21,7 +22,7 @@ impl Baseline<'_> {
         });
         // An annotation with a hash goes back together with the field that matters.
         let Rollback { place, from, to, .. } = bugs.min_by_key(|it| it.place.1.starts_with("metadata."))?;
-        let how = match place.0.starts_with("secrets ") {
+        let how = match is_secret(&place.0) {
             true => "went back to an earlier value".into(),
             false => format!("went back from {} to {}", quote(from.as_ref()), quote(to.as_ref())),
         };
@@ -43,12 +44,17 @@ impl Baseline<'_> {
             Kind::Stale { .. } if !self.subject.is_manager => {
                 Some("after a stale restart, which only a Manager prevents")
             }
-            Kind::LostResponse { .. } if is_status => Some("after a lost response, which a status may report"),
-            Kind::Rejected { .. } if is_status => Some("after a rejected write, which a status may report"),
+            Kind::LostResponse { .. } | Kind::Rejected { .. } | Kind::FailedRead { .. } | Kind::Conflict { .. } if is_status => {
+                Some("after a failed request, which a status may report")
+            }
             Kind::Lag { .. } | Kind::Missed if is_status => Some("while a cache lags, which a status may reflect"),
             // A value computed from one new and one old input may equal an old result by chance.
             Kind::Lag { .. } | Kind::Missed if !rollback.is_recent => Some("while only some caches have a change"),
             Kind::Clean
+            | Kind::Restart { .. }
+            | Kind::FailedRead { .. }
+            | Kind::Conflict { .. }
+            | Kind::LongCrash { .. }
             | Kind::Rejected { .. }
             | Kind::LostResponse { .. }
             | Kind::Crash { .. }

@@ -1,6 +1,6 @@
 //! [`Rules`]: what the user has declared to be right or wrong.
 
-use super::baseline::Difference;
+use super::difference::Difference;
 use super::history::Outcome;
 use crate::panics::Panic;
 use informer_runtime::__private::FailingKey;
@@ -11,12 +11,18 @@ pub(super) struct Rules {
     pub(super) ignored: Vec<(String, String)>,
     /// Prefixes of keys.
     pub(super) expected_failures: Vec<String>,
+    /// Prefixes of ids, each with a final slash.
+    pub(super) skipped: Vec<String>,
     pub(super) transient: bool,
 }
 
 impl Rules {
     pub(super) fn ignores(&self, label: &str, path: &str) -> bool {
         self.ignored.iter().any(|(object, field)| label.starts_with(object) && path.starts_with(field))
+    }
+
+    pub(super) fn skips(&self, id: &str) -> bool {
+        self.skipped.iter().any(|prefix| format!("{id}/").starts_with(prefix))
     }
 
     fn expects(&self, resource: &str, key: &str) -> bool {
@@ -35,7 +41,7 @@ impl Rules {
     /// The first panic that is not expected, whether or not its key has recovered.
     pub(super) fn panic(&self, outcome: &Outcome) -> Option<Difference> {
         let panic = outcome.panics.iter().find(|panic| !self.expects_panic(panic))?;
-        Some(Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)")))
+        Some(Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)")).because("the controller panics"))
     }
 
     /// A key that should not fail. The deletion of its object must not hide that it was failing after the `previous` step.

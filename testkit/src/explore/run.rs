@@ -1,35 +1,65 @@
 //! [`Run`]: plays a workload on a new server with one fault.
 
 use super::history::{History, Outcome};
+use super::inputs::Inputs;
 use super::invariant::Invariant;
 use super::journal::Journal;
+use super::missed;
 use super::plan::{Kind, Plan};
 use super::replica::{Replica, Subject};
-use crate::cluster::{Cluster, find};
+use super::restart::{self, Repetition};
+use crate::cluster::{Cluster, DEFAULT_TIMEOUT, find};
 use crate::error::Error;
+use crate::idle::Timers;
 use crate::panics::{self, Panic};
 use crate::state;
 use informer_core::Resource;
-use informer_runtime::__private::failing_keys;
+use informer_core::controller::Verdict;
+use informer_runtime::__private::{Reconciled, failing_keys, last_reconciles, reconcile_again};
 use informer_runtime::testing::AnyFactory;
+use informer_sim::__private::{Write, client_log};
 use informer_sim::{CallId, Fault, Input, Server};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A correct controller may loop for as long as its cache is behind, so a hold ends after this many writes.
 const WRITES_WHILE_HELD: u64 = 30;
 
 pub(super) type Start<F> = Box<dyn Fn(F, Duration) -> Result<Replica<F>, Error>>;
-type Step = Box<dyn Fn(&Cluster) -> Result<(), Error>>;
+pub(super) type Step = Box<dyn Fn(&Cluster) -> Result<(), Error>>;
 
 pub(super) struct Workload<F> {
     pub(super) start: Start<F>,
     pub(super) resets: Vec<Box<dyn Fn()>>,
-    pub(super) manifests: Vec<String>,
+    /// They run before the controller starts.
+    pub(super) fixtures: Vec<Step>,
     pub(super) steps: Vec<(String, Step)>,
     pub(super) invariants: Vec<Invariant>,
     pub(super) timeout: Duration,
     pub(super) max_writes: usize,
+}
+
+impl<F> Workload<F> {
+    pub(super) fn new(start: Start<F>) -> Self {
+        Workload {
+            start,
+            resets: Vec::new(),
+            fixtures: Vec::new(),
+            steps: vec![("start".into(), Box::new(|_| Ok(())))],
+            invariants: Vec::new(),
+            timeout: DEFAULT_TIMEOUT,
+            max_writes: 300,
+        }
+    }
+
+    /// An empty server for a new run. It also resets the user's state outside the cluster.
+    pub(super) fn new_cluster(&self, seed: u64) -> Result<Cluster, Error> {
+        for reset in &self.resets {
+            reset();
+        }
+        Ok(Cluster::seeded(seed)?.timeout(self.timeout).max_writes(self.max_writes))
+    }
 }
 
 /// Why a run cannot go on.
@@ -51,9 +81,15 @@ pub(super) struct Run<'a, F: AnyFactory> {
     step: usize,
     active: Option<Replica<F>>,
     standby: Option<Standby<F>>,
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
     watched: Vec<Resource>,
     history: History,
+    /// How many entries of the journal `history` has.
+    summarized: usize,
+    /// Followed only in a run without faults.
+    inputs: Option<Inputs>,
+    missing_on_server: BTreeSet<String>,
+    repetitions: Vec<Repetition>,
     panics: Vec<Panic>,
     pub(super) has_reconciled: bool,
     pub(super) subject: Subject,
@@ -73,25 +109,34 @@ struct Standby<F> {
 
 impl<'a, F: AnyFactory> Run<'a, F> {
     pub(super) fn new(workload: &'a Workload<F>, plan: &'a Plan, seed: u64) -> Result<Self, Error> {
-        workload.resets.iter().for_each(|reset| reset());
-        let cluster = Cluster::seeded(seed)?.timeout(workload.timeout).max_writes(workload.max_writes);
-        workload.manifests.iter().try_for_each(|yaml| cluster.apply(yaml))?;
-        Ok(Run {
+        let cluster = workload.new_cluster(seed)?;
+        workload.fixtures.iter().try_for_each(|fixture| fixture(&cluster))?;
+        let mut run = Run::on(cluster, workload, plan, &workload.invariants);
+        run.inputs = matches!(plan.fault, Kind::Clean).then(|| run.cluster.server(|server| Inputs::of(server)));
+        Ok(run)
+    }
+
+    pub(super) fn on(cluster: Cluster, workload: &'a Workload<F>, plan: &'a Plan, invariants: &[Invariant]) -> Self {
+        Run {
             workload,
             plan,
             step: 0,
             active: None,
             standby: None,
-            journal: cluster.server(|server| Journal::attach(server, &workload.invariants, workload.timeout)),
+            journal: cluster.server(|server| Journal::attach(server, invariants, workload.timeout)),
             cluster,
             watched: Vec::new(),
             history: History::default(),
+            summarized: 0,
+            inputs: None,
+            missing_on_server: BTreeSet::new(),
+            repetitions: Vec::new(),
             panics: Vec::new(),
             has_reconciled: false,
             subject: Subject::default(),
             fault_at: 0,
             restarted_at: usize::MAX,
-        })
+        }
     }
 
     /// Plays the next step, or all steps of the fault. Returns them with their outcome, or `None` after the last.
@@ -104,7 +149,9 @@ impl<'a, F: AnyFactory> Run<'a, F> {
             self.start_standby()?;
         }
         let since = self.journal.len();
-        let (version, earlier_writes) = self.cluster.server(|server| (server.version(), server.client_writes()));
+        let version = self.cluster.server(|server| server.version());
+        let earlier_writes = self.cluster.server(|server| server.client_writes());
+        let earlier_conditional_writes = self.cluster.server(|server| client_log(server).conditional_writes());
         let mut part = Plan::at(self.step, Kind::Clean);
         if self.step == self.plan.first {
             (part, self.fault_at) = (self.plan.clone(), since);
@@ -113,25 +160,51 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         self.settle(|_| false)?;
         self.step = part.last + 1;
 
-        if let Some(factory) = self.active.as_ref().map(Replica::core) {
-            self.panics.extend(panics::take(factory));
-            self.has_reconciled |= factory.controllers().iter().any(|it| it.status().counts.reconciles > 0);
-        }
-        let failing = self.active.as_ref().map(|replica| failing_keys(replica.core())).unwrap_or_default();
-        let outcome = self.cluster.server(|server| {
-            self.journal.writes(since).iter().for_each(|(at, write)| self.history.add(*at, write));
+        let mut outcome = self.summarize(since);
+        self.cluster.server(|server| {
+            outcome.writes = server.client_writes() - earlier_writes;
+            outcome.conditional_writes = client_log(server).conditional_writes() - earlier_conditional_writes;
             let is_watched =
                 |resource: &&Resource| self.watched.iter().any(|it| it.to_string() == resource.to_string());
             let changes = |resource: &Resource| (resource.to_string(), server.changes_after(resource, version).len());
-            Outcome {
-                failing,
-                panics: self.panics.clone(),
-                writes: server.client_writes() - earlier_writes,
-                changes: state::resources(server).filter(is_watched).map(changes).collect(),
-                ..self.history.outcome(server, since, self.restarted_at)
-            }
+            outcome.changes = state::resources(server).filter(is_watched).map(changes).collect();
         });
+        if let Some(inputs) = &self.inputs {
+            outcome.inputs = inputs.clone();
+            outcome.lines = self.journal.describe(since..self.journal.len());
+        }
         Ok(Some((part, outcome)))
+    }
+
+    /// The current state, and what has happened since position `since` of the journal.
+    pub(super) fn summarize(&mut self, since: usize) -> Outcome {
+        for (at, write) in self.journal.writes(self.summarized) {
+            self.summarized = at + 1;
+            self.history.add(at, &write);
+            if let Some(inputs) = &mut self.inputs {
+                inputs.add(&write);
+            }
+        }
+        let mut outcome = self.cluster.server(|server| self.history.outcome(server, since, self.restarted_at));
+        if let Some(factory) = self.active.as_ref().map(Replica::core) {
+            self.panics.extend(panics::take(factory));
+            self.has_reconciled |= factory.controllers().iter().any(|it| it.status().counts.reconciles > 0);
+            outcome.failing = failing_keys(factory);
+            outcome.reconciles = last_reconciles(factory);
+        }
+        let reads = self.cluster.server(|server| client_log(server).take_reads());
+        if !reads.is_empty() {
+            let misses = reads.iter().filter(|read| !read.was_found);
+            self.missing_on_server = misses.map(|read| format!("{} {}", read.resource, read.key)).collect();
+        }
+        Outcome {
+            reads: reads.len(),
+            missing_on_server: self.missing_on_server.clone(),
+            warnings: self.cluster.take_warnings(),
+            repetitions: std::mem::take(&mut self.repetitions),
+            panics: self.panics.clone(),
+            ..outcome
+        }
     }
 
     /// Carries out the plan's steps under its fault, and then ends the fault.
@@ -140,9 +213,32 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         let hold = |resource: &Resource| {
             cluster.server(|server| server.hold_watches(resource)).map_err(|error| Error::setup(resource, error))
         };
-        let is_used_up = |server: &Server| server.pending_faults() == 0;
+        let is_used_up = |server: &mut Server| server.pending_faults() == 0;
         match &plan.fault {
             Kind::Clean => self.act(plan)?,
+            Kind::Restart { times } => {
+                self.act_and_reconcile_bystanders(plan)?;
+                self.restart_when_idle(*times)?;
+            }
+            Kind::FailedRead { read } => {
+                cluster.server(|server| client_log(server).fail_read_after(read - 1));
+                self.act(plan)?;
+                self.settle(|_| false)?;
+                if !cluster.server(has_disturbed_client) {
+                    self.crash()?;
+                    self.await_fault(has_disturbed_client)?;
+                }
+            }
+            Kind::Conflict { write } => {
+                cluster.server(|server| client_log(server).conflict_after(write - 1));
+                self.act_until(plan, has_disturbed_client)?;
+            }
+            Kind::LongCrash { write } => {
+                cluster.inject(Fault::cut_off().nth(*write).ignoring_background_writes());
+                self.act_until(&Plan::at(plan.first, Kind::Clean), is_used_up)?;
+                self.crash()?;
+                self.act(&Plan::at(plan.last, Kind::Clean)).map_err(|_| Stop::Inapplicable)?;
+            }
             Kind::Rejected { write } => {
                 cluster.server(|server| server.reject_write_after(write - 1));
                 self.act_until(plan, |server| !server.is_rejection_pending())?;
@@ -158,7 +254,7 @@ impl<'a, F: AnyFactory> Run<'a, F> {
             }
             Kind::CrashBefore { write } => {
                 cluster.server(|server| self.journal.refuse_writes_after(server, write - 1));
-                self.act_until(plan, Journal::has_refused_a_write)?;
+                self.act_until(plan, |server| Journal::has_refused_a_write(server))?;
                 self.crash()?;
             }
             Kind::Lag { resource } => {
@@ -205,10 +301,69 @@ impl<'a, F: AnyFactory> Run<'a, F> {
     }
 
     /// Acts, and waits until the fault has happened.
-    fn act_until(&mut self, plan: &Plan, has_happened: fn(&Server) -> bool) -> Result<(), Stop> {
+    fn act_until(&mut self, plan: &Plan, has_happened: fn(&mut Server) -> bool) -> Result<(), Stop> {
         self.act(plan)?;
+        self.await_fault(has_happened)
+    }
+
+    fn await_fault(&mut self, has_happened: fn(&mut Server) -> bool) -> Result<(), Stop> {
         self.settle(has_happened)?;
-        if self.cluster.server(|server| has_happened(server)) { Ok(()) } else { Err(Stop::Inapplicable) }
+        if self.cluster.server(has_happened) { Ok(()) } else { Err(Stop::Inapplicable) }
+    }
+
+    /// Acts, and then reconciles the keys that the step has not enqueued. Their long requeues must not run before that.
+    fn act_and_reconcile_bystanders(&mut self, plan: &Plan) -> Result<(), Stop> {
+        let earlier = self.reconciles().iter().map(|it| it.serial).max().unwrap_or(0);
+        self.act(plan)?;
+        self.settle_with(Timers::Polling, |_| false)?;
+        let mut bystanders = self.reconciles();
+        bystanders.retain(|it| {
+            it.serial <= earlier && matches!(it.verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_))
+        });
+        let writes = self.writes_of_step();
+        if bystanders.is_empty() || writes.is_empty() {
+            return Ok(());
+        }
+        let snapshots = restart::observe(self.cluster.snapshot()?, 1, || {
+            self.journal.note("the keys that the step did not enqueue are reconciled");
+            if let Some(replica) = &self.active {
+                for reconciled in &bystanders {
+                    reconcile_again(replica.core(), reconciled);
+                }
+            }
+            self.settle_with(Timers::Polling, |_| false)?;
+            self.cluster.snapshot()
+        })?;
+        let reads = self.cluster.server(|server| client_log(server).reads().to_vec());
+        let suspect = self.active.as_ref().and_then(|it| missed::explain(it.core(), &bystanders, &writes, &reads));
+        self.add_repetition("one more reconcile", snapshots, suspect);
+        Ok(())
+    }
+
+    fn restart_when_idle(&mut self, times: usize) -> Result<(), Error> {
+        self.settle(|_| false)?;
+        let writes = self.writes_of_step();
+        let suspect = self.active.as_ref().and_then(|it| missed::explain_untracked_read(it.core(), &self.reconciles(), &writes));
+        let snapshots = restart::observe(self.cluster.snapshot()?, times, || {
+            self.crash()?;
+            self.settle(|_| false)?;
+            self.cluster.snapshot()
+        })?;
+        self.add_repetition("a restart", snapshots, suspect);
+        Ok(())
+    }
+
+    fn add_repetition(&mut self, trigger: &'static str, snapshots: Vec<restart::Snapshot>, suspect: Option<String>) {
+        let is_periodic = self.reconciles().iter().any(|it| matches!(it.verdict, Verdict::RequeueAfter(_)));
+        self.repetitions.push(Repetition { trigger, snapshots, suspect, is_periodic });
+    }
+
+    fn reconciles(&self) -> Vec<Reconciled> {
+        self.active.as_ref().map(|replica| last_reconciles(replica.core())).unwrap_or_default()
+    }
+
+    fn writes_of_step(&self) -> Vec<Write> {
+        self.journal.writes(self.fault_at).into_iter().map(|(_, write)| write).collect()
     }
 
     /// Acts, waits for the controller, and returns the version before the resource's last `behind` changes.
@@ -285,7 +440,11 @@ impl<'a, F: AnyFactory> Run<'a, F> {
     }
 
     /// Starts the controller if it is down, and waits for it.
-    fn settle(&mut self, give_up: impl Fn(&Server) -> bool) -> Result<(), Error> {
+    pub(super) fn settle(&mut self, give_up: impl Fn(&mut Server) -> bool) -> Result<(), Error> {
+        self.settle_with(Timers::All, give_up)
+    }
+
+    fn settle_with(&mut self, timers: Timers, give_up: impl Fn(&mut Server) -> bool) -> Result<(), Error> {
         let replica = match &mut self.active {
             Some(running) => running,
             down @ None => {
@@ -295,13 +454,13 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         };
         self.subject = replica.subject();
         replica.wait_reconciling()?;
-        self.watched = self.cluster.settle(replica.core(), give_up)?.watched;
+        self.watched = self.cluster.settle(replica.core(), timers, give_up)?.watched;
         // The state outside the cluster may have changed since the last write.
         self.cluster.server(|server| self.journal.check_invariants(server));
         Ok(())
     }
 
-    fn crash(&mut self) -> Result<(), Error> {
+    pub(super) fn crash(&mut self) -> Result<(), Error> {
         let lease = self.active.as_ref().and_then(Replica::lease).cloned();
         self.stop()?;
         self.journal.note("the controller stops");
@@ -322,6 +481,11 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         self.cluster.server(Server::clear_faults);
         standby.and(active)
     }
+}
+
+/// True once the failed read or the conflict has happened.
+fn has_disturbed_client(server: &mut Server) -> bool {
+    !client_log(server).has_pending_fault()
 }
 
 impl<F: AnyFactory> Drop for Run<'_, F> {

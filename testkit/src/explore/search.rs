@@ -1,11 +1,15 @@
-//! [`Search`]: one exploration. It plays the runs, and confirms what looks like a finding.
+//! [`Search`]: one exploration. It runs the checks that need no fault, tries the faults, and confirms what looks like a finding.
 
-use super::baseline::{Baseline, Difference, Verdict};
-use super::history::{Outcome, Place};
-use super::plan::Plan;
+use super::baseline::{Baseline, Verdict};
+use super::difference::{CHILD_MARKER, Difference, Place};
+use super::history::Outcome;
+use super::plan::{Kind, Plan};
+use super::play::{Played, play};
 use super::report::{Finding, Report};
+use super::restart::THOROUGH_RESTARTS;
 use super::rules::Rules;
-use super::run::{Run, Stop, Workload};
+use super::run::{Run, Workload};
+use super::{deletes, leftover, warnings};
 use crate::error::Error;
 use informer_runtime::testing::AnyFactory;
 use std::collections::BTreeSet;
@@ -24,17 +28,12 @@ pub(super) struct Search<'a, F> {
     baseline: Baseline<'a>,
     /// The differences after which a run without faults was made.
     rechecked: BTreeSet<Place>,
+    /// The steps whose idle point has had many restarts.
+    restarted: BTreeSet<usize>,
+    /// A finding needs no fault. The runs without faults are then no reference for others.
+    is_baseline_wrong: bool,
     masked: BTreeSet<String>,
     report: Report,
-}
-
-/// How a run ended.
-#[derive(Default)]
-struct Played {
-    findings: Vec<Finding>,
-    is_inapplicable: bool,
-    /// What the last finding is based on, if that is a comparison.
-    evidence: Option<(Plan, Outcome, Difference)>,
 }
 
 impl<'a, F: AnyFactory> Search<'a, F> {
@@ -43,30 +42,59 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         rules: &'a Rules,
         plans: impl FnOnce(&Baseline<'_>) -> Vec<Plan>,
     ) -> Result<Report, Error> {
-        let (baseline, (rechecked, masked, report)) = (Baseline::new(rules), Default::default());
-        let mut search = Search { workload, baseline, rechecked, masked, report };
-        for _ in 0..FIRST_CLEAN_RUNS {
-            if !search.add_clean_run()? {
-                return Ok(search.report);
-            }
+        let mut search = Search {
+            workload,
+            baseline: Baseline::new(rules),
+            rechecked: BTreeSet::new(),
+            restarted: BTreeSet::new(),
+            is_baseline_wrong: false,
+            masked: BTreeSet::new(),
+            report: Report::default(),
+        };
+        search.check_without_faults()?;
+        if search.is_baseline_wrong {
+            return Ok(search.report);
         }
         for plan in plans(&search.baseline) {
-            let Some(played) = search.try_fault(&plan)? else { break };
+            let played = search.try_plan(&plan)?;
+            if search.is_baseline_wrong {
+                break;
+            }
             match played.is_inapplicable {
                 true => search.report.inapplicable.push(plan.to_string()),
                 false => search.report.runs += 1,
             }
-            search.report.findings.extend(played.findings);
+            search.add_findings(played);
         }
         search.masked.extend(search.baseline.masked().into_iter().chain(rules.masked(&search.baseline.runs[0])));
         // The library writes this annotation, and the fields that it is computed from are compared.
-        search.masked.retain(|line| !line.contains(": metadata.annotations.informer-child "));
+        search.masked.retain(|line| !line.contains(&format!(": {CHILD_MARKER} ")));
         Ok(Report { masked: search.masked.into_iter().collect(), ..search.report })
     }
 
-    /// Returns false if the run has a finding, which makes comparisons pointless.
-    fn add_clean_run(&mut self) -> Result<bool, Error> {
-        let (plan, rules, mut outcomes) = (Plan::CLEAN, self.baseline.rules, Vec::new());
+    /// Stops at the first check that fails, because one bug often fails the later ones too.
+    fn check_without_faults(&mut self) -> Result<(), Error> {
+        let checks: [fn(&mut Self) -> Result<(), Error>; 5] =
+            [Self::add_first_runs, Self::check_deletes, Self::check_restarts, Self::check_history, Self::check_agreement];
+        for check in checks {
+            if !self.is_baseline_wrong {
+                check(self)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_first_runs(&mut self) -> Result<(), Error> {
+        while self.baseline.runs.len() < FIRST_CLEAN_RUNS && !self.is_baseline_wrong {
+            self.add_clean_run()?;
+        }
+        Ok(())
+    }
+
+    fn add_clean_run(&mut self) -> Result<(), Error> {
+        let plan = Plan::CLEAN;
+        let rules = self.baseline.rules;
+        let mut outcomes = Vec::new();
         let mut run = Run::new(self.workload, &plan, self.baseline.runs.len() as u64)?;
         let played = play(self.workload, &mut run, &plan, |part, outcome| {
             // Between steps, a key may fail while it waits for something.
@@ -75,109 +103,174 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             outcomes.push(outcome);
             failure.map_or(Verdict::Same, Verdict::Differs)
         })?;
-        if !played.findings.is_empty() {
-            self.report.findings.extend(played.findings);
-            return Ok(false);
+        self.report_warnings(&outcomes);
+        self.is_baseline_wrong |= !played.findings.is_empty();
+        self.add_findings(played);
+        if self.is_baseline_wrong {
+            return Ok(());
         }
         if !run.has_reconciled {
             let fix = "add a step or a manifest with an object that the controller watches, and check its namespace and predicates";
             return Err(Error::setup("nothing was reconciled in a run without faults", fix));
         }
         self.baseline.subject = run.subject;
-        self.baseline.add(outcomes).map(|()| true)
+        self.baseline.add(outcomes);
+        Ok(())
     }
 
-    /// Returns `None` if a further run without faults had a finding.
-    fn try_fault(&mut self, plan: &Plan) -> Result<Option<Played>, Error> {
+    fn check_deletes(&mut self) -> Result<(), Error> {
+        let run = &self.baseline.runs[0];
+        if let Some((step, difference)) = deletes::premature(run).or_else(|| deletes::unfinished(run)) {
+            self.report_step("history", step, difference);
+        }
+        Ok(())
+    }
+
+    fn check_restarts(&mut self) -> Result<(), Error> {
+        for step in 0..self.workload.steps.len() {
+            // Without objects, a restart at the start only repeats it.
+            if step > 0 || !self.baseline.runs[0][0].reconciles.is_empty() {
+                self.check_restart(step, 1)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_restart(&mut self, step: usize, times: usize) -> Result<(), Error> {
+        let plan = Plan::at(step, Kind::Restart { times });
+        if !self.baseline.rules.skips(&plan.to_string()) {
+            let played = self.try_plan(&plan)?;
+            self.is_baseline_wrong |= !played.findings.is_empty();
+            self.add_findings(played);
+        }
+        Ok(())
+    }
+
+    fn check_history(&mut self) -> Result<(), Error> {
+        let checked = leftover::check(self.workload, &self.baseline)?;
+        self.baseline.dependence = checked.dependence;
+        self.masked.extend(checked.masked);
+        for (step, difference) in checked.leftovers {
+            self.report_step("history", step, difference);
+        }
+        Ok(())
+    }
+
+    /// Judges how the runs without faults differ from each other.
+    fn check_agreement(&mut self) -> Result<(), Error> {
+        if let Some((step, difference)) = self.baseline.disagreement() {
+            self.report_step("repeat", step, difference);
+        }
+        // A value that differs between runs may be a password, which stays, or a hash of a `HashMap`, which does not.
+        for step in self.baseline.unstable_steps.clone() {
+            if !self.is_baseline_wrong && self.restarted.insert(step) {
+                self.check_restart(step, THOROUGH_RESTARTS)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn report_warnings(&mut self, run: &[Outcome]) {
+        for (step, outcome) in run.iter().enumerate() {
+            for difference in outcome.warnings.iter().map(warnings::difference) {
+                self.add_step_finding("warning", step, difference, outcome.lines.clone());
+            }
+        }
+    }
+
+    /// Reports the warnings that only a fault brings about, as for the status field that holds an error.
+    fn report_warnings_under(&mut self, plan: &Plan, outcome: &Outcome) {
+        let rules = self.baseline.rules;
+        let usual: Vec<_> = self.baseline.runs.iter().flatten().flat_map(|it| &it.warnings).map(|it| &it.text).collect();
+        for warning in outcome.warnings.iter().filter(|it| !usual.contains(&&it.text) && !rules.skips("warning")) {
+            let Difference { place: (object, path), how, cause, .. } = warnings::difference(warning);
+            if !rules.ignores(&object, &path) {
+                let fault = plan.describe(|step| &self.workload.steps[step].0);
+                self.report.add(Finding::new(plan.to_string(), fault, cause.unwrap_or_default(), object, how));
+            }
+        }
+    }
+
+    fn report_step(&mut self, check: &str, step: usize, difference: Difference) {
+        let writes = self.baseline.runs[0][step].lines.clone();
+        self.is_baseline_wrong |= self.add_step_finding(check, step, difference, writes);
+    }
+
+    /// Returns false if the user has skipped the check or ignores the place.
+    fn add_step_finding(&mut self, check: &str, step: usize, difference: Difference, writes: Vec<String>) -> bool {
+        let id = format!("{check}/{step}");
+        let Difference { place: (object, path), how, cause, .. } = difference;
+        if self.baseline.rules.skips(&id) || self.baseline.rules.ignores(&object, &path) {
+            return false;
+        }
+        let how = format!("after {:?}, {how}", self.workload.steps[step].0);
+        let finding = Finding::new(id, Plan::CLEAN.describe(|_| ""), cause.unwrap_or_default(), object, how);
+        self.report.add(Finding { writes, ..finding });
+        true
+    }
+
+    fn add_findings(&mut self, played: Played) {
+        for finding in played.findings {
+            self.report.add(finding);
+        }
+    }
+
+    /// Plays a run, and repeats it until its difference is confirmed or gone.
+    fn try_plan(&mut self, plan: &Plan) -> Result<Played, Error> {
         if self.baseline.reorders_steps(plan) {
-            return Ok(Some(Played { is_inapplicable: true, ..Played::default() }));
+            return Ok(Played { is_inapplicable: true, ..Played::default() });
         }
         let mut unconfirmed = Vec::<Place>::new();
         // Each repetition follows a new run without faults, or adds to `unconfirmed`.
         loop {
-            let played = self.play_fault(plan)?;
-            let Some((part, outcome, difference)) = &played.evidence else {
+            let (played, evidence) = self.play_plan(plan)?;
+            let Some(Evidence { part, outcome, difference }) = evidence else {
                 let line =
                     |(label, path)| format!("{label}: {path} differed in {plan}, but not when that was repeated");
                 self.masked.extend(unconfirmed.into_iter().map(line));
-                return Ok(Some(played));
+                return Ok(played);
             };
             // A clock value that has moved on since the first runs also differs in a run that is made now.
             if self.baseline.runs.len() < MAX_CLEAN_RUNS && self.rechecked.insert(difference.place.clone()) {
-                if !self.add_clean_run()? {
-                    return Ok(None);
+                self.add_clean_run()?;
+                if !self.is_baseline_wrong && !matches!(plan.fault, Kind::Restart { .. }) {
+                    self.check_agreement()?;
                 }
-                if self.baseline.compare(plan, part, outcome, drop) != Verdict::Differs(difference.clone()) {
+                if self.is_baseline_wrong {
+                    return Ok(Played::default());
+                }
+                if self.baseline.compare(plan, &part, &outcome, drop) != Verdict::Differs(difference.clone()) {
                     continue;
                 }
             }
             if !difference.may_be_chance || unconfirmed.len() + 1 == SIGHTINGS {
-                return Ok(Some(played));
+                return Ok(played);
             }
-            unconfirmed.push(difference.place.clone());
+            unconfirmed.push(difference.place);
         }
     }
 
-    fn play_fault(&mut self, plan: &Plan) -> Result<Played, Error> {
+    fn play_plan(&mut self, plan: &Plan) -> Result<(Played, Option<Evidence>), Error> {
         let mut evidence = None;
-        let played = play(self.workload, &mut Run::new(self.workload, plan, 0)?, plan, |part, outcome| {
+        let workload = self.workload;
+        let played = play(workload, &mut Run::new(workload, plan, 0)?, plan, |part, outcome| {
+            if let Kind::Restart { .. } = plan.fault {
+                self.baseline.reads.insert(part.last, outcome.reads);
+            }
+            self.report_warnings_under(plan, &outcome);
             let verdict = self.baseline.compare(plan, part, &outcome, |line| _ = self.masked.insert(line));
             if let Verdict::Differs(difference) = &verdict {
-                evidence = Some((part.clone(), outcome, difference.clone()));
+                evidence = Some(Evidence { part: part.clone(), outcome, difference: difference.clone() });
             }
             verdict
         })?;
-        Ok(Played { evidence, ..played })
+        Ok((played, evidence))
     }
 }
 
-/// Plays until the end or the first step that goes wrong, and passes each outcome from the fault onward to `judge`.
-fn play<F: AnyFactory>(
-    workload: &Workload<F>,
-    run: &mut Run<'_, F>,
-    plan: &Plan,
-    mut judge: impl FnMut(&Plan, Outcome) -> Verdict,
-) -> Result<Played, Error> {
-    let in_run = |error| match error {
-        Error::Setup(text) => Error::Setup(format!("run {plan}: {text}")),
-        Error::Timeout(text) => Error::Timeout(format!("run {plan}: {text}")),
-        error @ Error::NeverSettles { .. } => error,
-    };
-    let (mut played, mut wrong, mut failed) = (Played::default(), None, None);
-    while wrong.is_none() && failed.is_none() && !played.is_inapplicable && !run.journal.is_broken() {
-        match run.advance() {
-            Ok(None) => break,
-            Ok(Some((part, _))) if part.first < plan.first => {}
-            Ok(Some((part, outcome))) => match judge(&part, outcome) {
-                Verdict::Same => {}
-                Verdict::Incomparable => played.is_inapplicable = true,
-                Verdict::Differs(Difference { place: (object, _), how, .. }) => {
-                    wrong = Some((object, format!("after {:?}, {how}", workload.steps[part.last].0)));
-                }
-            },
-            Err(Stop::Inapplicable) => played.is_inapplicable = true,
-            Err(Stop::Failed(Error::NeverSettles { object, .. })) => {
-                let how = format!("it is still being written after {} writes in one step", workload.max_writes);
-                wrong = Some((object, how));
-            }
-            Err(Stop::Failed(error)) => failed = Some(error),
-        }
-    }
-    let finding = |object, difference, until: usize| Finding {
-        id: plan.to_string(),
-        fault: plan.describe(|step| &workload.steps[step].0),
-        object,
-        difference,
-        writes: run.journal.describe(run.fault_at..until),
-    };
-    // A step that ran before the controller had acted may break an invariant by itself.
-    let is_test_at_fault = played.is_inapplicable && plan.first < plan.last;
-    if let Some((violation, at)) = run.journal.take_violation().map_err(in_run)?.filter(|_| !is_test_at_fault) {
-        played.is_inapplicable = false;
-        played.findings.push(finding(format!("invariant {:?}", violation.name), violation.message, at));
-    } else if let Some(error) = failed {
-        return Err(in_run(error));
-    }
-    played.findings.extend(wrong.map(|(object, how)| finding(object, how, run.journal.len())));
-    Ok(played)
+/// What a finding is based on, if that is a comparison.
+struct Evidence {
+    part: Plan,
+    outcome: Outcome,
+    difference: Difference,
 }

@@ -1,46 +1,30 @@
-//! Compares times outside a status, such as the annotation that restarts a Deployment, by whether a step renews them.
+//! Compares times in a spec, such as the annotation that restarts a Deployment, by whether a step renews them.
 
-use super::baseline::{Baseline, Difference};
-use super::history::{Field, Outcome, Place};
-use super::plan::{Kind, Plan};
+use super::baseline::Baseline;
+use super::difference::Difference;
+use super::history::Outcome;
+use super::plan::Plan;
 use crate::state::TIME;
 
 impl Baseline<'_> {
-    /// A time in a spec that was not renewed.
+    /// A time in a spec that was not renewed. Whole seconds may stay the same by chance, so it must have a fraction.
     pub(super) fn omitted_time(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
-        let (place, _) = self.fine_times(outcome).find(|&(place, field)| {
-            (part.first == part.last && place.1.starts_with("spec.") && field.existed && !field.overwritten)
+        let (place, _) = outcome.fields.iter().find(|&(place, field)| {
+            (!part.hides_a_step() && place.1.starts_with("spec.") && !self.rules.ignores(&place.0, &place.1))
+                && field.masked.as_deref().is_some_and(|it| it.trim_matches('"') == TIME)
+                && field.value.as_deref().is_some_and(has_fraction)
+                && (field.existed && !field.overwritten)
                 && self.runs.iter().all(|run| run[part.last].overwrites(place))
         })?;
         Some(Difference::in_field(place, "keeps its time instead of getting a new one"))
     }
+}
 
-    /// A time that was renewed, although the runs without faults keep it.
-    pub(super) fn extra_time(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
-        let restarts_when_idle = matches!(part.fault, Kind::Stale { .. } | Kind::Failover { .. });
-        // Only a manager waits for fresh caches.
-        if restarts_when_idle && !self.subject.is_manager {
-            return None;
-        }
-        let (place, _) = self.fine_times(outcome).find(|&(place, field)| {
-            // Outside a spec, a time that ever changes may be new with each reconcile.
-            let steps = if place.1.starts_with("spec.") { part.steps() } else { 0..=self.runs[0].len() - 1 };
-            // A step that was interrupted may repeat its first write with a new time.
-            (field.overwritten && (field.existed || restarts_when_idle))
-                && !self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|clean| clean.overwrites(place))
-        })?;
-        let difference = Difference::in_field(place, "gets a new time instead of keeping it");
-        Some(Difference { may_be_chance: true, ..difference })
-    }
-
-    /// The compared times with a fraction. Whole seconds may stay the same by chance.
-    fn fine_times<'o>(&self, outcome: &'o Outcome) -> impl Iterator<Item = (&'o Place, &'o Field)> {
-        let has_fraction =
-            |value: &str| value.contains('.') || !value.contains(':') && value.len() >= "1800000000000".len();
-        outcome.fields.iter().filter(move |((label, path), field)| {
-            (!path.starts_with("status.") && !path.starts_with("metadata.") && !self.rules.ignores(label, path))
-                && field.masked.as_deref().is_some_and(|it| it.trim_matches('"') == TIME)
-                && field.value.as_deref().is_some_and(has_fraction)
-        })
-    }
+/// True if a time is finer than seconds.
+pub(super) fn has_fraction(time: &str) -> bool {
+    let time = time.trim_matches('"');
+    let is_number = time.bytes().all(|byte| byte.is_ascii_digit());
+    let after_dot = time.rsplit_once('.').map(|(_, rest)| rest);
+    (is_number && time.len() >= "1800000000000".len())
+        || (!time.contains(' ') && after_dot.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit())))
 }

@@ -88,7 +88,7 @@ impl<'a> Observer<'a> {
         match self {
             Observer::Simulated { cluster, .. } => Ok(Contents::Simulated(cluster.server(|it| state::capture(it).0))),
             Observer::Real { real, .. } => {
-                let mut objects = real.written_objects()?;
+                let mut objects: Vec<Value> = real.written_objects()?.into_iter().map(|(_, object)| object).collect();
                 objects.iter_mut().for_each(mask);
                 Ok(Contents::Real(objects))
             }

@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::objects::{Refusal, items, text};
 use informer_core::wire::{percent_decode, query_pairs};
 use informer_core::{Key, Resource};
+use informer_sim::__private::ClientWarning;
 use informer_sim::HttpRequest;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,9 @@ pub(super) const METADATA_LIST: &str = "application/json;as=PartialObjectMetadat
 
 /// kube-apiserver's limit. It may close the connection on a larger request before its response can be read.
 const MAX_BODY: usize = 3 << 20;
+
+/// The most warnings that are kept for a test that does not take them.
+const MAX_WARNINGS: usize = 200;
 
 pub(crate) struct Gateway {
     upstream: Upstream,
@@ -46,6 +50,8 @@ pub(super) struct Record {
     pub(super) denied: BTreeSet<String>,
     /// The Leases that clients have created, with their credentials, until an access review allows them to be updated.
     pub(super) created_leases: BTreeSet<(String, Key)>,
+    /// The distinct warnings that clients have received.
+    warnings: Vec<ClientWarning>,
 }
 
 /// What a request is about.
@@ -107,6 +113,23 @@ impl Gateway {
 
     pub(super) fn written(&self) -> BTreeSet<Resource> {
         self.record().written.clone()
+    }
+
+    /// Records the `Warning` headers of a response to a client.
+    pub(super) fn note_warnings(&self, target: &Target, headers: &[(String, String)]) {
+        for (_, value) in headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("warning")) {
+            let quoted = value.strip_prefix("299 - ").unwrap_or(value);
+            let text = serde_json::from_str(quoted).unwrap_or_else(|_| quoted.to_owned());
+            let warning = ClientWarning { resource: target.resource.to_string(), key: target.key.clone(), text };
+            let warnings = &mut self.record().warnings;
+            if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
+                warnings.push(warning);
+            }
+        }
+    }
+
+    pub(crate) fn take_warnings(&self) -> Vec<ClientWarning> {
+        std::mem::take(&mut self.record().warnings)
     }
 
     /// Sends a request with the credentials that it has.

@@ -130,6 +130,9 @@ impl Shared {
         }
 
         let (status, headers) = (response.status, std::mem::take(&mut response.headers));
+        if let Some(target) = &target {
+            self.gateway.note_warnings(target, &headers);
+        }
         if status == 403 {
             let body = response.bytes()?;
             self.gateway.note_denial(&body);

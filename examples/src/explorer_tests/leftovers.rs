@@ -1,0 +1,208 @@
+//! History does not matter, except where that is intended.
+
+use super::declared::*;
+use super::*;
+use informer_blocking::Child;
+
+fn public_then_private(explorer: Explorer<Factory>) -> Explorer<Factory> {
+    let explorer = explorer.step("create", spec(json!({"image": "v1", "public": true})));
+    explorer.step("ready", replicas_ready(1)).step("hide", spec(json!({"image": "v1"})))
+}
+
+#[test]
+fn a_missing_prune_is_found_behind_a_step_that_marks_a_child_as_ready() {
+    let explorer = |prunes: bool| {
+        public_then_private(declared(move |it| {
+            if !it.apply(web(&it.spec["image"]))?.readiness()?.is_ready() {
+                return Ok(Outcome::done());
+            }
+            if it.spec["public"] == true {
+                it.apply(service())?;
+            }
+            if prunes { it.prune() } else { Ok(Outcome::done()) }
+        }))
+    };
+    let finding = only_finding(explorer(false), "history/3", "services default/a", "it exists, but does not when");
+    assert!(finding.cause.contains("does not call `prune_children`"), "{finding}");
+    // During the upgrade, the reconcile returns early and the Service stays.
+    let upgrade = spec(json!({"image": "v2", "public": true}));
+    passes(explorer(true).step("show", spec(json!({"image": "v1", "public": true}))).step("upgrade", upgrade));
+}
+
+#[test]
+fn a_prune_that_waits_for_readiness_is_told_from_a_missing_one() {
+    let explorer = |prunes: bool| {
+        let explorer = declared(move |it| {
+            it.apply(web(&it.spec["image"]))?;
+            if it.spec["public"] == true {
+                it.apply(service())?;
+            }
+            let readiness = it.site.cx.readiness()?;
+            if prunes && readiness.is_ready() {
+                it.prune()?;
+            }
+            it.report([readiness.into()])
+        });
+        explorer.step("create", spec(json!({"image": "v1", "public": true}))).step("hide", spec(json!({"image": "v1"})))
+    };
+    only_finding(explorer(false), "history/2", "services default/a", "it exists");
+    passes(explorer(true));
+}
+
+#[test]
+fn a_condition_that_is_never_cleared_is_found() {
+    let after_missing_input = |clears: bool| {
+        let explorer = declared(move |it| {
+            let Some(image) = it.configured_image()? else {
+                return it.report([Condition::new("Degraded", true, "NoConfig", "")]);
+            };
+            it.apply(web(&image))?;
+            it.prune()?;
+            it.report(clears.then(|| Condition::absent("Degraded")))
+        });
+        explorer.step("create", spec(json!({"config": "c"}))).step("configure", put_config("c", "v1"))
+    };
+    let after_rollout = |clears: bool| {
+        let explorer = declared(move |it| {
+            let is_ready = it.apply(web(&it.spec["image"]))?.readiness()?.is_ready();
+            it.prune()?;
+            let ready = Condition::new("Ready", is_ready, "Checked", "");
+            let degraded = (clears || !is_ready).then(|| Condition::new("Degraded", !is_ready, "Checked", ""));
+            it.report([ready].into_iter().chain(degraded))
+        });
+        explorer.step("create", image("v1")).step("ready", replicas_ready(1))
+    };
+    for explorer in [&after_missing_input as &dyn Fn(bool) -> _, &after_rollout] {
+        let finding = only_finding(explorer(false), "history/2", SITE, r#"[Degraded].status is "True", but absent"#);
+        assert!(finding.cause.contains("Degraded is never cleared"), "{finding}");
+        passes(explorer(true));
+    }
+}
+
+#[test]
+fn readiness_must_follow_the_children_but_a_version_may_wait_for_them() {
+    let explorer = |fixed: bool| {
+        let reconcile = move |site: &Site| {
+            site.put(DEPLOYMENTS, "a", deployment(site.image()))?;
+            match site.cached("a").is_some_and(|it| it["status"]["readyReplicas"] == 1) {
+                true => site.set_status(json!({"ready": true, "version": site.image()})),
+                false if fixed => site.set_status(json!({"ready": false})),
+                false => Ok(()),
+            }
+        };
+        explorer(DEPLOYMENTS, reconcile).step("ready", replicas_ready(1)).step("crash", replicas_ready(0))
+    };
+    only_finding(explorer(false), "history/3", SITE, "status.ready is true, but absent");
+    passes(explorer(true));
+}
+
+#[test]
+fn leftovers_of_hand_written_code_are_found() {
+    type Reconcile = fn(&Site) -> Result;
+    let cases: [(Reconcile, &str, &str); 5] = [
+        (|site| site.ensure(DEPLOYMENTS, "a", deployment(site.image())).map(drop), DEPLOYMENT, r#"image is "v1", but "v2""#),
+        (|site| site.put(MAPS, site.image().as_str().unwrap(), json!({})), "configmaps default/v1", "it exists"),
+        (|site| site.put(MAPS, "a", json!({"data": {site.image().as_str().unwrap(): "on"}})), "configmaps default/a", "data.v1"),
+        (
+            |site| site.set_status(if site.image() == "v1" { json!({"error": "too old"}) } else { json!({"ok": true}) }),
+            SITE,
+            r#"status.error is "too old", but absent"#,
+        ),
+        (
+            |site| {
+                let body = json!({"metadata": {"labels": {"app": "a"}}, "data": {"image": site.image()}});
+                if site.ensure(MAPS, "a", body.clone())?["data"] != body["data"] {
+                    site.api(MAPS).merge_patch(&key("a"), &json!({"metadata": {"labels": null}, "data": body["data"]}))?;
+                }
+                Ok(())
+            },
+            "configmaps default/a",
+            "metadata.labels.app is absent",
+        ),
+    ];
+    for (reconcile, object, difference) in cases {
+        only_finding(explorer(PODS, reconcile).step("upgrade", image("v2")), "history/2", object, difference);
+    }
+    let without_owner = |site: &Site| Ok(site.api(MAPS).apply(&key("a"), &object(MAPS, "a", json!({}))).map(drop)?);
+    only_finding(explorer(PODS, without_owner).step("delete", delete), "history/2", "configmaps default/a", "it exists");
+    passes_checks(explorer(PODS, without_owner).step("delete", delete).ignore("configmaps", ""));
+    passes_checks(explorer(PODS, without_owner).step("delete", delete).skip("history"));
+}
+
+#[test]
+fn a_finalizer_that_is_never_removed_is_found() {
+    let explorer = |fixed: bool| {
+        let reconcile = move |site: &Site| match site.object.metadata().is_terminating() {
+            true if fixed => Ok(site.api(SITES).remove_finalizer(&site.object, "example.com/a")?),
+            true => Ok(()),
+            false => Ok(site.api(SITES).add_finalizer(&site.object, "example.com/a").map(drop)?),
+        };
+        explorer(PODS, reconcile).step("delete", delete)
+    };
+    only_finding(explorer(false), "history/2", SITE, r#"still held by ["example.com/a"]"#);
+    passes_checks(explorer(true));
+}
+
+#[test]
+fn records_of_history_raise_no_alarm() {
+    let reconcile = |site: &Site| {
+        let status = site.live(SITES, "a")?.unwrap_or_default()["status"].take();
+        if status["image"] == *site.image() || site.json["status"] != status {
+            return Ok(());
+        }
+        let job = json!({"spec": {"template": pod(site.image())}});
+        site.ensure(Resource::namespaced("batch", "v1", "jobs", "Job"), site.image().as_str().unwrap(), job)?;
+        let mut images = status["images"].as_array().cloned().unwrap_or_default();
+        images.push(site.image().clone());
+        site.set_status(json!({"image": site.image(), "previous": status["image"], "count": images.len(), "images": images}))
+    };
+    let report = clean_report(explorer(PODS, reconcile).step("upgrade", image("v2")).step("again", image("v3")));
+    assert_masked(&report, "status.count depends on history");
+}
+
+#[test]
+fn kept_create_only_and_released_children_raise_no_alarm() {
+    let explorer = declared(|it| {
+        let image = &it.spec["image"];
+        let login = object(SECRETS, "a", json!({"stringData": {"password": token(), "for": image}}));
+        let login: Value = it.apply(Child::new(login).create_only().outlive_parent())?.parse()?;
+        let mut child = web(image);
+        child["spec"]["replicas"] = it.spec["replicas"].clone();
+        it.apply(Child::new(child).release("/spec/replicas"))?;
+        if it.spec["public"] == true {
+            it.apply(Child::new(service()).keep())?;
+        }
+        it.prune()?;
+        it.site.cx.set_status(&it.site.object, json!({"login": login["data"]["for"]}), [])?;
+        Ok(Outcome::done())
+    });
+    let explorer = explorer.step("create", spec(json!({"image": "v1", "replicas": 1, "public": true})));
+    let explorer = explorer.step("change", spec(json!({"image": "v2", "replicas": 2}))).step("delete", delete);
+    assert_masked(&clean_report(explorer), "services default/a: it depends on history, through a child that is kept");
+}
+
+#[test]
+fn hand_written_early_returns_raise_no_alarm() {
+    let reconcile = |site: &Site| {
+        let spec = &site.json["spec"];
+        if spec["paused"] == true {
+            return Ok(());
+        }
+        if spec["image"] == "" {
+            return site.set_status(json!({"phase": "Invalid"}));
+        }
+        let Some(map) = site.cached(spec["config"].as_str().unwrap()) else { return Ok(()) };
+        site.put(SECRETS, "a", json!({"stringData": {"image": spec["image"], "base": map["data"]["image"]}}))?;
+        site.set_status(json!({"phase": "Ready"}))
+    };
+    let changes = [
+        json!({"image": "v2", "config": "c", "paused": true}),
+        json!({"image": "", "config": "c"}),
+        json!({"image": "v2", "config": "missing"}),
+    ];
+    for change in changes {
+        let explorer = Explorer::new(move |factory| Ok(start(factory, &MAPS, reconcile))).manifest(CRD).manifest(config("c", "v1"));
+        let explorer = explorer.step("create", spec(json!({"image": "v1", "config": "c"}))).step("change", spec(change));
+        assert_masked(&clean_report(explorer), "while a reconcile returns early");
+    }
+}

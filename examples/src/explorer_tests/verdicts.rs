@@ -1,0 +1,117 @@
+//! Verdicts under faults, which build on the checks that need none.
+
+use super::declared::*;
+use super::*;
+
+/// The first example of `docs/children.md`. The buggy twin prunes although its input is missing.
+fn site_operator(returns_early: bool) -> Explorer<Factory> {
+    declared(move |it| {
+        let Some(image) = it.configured_image()? else {
+            if !returns_early {
+                it.prune()?;
+            }
+            return it.report([Condition::new("Ready", false, "NoImage", "the ConfigMap has no image")]);
+        };
+        let deployment: Value = it.apply(web(&image))?.parse()?;
+        if it.spec["public"] == true {
+            it.apply(service())?;
+        }
+        it.prune()?;
+        let status = json!({"replicas": deployment["status"]["replicas"]});
+        it.site.cx.set_status(&it.site.object, status, [it.site.cx.readiness()?.into()])?;
+        Ok(Outcome::done())
+    })
+    .manifest(config("old", "v1"))
+    .step("create", spec(json!({"config": "old", "public": true})))
+}
+
+#[test]
+fn a_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
+    let explorer = |returns_early: bool| {
+        let explorer = site_operator(returns_early).step("hide", spec(json!({"config": "old"})));
+        explorer.step("rename", spec(json!({"config": "new"}))).step("configure", put_config("new", "v2"))
+    };
+    let finding = only_finding(explorer(false), "history/3", DEPLOYMENT, "deleted while configmaps default/new was missing");
+    assert!(finding.cause.contains("return early"), "{finding}");
+    passes(explorer(true));
+}
+
+#[test]
+fn the_first_example_of_the_manual_passes_while_its_input_comes_and_goes() {
+    let explorer = |returns_early: bool| {
+        let explorer = site_operator(returns_early).step("ready", replicas_ready(1));
+        explorer.step("lose", |it| it.delete("configmaps", "old")).step("restore", put_config("old", "v2"))
+    };
+    only_finding(explorer(false), "history/3", DEPLOYMENT, "was created again once that existed");
+    passes(explorer(true));
+}
+
+#[test]
+fn a_failed_read_that_is_taken_for_not_found_is_found() {
+    let explorer = |fixed: bool| {
+        explorer(PODS, move |site| {
+            let stored = site.live(SECRETS, "a");
+            match if fixed { stored? } else { stored.ok().flatten() } {
+                Some(_) => Ok(()),
+                None => site.put(SECRETS, "a", json!({"stringData": {"password": token()}})),
+            }
+        })
+    };
+    let finding = only_finding(explorer(false), "failed-read/1/", "secrets default/a", "data.password was overwritten");
+    assert!(finding.cause.starts_with("a failed read is taken for a missing object"), "{finding}");
+    passes(explorer(true));
+}
+
+#[test]
+fn a_dropped_conflict_is_found_unless_the_other_write_enqueues_the_key() {
+    let explorer = |owned: Resource, retries: bool| {
+        let reconcile = move |site: &Site| {
+            let mut map = site.ensure(MAPS, "a", json!({"data": {"image": site.image()}}))?;
+            map["data"]["image"] = site.image().clone();
+            match site.api(MAPS).merge_patch(&key("a"), &map) {
+                Err(error) if error.is_conflict() && !retries => Ok(()),
+                result => Ok(result.map(drop)?),
+            }
+        };
+        explorer(owned, reconcile).step("upgrade", image("v2"))
+    };
+    only_finding(explorer(PODS, false), "conflict/2/1", "configmaps default/a", r#"is "v1" instead of "v2""#);
+    for correct in [explorer(PODS, true), explorer(MAPS, false)] {
+        passes_fault(correct, "conflict/2/1");
+    }
+}
+
+#[test]
+fn a_crash_that_lasts_into_the_next_step_shows_a_late_finalizer() {
+    let explorer = |fixed: bool| {
+        let reconcile = move |site: &Site| {
+            let sites = site.api(SITES);
+            if site.object.metadata().is_terminating() {
+                site.live(MAPS, "a")?.map_or(Ok(()), |_| site.delete(MAPS, "a"))?;
+                return Ok(sites.remove_finalizer(&site.object, "example.com/map")?);
+            }
+            if fixed {
+                sites.add_finalizer(&site.object, "example.com/map")?;
+            }
+            site.api(MAPS).apply(&key("a"), &object(MAPS, "a", json!({})))?;
+            Ok(sites.add_finalizer(&site.object, "example.com/map").map(drop)?)
+        };
+        explorer(PODS, reconcile).step("delete", delete).skip("stale")
+    };
+    only_finding(explorer(false), "long-crash/1/1", "configmaps default/a", "it exists but should not");
+    passes_fault(explorer(true), "long-crash/1/1");
+}
+
+#[test]
+fn a_status_field_that_the_crd_prunes_is_found() {
+    let explorer = |field: &'static str| {
+        let reconcile = move |site: &Site| site.set_status(json!({field: "Ready"}));
+        let status = "properties: {spec: {type: object}, status: {type: object, properties: {phase: {type: string}}}}";
+        let crd = CRD.replace("x-kubernetes-preserve-unknown-fields: true", status);
+        let explorer = Explorer::new(move |factory| Ok(start(factory, &PODS, reconcile)));
+        explorer.manifest(crd).step("create", spec(json!({})))
+    };
+    only_finding(explorer("phaze"), "warning/1", SITE, r#"the server warns: unknown field "status.phaze""#);
+    passes_checks(explorer("phase"));
+    passes_checks(explorer("phaze").ignore("sites", "status.phaze"));
+}

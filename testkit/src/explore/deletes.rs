@@ -1,0 +1,64 @@
+//! Deletions that are wrong in a run without faults: of a child whose input is only late, and one that never ends.
+
+use super::difference::Difference;
+use super::family::{label_of, lineage, names, object};
+use super::history::Outcome;
+use super::intent::is_workload;
+use crate::objects::{items, key_of};
+use crate::state::Fields;
+use informer_core::controller::Verdict;
+
+/// A child that was deleted while an object that its parent names was missing, and that came back with that object.
+pub(super) fn premature(run: &[Outcome]) -> Option<(usize, Difference)> {
+    (1..run.len()).find_map(|step| {
+        let now = &run[step];
+        let mut deleted = now.deleted.keys().filter(|&child| {
+            now.children.contains(child) && !now.state.contains_key(child) && !now.deleted_by_others.contains(child)
+        });
+        let (child, input) = deleted.find_map(|child| Some((child, awaited_input(&run[step - 1..], child)?)))?;
+        let how = format!("it was deleted while {input} was missing, and was created again once that existed");
+        let cause = format!("the reconciler deletes a child because {input} is missing; return early, or use `cx.skip_child`");
+        Some((step, Difference::new(child, how).because(cause)))
+    })
+}
+
+/// `run` starts at the idle point before the deletion of `child`.
+fn awaited_input(run: &[Outcome], child: &str) -> Option<String> {
+    let [before, now, later @ ..] = run else { return None };
+    now.responsible(&lineage(&[&before.state], child)).into_iter().find_map(|reconciled| {
+        let missed_before = before.counterpart(reconciled).map(|it| before.missing_inputs(it)).unwrap_or_default();
+        let parent = object(&now.state, &label_of(reconciled))?;
+        now.missing_inputs(reconciled).into_iter().find(|input| {
+            // A copy may follow its source when that is deleted.
+            let may_follow = before.state.contains_key(input) && !is_workload(child);
+            let returned = later.iter().find(|it| it.state.contains_key(input) || it.state.contains_key(child));
+            (names(parent, input) && !missed_before.contains(input) && !may_follow)
+                && returned.is_some_and(|it| it.state.contains_key(input) && it.state.contains_key(child))
+        })
+    })
+}
+
+/// An object that only the controller's finalizers hold after the last step, although it has nothing to wait for.
+pub(super) fn unfinished(run: &[Outcome]) -> Option<(usize, Difference)> {
+    let [.., before, last] = run else { return None };
+    let input = last.inputs.objects.iter().find(|it| it.is_terminating())?;
+    let label = format!("{} {}", input.resource, key_of(&input.stored));
+    let is_held_by_test = !items(&input.object(), "/metadata/finalizers").is_empty();
+    let mut reconciles = last.reconciles.iter().filter(|it| label_of(it) == label).peekable();
+    let has_ended = reconciles.peek().is_some() && reconciles.all(|it| it.verdict == Verdict::Done);
+    let is_awaited = |(other, group): (&String, &Vec<Fields>)| {
+        let is_user = || !last.children.contains(other) && group.iter().any(|fields| names(fields, &label));
+        let is_terminating = || group.iter().any(|fields| fields.contains_key("metadata.deletionTimestamp"));
+        *other != label && (last.written_children.contains(other) || is_terminating() || is_user())
+    };
+    let was_just_deleted = last.deleted_by_others.contains(&label) && before.state.contains_key(&label);
+    // A status may say why the deletion is refused.
+    let status = |outcome: &Outcome| {
+        let fields = object(&outcome.state, &label).into_iter().flatten();
+        fields.filter(|(path, _)| path.starts_with("status.") && !path.ends_with("Generation")).map(|(_, value)| value.clone()).collect::<Vec<_>>()
+    };
+    let is_stuck = was_just_deleted && has_ended && !is_held_by_test && status(before) == status(last) && !last.state.iter().any(is_awaited);
+    let how = format!("it is still held by {}", input.stored["metadata"]["finalizers"]);
+    let cause = "the controller does not remove its finalizer from an object that is being deleted";
+    is_stuck.then(|| (run.len() - 1, Difference::new(&label, how).because(cause)))
+}

@@ -1,0 +1,329 @@
+//! The check that history does not matter: each idle state equals the one that its inputs give afresh.
+//!
+//! A difference is a bug if it is a leftover: the value was right for earlier inputs, and has not changed since. A value that
+//! no inputs give afresh, such as a count of upgrades, records history on purpose.
+
+use super::baseline::Baseline;
+use super::difference::{CHILD_MARKER, Difference, Place, is_informational, is_secret, quote};
+use super::family::{label_of, lineage, object};
+use super::fresh::FreshRun;
+use super::history::Outcome;
+use super::intent::Point;
+use super::order;
+use super::plan::Plan;
+use super::run::Workload;
+use super::view::{View, condition_type};
+use crate::error::Error;
+use informer_runtime::testing::AnyFactory;
+use informer_sim::__private::Author;
+use std::collections::BTreeSet;
+
+/// The seeds of the first fresh run and of the one that confirms it. No other run has them.
+const SEEDS: [u64; 2] = [100, 101];
+
+/// What depends on history at one idle point, without being a bug.
+#[derive(Default)]
+pub(super) struct Dependence {
+    /// The inputs could be created afresh.
+    pub(super) is_known: bool,
+    /// Kept objects, and what may follow from them.
+    kept: BTreeSet<Place>,
+    /// Values that record history.
+    recorded: BTreeSet<Place>,
+    /// The parents whose reconcile has left objects as they were, in order to wait.
+    waiting: BTreeSet<String>,
+    /// The parents whose reconcile has returned early, whether or not that left anything.
+    unfinished: BTreeSet<String>,
+}
+
+/// The result of the check.
+#[derive(Default)]
+pub(super) struct Checked {
+    /// For each idle point.
+    pub(super) dependence: Vec<Dependence>,
+    /// With their idle points.
+    pub(super) leftovers: Vec<(usize, Difference)>,
+    pub(super) masked: BTreeSet<String>,
+}
+
+/// Why a place differs.
+enum Class {
+    Kept,
+    /// With the labels of the parents.
+    Waiting(Vec<String>),
+    Recorded,
+    Leftover,
+}
+
+/// The two states of one idle point.
+struct Views {
+    seen: View,
+    fresh: Option<View>,
+}
+
+pub(super) fn check<F: AnyFactory>(workload: &Workload<F>, baseline: &Baseline<'_>) -> Result<Checked, Error> {
+    let mut check = Check { workload, baseline, views: Vec::new(), result: Checked::default() };
+    for (step, seen) in baseline.runs[0].iter().enumerate() {
+        let dependence = match check.compare(step, seen) {
+            Ok(dependence) => dependence,
+            Err(error @ Error::Timeout(_)) => return Err(error),
+            Err(error) => {
+                let name = &workload.steps[step].0;
+                check.result.masked.insert(format!("the inputs after {name:?} were not created afresh: {error}"));
+                Dependence::default()
+            }
+        };
+        check.result.dependence.push(dependence);
+    }
+    Ok(check.result)
+}
+
+struct Check<'a, F> {
+    workload: &'a Workload<F>,
+    baseline: &'a Baseline<'a>,
+    /// Of the idle points so far.
+    views: Vec<Views>,
+    result: Checked,
+}
+
+impl<F: AnyFactory> Check<'_, F> {
+    fn compare(&mut self, step: usize, seen: &Outcome) -> Result<Dependence, Error> {
+        self.views.push(Views { seen: self.view(seen), fresh: None });
+        if seen.inputs.has_terminating_object() {
+            return Err(Error::Setup("an object is being deleted".into()));
+        }
+        if step == 0 && seen.reconciles.is_empty() {
+            self.views[step].fresh = Some(self.view(seen));
+            return Ok(Dependence { is_known: true, ..Dependence::default() });
+        }
+        let mut run = FreshRun::start(self.workload, &seen.inputs, SEEDS[0])?;
+        let fresh = run.outcome();
+        let mut view = self.view(&fresh);
+        if let Some(restated) = run.restate_conditions()? {
+            view.keep_conditions_of(&View::new(&restated, |_| false));
+        }
+        drop(run);
+        let mut places = self.views[step].seen.differences(&view);
+        places.retain(|place| self.is_compared(seen, place));
+        self.views[step].fresh = Some(view);
+
+        let point = Point { run: &self.baseline.runs[0], seen, fresh: &fresh };
+        let mut dependence = Dependence { is_known: true, ..Dependence::default() };
+        dependence.unfinished = seen.reconciles.iter().filter(|it| point.has_returned_early(it)).map(label_of).collect();
+        let mut suspects = Vec::new();
+        for place in &places {
+            match self.classify(&point, place, &places) {
+                Class::Leftover => suspects.push(place),
+                class => self.tolerate(place, class, &mut dependence),
+            }
+        }
+        if !suspects.is_empty() {
+            self.confirm(&point, suspects, &mut dependence)?;
+        }
+        Ok(dependence)
+    }
+
+    fn view(&self, outcome: &Outcome) -> View {
+        View::new(&outcome.state, |place| {
+            self.baseline.is_exempt(place) || outcome.fields.get(place).is_some_and(|it| it.author == Some(Author::Test))
+        })
+    }
+
+    fn is_compared(&self, seen: &Outcome, place: &Place) -> bool {
+        let (label, path) = place;
+        let is_reconciled = seen.reconciles.iter().any(|it| label_of(it) == *label);
+        let is_bookkeeping = path == CHILD_MARKER
+            || path.starts_with("metadata.annotations.informer-note-")
+            || (is_reconciled && path.starts_with("metadata.finalizers"));
+        !self.baseline.is_exempt(place) && !is_bookkeeping && (is_reconciled || !path.starts_with("status."))
+    }
+
+    fn classify(&self, point: &Point<'_>, place: &Place, all: &[Place]) -> Class {
+        let (label, path) = place;
+        let lineage = point.lineage(label);
+        let responsible = point.seen.responsible(&lineage);
+        let waiting = |is_waiting: &dyn Fn(&_) -> bool| {
+            let parents = responsible.iter().filter(|it| is_waiting(it)).map(|it| label_of(it));
+            Some(parents.collect::<Vec<_>>()).filter(|parents| !parents.is_empty())
+        };
+        if point.is_kept(label) {
+            return Class::Kept;
+        }
+        if let Some(parents) = waiting(&|it| point.has_returned_early(it)) {
+            return Class::Waiting(parents);
+        }
+        let is_surplus = self.current().fresh.as_ref().is_some_and(|fresh| match condition_type(path) {
+            Some(name) => fresh.part(label, &format!("status.conditions[{name}]")).is_empty(),
+            None => !fresh.objects.contains_key(label),
+        });
+        let is_kept_relative = |(other, _): &Place| point.is_kept(other) && point.lineage(other).last() == lineage.last();
+        if !is_surplus && all.iter().any(is_kept_relative) {
+            return Class::Kept;
+        }
+        // The library has brought an applied child up to date.
+        let Some(origin) = self.origin(point, place).filter(|_| point.seen.stated_child(label).is_none()) else {
+            return Class::Recorded;
+        };
+        waiting(&|it| point.seems_to_wait(it, &point.run[origin])).map_or(Class::Leftover, Class::Waiting)
+    }
+
+    fn current(&self) -> &Views {
+        self.views.last().expect("an idle point is being compared")
+    }
+
+    /// The idle point at which a leftover value was last right, or after which a value was lost.
+    fn origin(&self, point: &Point<'_>, place: &Place) -> Option<usize> {
+        let (label, path) = place;
+        let (now, earlier) = self.views.split_last()?;
+        if let Some((ours, theirs)) = object(&point.seen.state, label).zip(object(&point.fresh.state, label))
+            && condition_type(path).is_none()
+            && !path.is_empty()
+            && order::reordered(ours, theirs, path).is_some()
+        {
+            return None;
+        }
+        // A list in a status that has grown is a log.
+        let list = path.split_once('[').filter(|_| path.starts_with("status.") && condition_type(path).is_none());
+        let is_unchanged = |view: &View| match list {
+            Some((list, _)) => view.part(label, list) == now.seen.part(label, list),
+            None => view.values(place) == now.seen.values(place),
+        };
+        let mut unchanged = earlier.iter().enumerate().rev().take_while(|(_, views)| is_unchanged(&views.seen));
+        let origin = unchanged.find(|(_, views)| views.fresh.as_ref().is_some_and(is_unchanged));
+        origin.map(|(step, _)| step).or_else(|| earlier.len().checked_sub(1).filter(|_| self.is_lost(point, place)))
+    }
+
+    /// True if the last step has removed a child or one of its fields, although the inputs still call for it.
+    fn is_lost(&self, point: &Point<'_>, place: &Place) -> bool {
+        let [.., previous, now] = &self.views[..] else { return false };
+        let (label, path) = place;
+        let has = |view: &View| view.values(place).iter().any(|value| path.is_empty() || value.is_some());
+        let is_edited = !path.is_empty() && point.run.iter().any(|it| it.written_by_test.contains(label));
+        // A step that writes nothing acts on something outside the cluster, which a fresh run lacks.
+        let has_other_inputs = point.run[1..self.views.len()].iter().any(|it| it.written_by_test.is_empty());
+        (has(&previous.seen) && !has(&now.seen) && now.fresh.as_ref().is_some_and(has))
+            && !is_informational(path)
+            && !is_edited
+            && !has_other_inputs
+    }
+
+    fn tolerate(&mut self, (label, path): &Place, class: Class, dependence: &mut Dependence) {
+        // The indexes within a list differ between runs.
+        let place = (label.clone(), path.split('[').next().unwrap_or_default().to_owned());
+        let subject = if path.is_empty() { "it" } else { &place.1 };
+        let line = |why: &str| format!("{label}: {subject} depends on history, {why}");
+        match class {
+            Class::Kept => {
+                self.result.masked.insert(line("through a child that is kept, skipped, create-only or released"));
+                dependence.kept.insert(place);
+            }
+            Class::Waiting(parents) => {
+                self.result.masked.insert(line("while a reconcile returns early"));
+                dependence.waiting.extend(parents);
+            }
+            Class::Recorded | Class::Leftover => {
+                self.result.masked.insert(line("and is taken for a record of it"));
+                dependence.recorded.insert(place);
+            }
+        }
+    }
+
+    /// Makes another fresh run, which shows the values that are random, and what the controller does once its children are ready.
+    fn confirm(&mut self, point: &Point<'_>, suspects: Vec<&Place>, dependence: &mut Dependence) -> Result<(), Error> {
+        let mut run = FreshRun::start(self.workload, &point.seen.inputs, SEEDS[1])?;
+        let unstable = self.view(&run.outcome()).differences(&self.view(point.fresh));
+        let ready = run.make_children_ready()?;
+        let [unready_view, ready_view] = [point.fresh, &ready].map(|outcome| self.view(outcome));
+        let mut leftovers = Vec::new();
+        for place in suspects.into_iter().filter(|place| !unstable.contains(place)) {
+            let responsible = point.seen.responsible(&point.lineage(&place.0));
+            let prunes_when_ready =
+                responsible.iter().any(|it| !it.has_pruned && ready.counterpart(it).is_some_and(|it| it.has_pruned));
+            let follows_readiness = ready_view.values(place) != unready_view.values(place) && !is_readiness(&place.1);
+            if prunes_when_ready || follows_readiness {
+                self.tolerate(place, Class::Waiting(responsible.into_iter().map(label_of).collect()), dependence);
+            } else {
+                dependence.recorded.insert(place.clone());
+                leftovers.push(place);
+            }
+        }
+        let most_telling = leftovers.into_iter().min_by_key(|(_, path)| {
+            (!path.is_empty(), is_informational(path), condition_type(path).is_some() && !path.ends_with("].status"))
+        });
+        let difference = most_telling.map(|place| self.describe(point, place));
+        self.result.leftovers.extend(difference.map(|difference| (self.views.len() - 1, difference)));
+        Ok(())
+    }
+
+    fn describe(&self, point: &Point<'_>, place: &Place) -> Difference {
+        const AFRESH: &str = "when the same inputs are created afresh";
+        let (label, path) = place;
+        let Views { seen, fresh } = self.current();
+        let ours = seen.values(place);
+        let theirs = fresh.as_ref().map(|fresh| fresh.values(place)).unwrap_or_default();
+        if path.is_empty() {
+            let is_declared = object(&point.seen.state, label).is_some_and(|it| it.contains_key(CHILD_MARKER));
+            let (how, cause) = match (ours.len(), theirs.len()) {
+                (0, _) => ("it is missing, but exists".into(), "the controller does not create a child that is missing; it may trust a record that it has done so"),
+                (_, 0) if is_declared => ("it exists, but does not".into(), "the reconciler no longer applies this child, and does not call `prune_children`; if the child is to stay, use `Child::keep`"),
+                (_, 0) => ("it exists, but does not".into(), "nothing deletes this object when it is no longer wanted; if it is to stay, use `Explorer::ignore`"),
+                (ours, theirs) => (format!("there are {ours}, but {theirs}"), "the controller does not bring the number of these objects up to date"),
+            };
+            return Difference::new(label, format!("{how} {AFRESH}")).because(cause);
+        }
+        let (ours, theirs) = ours.into_iter().zip(theirs).find(|(a, b)| a != b).unwrap_or_default();
+        let cause = match (condition_type(path), ours, theirs) {
+            (Some(name), _, None) => format!("the condition {name} is never cleared; state it on every path, or remove it with `Condition::absent`"),
+            (Some(name), ..) => format!("the condition {name} is not kept up to date; state it on every path"),
+            (None, _, None) => "a field is not removed when it is no longer wanted; a merge patch removes only what it sets to null".into(),
+            (None, None, _) => "an update leaves out a field that the creation sets".into(),
+            (None, ..) => "a field keeps the value of earlier inputs; if that is intended, use `Explorer::ignore`".into(),
+        };
+        let how = match is_secret(label) {
+            true => format!("is different {AFRESH}"),
+            false => format!("is {}, but {} {AFRESH}", quote(ours), quote(theirs)),
+        };
+        Difference::in_field(place, &how).because(cause)
+    }
+}
+
+/// These have to follow the children, and may not keep the value that they had when those were ready.
+fn is_readiness(path: &str) -> bool {
+    matches!(path, "status.ready" | "status.conditions[Ready].status" | "status.conditions[Available].status")
+}
+
+impl Baseline<'_> {
+    /// True if a correct controller may have another value after `step`, because `fault` has changed which inputs it saw.
+    pub(super) fn may_depend_on(&self, fault: &Plan, step: usize, outcome: &Outcome, place: &Place) -> bool {
+        let recorded = || self.points(fault, step).iter().any(|it| covers(&it.recorded, place));
+        fault.changes_view() && (self.is_intended(fault, step, outcome, place) || (fault.hides_a_step() && recorded()))
+    }
+
+    /// True if the place is kept, or belongs to a parent that waits after `step`.
+    pub(super) fn is_intended(&self, fault: &Plan, step: usize, outcome: &Outcome, place: &Place) -> bool {
+        let points = self.points(fault, step);
+        let usual = &self.runs[0][step];
+        let is_waiting = |point: &Dependence| {
+            let lineage = lineage(&[&outcome.state, &usual.state], &place.0);
+            usual.responsible(&lineage).into_iter().map(label_of).any(|parent| {
+                point.waiting.contains(&parent) || (fault.hides_a_step() && point.unfinished.contains(&parent))
+            })
+        };
+        points.iter().any(|it| covers(&it.kept, place)) || points.iter().rfind(|it| it.is_known).is_some_and(is_waiting)
+    }
+
+    /// True if the runs without faults have the value that the inputs give afresh, so that another one is wrong.
+    pub(super) fn is_confirmed(&self, step: usize, place: &Place) -> bool {
+        self.dependence.get(step).is_some_and(|point| {
+            point.is_known && point.waiting.is_empty() && !covers(&point.kept, place) && !covers(&point.recorded, place)
+        })
+    }
+
+    fn points(&self, fault: &Plan, step: usize) -> &[Dependence] {
+        self.dependence.get(fault.first..=step).unwrap_or_default()
+    }
+}
+
+fn covers(places: &BTreeSet<Place>, (label, path): &Place) -> bool {
+    places.iter().any(|(other, prefix)| other == label && path.starts_with(prefix))
+}

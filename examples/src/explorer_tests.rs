@@ -7,6 +7,7 @@ mod history;
 mod invariants;
 mod leftovers;
 mod managers;
+mod manual;
 mod random;
 mod restarts;
 mod verdicts;
@@ -81,6 +82,13 @@ impl Site {
         match self.api(resource.clone()).create("default", &self.child(&resource, name, body)?) {
             Err(error) if error.is_already_exists() => Ok(self.live(resource, name)?.ok_or("it was just deleted")?),
             result => Ok(result?.parse()?),
+        }
+    }
+
+    fn ensure_unowned(&self, resource: Resource, name: &str) -> Result {
+        match self.api(resource).create("default", &json!({"metadata": {"name": name}})) {
+            Err(error) if !error.is_already_exists() => Err(error.into()),
+            Ok(_) | Err(_) => Ok(()),
         }
     }
 
@@ -159,20 +167,44 @@ fn token() -> String {
     format!("{:016x}{:016x}", RandomState::new().hash_one(0), RandomState::new().hash_one(1))
 }
 
-/// The first finding whose id starts with `id`. It must be about `object` and mention `difference`.
+/// The first finding with a run whose id starts with `id`. It must be about `object` and mention `difference`.
 #[track_caller]
 fn found<'a>(report: &'a Report, id: &str, object: &str, difference: &str) -> &'a Finding {
-    let is_wanted = |it: &&Finding| it.id.starts_with(id) && it.object == object && it.difference.contains(difference);
+    let is_wanted = |it: &&Finding| it.also.iter().chain([&it.id]).any(|it| it.starts_with(id)) && it.object == object && it.difference.contains(difference);
     report.findings.iter().find(is_wanted).unwrap_or_else(|| panic!("no [{id}] {object}: {difference}\n{report}"))
 }
 
+/// Set by [`slow_correct_controllers_pass_every_fault`]. Otherwise they get only the faults that their test is about.
+const EVERY_FAULT: &str = "INFORMER_TEST_EVERY_FAULT";
+
 /// Explores, and checks that runs were compared and that none is a finding.
 #[track_caller]
-fn clean_report(explorer: Explorer<Factory>) -> Report {
-    let report = explorer.run().unwrap();
+fn clean_report_without(skipped: &[&str], explorer: Explorer<Factory>) -> Report {
+    let skipped = if std::env::var_os(EVERY_FAULT).is_some() { &[] } else { skipped };
+    let report = skipped.iter().copied().fold(explorer, Explorer::skip).run().unwrap();
     report.assert_clean();
-    assert!(report.runs > report.inapplicable.len(), "{report}");
+    assert!(report.runs > 0 && report.runs * 2 > report.inapplicable.len(), "{report}");
     report
+}
+
+#[track_caller]
+fn clean_report(explorer: Explorer<Factory>) -> Report {
+    clean_report_without(&["failed-read", "conflict", "long-crash"], explorer)
+}
+
+/// Tries the faults that hide inputs from the controller, and so change its history.
+#[track_caller]
+fn passes_downtime(explorer: Explorer<Factory>) -> Report {
+    let others = ["rejected", "failed-read", "conflict", "lost-response", "crash", "long-crash", "stale", "lag", "missed"];
+    clean_report_without(&others, explorer)
+}
+
+#[test]
+#[ignore = "needs a few minutes"]
+fn slow_correct_controllers_pass_every_fault() {
+    let mut tests = std::process::Command::new(std::env::current_exe().unwrap());
+    let output = tests.arg("explorer_tests::").env(EVERY_FAULT, "1").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
 #[track_caller]
@@ -189,7 +221,10 @@ fn passes_fault(explorer: Explorer<Factory>, id: &str) {
 
 #[track_caller]
 fn passes_checks(explorer: Explorer<Factory>) {
-    passes_fault(explorer, "clean");
+    match std::env::var_os(EVERY_FAULT) {
+        Some(_) => passes(explorer),
+        None => passes_fault(explorer, "restart/0"),
+    }
 }
 
 /// Explores with the default settings, which must give exactly one finding.

@@ -167,8 +167,8 @@ fn async_controllers_can_be_explored() {
     let on_smol = Explorer::new(|factory| Ok(count_on!(informer_smol, factory))).step("create", |it| it.apply(MAP));
     for report in [on_tokio.run().unwrap(), on_smol.run().unwrap()] {
         report.assert_clean();
-        // Three faults for each of three writes, a stale cache for each of four changes, and lag, missed and down.
-        assert_eq!(report.runs, 16);
+        // Four faults for each of three writes, a stale cache for each of four changes, and lag, missed and down.
+        assert_eq!(report.runs, 19);
     }
 }
 

@@ -82,17 +82,20 @@ impl Names {
     }
 
     fn replace(&self, text: &str, unknown_uid: Option<&str>) -> String {
-        static TIME_OR_UID: LazyLock<Regex> = LazyLock::new(|| {
-            let pattern = r"(\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+))|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}";
-            Regex::new(pattern).expect("the pattern is valid")
-        });
-        let replace = |found: &Captures<'_>| match self.uids.get(&found[0]) {
-            Some(name) => name.clone(),
-            None if found.get(1).is_some() => TIME.into(),
-            None => unknown_uid.unwrap_or(&found[0]).into(),
-        };
-        let masked = if text.matches('-').count() < 2 { text.into() } else { TIME_OR_UID.replace_all(text, replace) };
-        let named = self.generated.iter().fold(masked.into_owned(), |text, (name, stable)| text.replace(name, stable));
+        let mut masked = String::with_capacity(text.len());
+        let mut rest = text;
+        while let Some((at, length)) = find_time_or_uid(rest) {
+            let found = &rest[at..at + length];
+            masked.push_str(&rest[..at]);
+            masked.push_str(match self.uids.get(found) {
+                Some(name) => name,
+                None if found.contains('T') => TIME,
+                None => unknown_uid.unwrap_or(found),
+            });
+            rest = &rest[at + length..];
+        }
+        masked.push_str(rest);
+        let named = self.generated.iter().fold(masked, |text, (name, stable)| text.replace(name, stable));
         mask_unix_times(named)
     }
 
@@ -108,6 +111,38 @@ impl Names {
         };
         fields(object).into_iter().map(mask).collect()
     }
+}
+
+/// The position and length of the first RFC 3339 time or UUID. A regular expression here took an eighth of an exploration.
+fn find_time_or_uid(text: &str) -> Option<(usize, usize)> {
+    const DATE: &[u8] = b"dddd-dd-ddT";
+    const UID: &[u8] = b"xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+    let bytes = text.as_bytes();
+    let has_shape = |at: usize, shape: &[u8]| {
+        let fits = |(byte, class): (&u8, &u8)| match class {
+            b'd' => byte.is_ascii_digit(),
+            b'x' => matches!(byte, b'0'..=b'9' | b'a'..=b'f'),
+            _ => byte == class,
+        };
+        bytes.get(at..at + shape.len()).is_some_and(|part| part.iter().zip(shape).all(fits))
+    };
+    let end_of = |from: usize, others: &[u8]| {
+        let count = bytes[from..].iter().take_while(|byte| byte.is_ascii_digit() || others.contains(byte)).count();
+        (count > 0).then_some(from + count)
+    };
+    let time_at = |at: usize| {
+        let zone = end_of(has_shape(at, DATE).then_some(at + DATE.len())?, b":.")?;
+        let end = match bytes.get(zone)? {
+            b'Z' => zone + 1,
+            b'+' | b'-' => end_of(zone + 1, b":")?,
+            _ => return None,
+        };
+        Some((at, end - at))
+    };
+    text.match_indices('-').find_map(|(dash, _)| {
+        let uid = dash.checked_sub(8).filter(|&at| has_shape(at, UID)).map(|at| (at, UID.len()));
+        uid.or_else(|| time_at(dash.checked_sub(4)?))
+    })
 }
 
 /// Replaces seconds, milliseconds, microseconds and nanoseconds since 1970, with any fraction.
@@ -148,5 +183,21 @@ fn flatten(value: &Value, path: &str, out: &mut Fields) {
         }
         Value::Null => {}
         Value::Bool(_) | Value::Number(_) | Value::String(_) => _ = out.insert(path.into(), value.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_and_uids_are_masked_within_text() {
+        for (text, masked) in [
+            ("é-2026-01-02T03:04:05Z, 2026-01-02T03:04:05.5-07:00.", "é-<time>, <time>."),
+            ("a-0b5e2f0c-6d1a-4c57-9a0e-3f8f6f1d2c44-b", "a-<uid of no existing object>-b"),
+            ("2026-01-02 2026-01-02T 0b5e2f0c-6d1a 2026-01-02T03", "2026-01-02 2026-01-02T 0b5e2f0c-6d1a 2026-01-02T03"),
+        ] {
+            assert_eq!(Names::default().mask(text), masked);
+        }
     }
 }

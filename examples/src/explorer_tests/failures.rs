@@ -113,9 +113,10 @@ fn a_swallowed_error_is_found_behind_requests_that_change_nothing() {
         .step("remove", image("none"))
     };
     let report = explorer(false).run().unwrap();
-    found(&report, "rejected/1/2", "configmaps default/b", "it is missing");
-    found(&report, "rejected/2/1", "configmaps default/b", r#"data.image is "v1" instead of "v2""#);
-    found(&report, "rejected/3/1", "configmaps default/b", "it exists but should not");
+    assert_eq!(report.findings.len(), 1, "{report}");
+    for id in ["rejected/1/2", "rejected/2/1", "rejected/3/1"] {
+        found(&report, id, "configmaps default/b", "it is missing");
+    }
     assert_eq!(explorer(false).replay("rejected/2/2").unwrap().inapplicable, ["rejected/2/2"]);
     passes(explorer(true));
 }

@@ -134,8 +134,8 @@ fn pods_with_generated_names_that_are_replaced_raise_no_alarm() {
 fn an_elapsed_time_that_differs_once_raises_no_alarm() {
     let runs = Arc::new(AtomicU64::new(0));
     let clock = Arc::clone(&runs);
-    // Only the first run with a fault is slow.
-    let reconcile = move |site: &Site| site.set_status(json!({"age": u8::from(clock.load(Ordering::SeqCst) == 4)}));
+    // Only the first run with a fault is slow. Three runs without faults, a restart and a fresh run come before it.
+    let reconcile = move |site: &Site| site.set_status(json!({"age": u8::from(clock.load(Ordering::SeqCst) == 6)}));
     let explorer = explorer(MAPS, reconcile).before_each_run(move || _ = runs.fetch_add(1, Ordering::SeqCst));
     let report = explorer.replay("down/1/1").unwrap();
     report.assert_clean();

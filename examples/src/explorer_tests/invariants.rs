@@ -53,7 +53,7 @@ fn external_state_survives_a_crash_and_is_reset_for_each_run() {
     let report = explorer(false).run().unwrap();
     found(&report, "crash-before/1/1", "invariant \"one bucket\"", "a bucket has leaked");
     found(&report, "rejected/1/1", "invariant \"one bucket\"", "a bucket has leaked");
-    assert_eq!(report.findings.len(), 2, "{report}");
+    assert_eq!(report.findings.len(), 1, "{report}");
     passes(explorer(true));
 }
 

@@ -26,7 +26,7 @@ fn a_missing_prune_is_found_behind_a_step_that_marks_a_child_as_ready() {
     assert!(finding.cause.contains("does not call `prune_children`"), "{finding}");
     // During the upgrade, the reconcile returns early and the Service stays.
     let upgrade = spec(json!({"image": "v2", "public": true}));
-    passes(explorer(true).step("show", spec(json!({"image": "v1", "public": true}))).step("upgrade", upgrade));
+    _ = passes_downtime(explorer(true).step("show", spec(json!({"image": "v1", "public": true}))).step("upgrade", upgrade));
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_prune_that_waits_for_readiness_is_told_from_a_missing_one() {
         explorer.step("create", spec(json!({"image": "v1", "public": true}))).step("hide", spec(json!({"image": "v1"})))
     };
     only_finding(explorer(false), "history/2", "services default/a", "it exists");
-    passes(explorer(true));
+    _ = passes_downtime(explorer(true));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn a_condition_that_is_never_cleared_is_found() {
     for explorer in [&after_missing_input as &dyn Fn(bool) -> _, &after_rollout] {
         let finding = only_finding(explorer(false), "history/2", SITE, r#"[Degraded].status is "True", but absent"#);
         assert!(finding.cause.contains("Degraded is never cleared"), "{finding}");
-        passes(explorer(true));
+        _ = passes_downtime(explorer(true));
     }
 }
 
@@ -93,7 +93,7 @@ fn readiness_must_follow_the_children_but_a_version_may_wait_for_them() {
         explorer(DEPLOYMENTS, reconcile).step("ready", replicas_ready(1)).step("crash", replicas_ready(0))
     };
     only_finding(explorer(false), "history/3", SITE, "status.ready is true, but absent");
-    passes(explorer(true));
+    _ = passes_downtime(explorer(true));
 }
 
 #[test]
@@ -123,10 +123,10 @@ fn leftovers_of_hand_written_code_are_found() {
     for (reconcile, object, difference) in cases {
         only_finding(explorer(PODS, reconcile).step("upgrade", image("v2")), "history/2", object, difference);
     }
-    let without_owner = |site: &Site| Ok(site.api(MAPS).apply(&key("a"), &object(MAPS, "a", json!({}))).map(drop)?);
+    let without_owner = |site: &Site| site.ensure_unowned(MAPS, "a");
     only_finding(explorer(PODS, without_owner).step("delete", delete), "history/2", "configmaps default/a", "it exists");
     passes_checks(explorer(PODS, without_owner).step("delete", delete).ignore("configmaps", ""));
-    passes_checks(explorer(PODS, without_owner).step("delete", delete).skip("history"));
+    passes_fault(explorer(PODS, without_owner).step("delete", delete).skip("history"), "clean");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn records_of_history_raise_no_alarm() {
         images.push(site.image().clone());
         site.set_status(json!({"image": site.image(), "previous": status["image"], "count": images.len(), "images": images}))
     };
-    let report = clean_report(explorer(PODS, reconcile).step("upgrade", image("v2")).step("again", image("v3")));
+    let report = passes_downtime(explorer(PODS, reconcile).step("upgrade", image("v2")).step("again", image("v3")));
     assert_masked(&report, "status.count depends on history");
 }
 
@@ -178,7 +178,7 @@ fn kept_create_only_and_released_children_raise_no_alarm() {
     });
     let explorer = explorer.step("create", spec(json!({"image": "v1", "replicas": 1, "public": true})));
     let explorer = explorer.step("change", spec(json!({"image": "v2", "replicas": 2}))).step("delete", delete);
-    assert_masked(&clean_report(explorer), "services default/a: it depends on history, through a child that is kept");
+    assert_masked(&passes_downtime(explorer), "services default/a: it depends on history, through a child that is kept");
 }
 
 #[test]
@@ -203,6 +203,6 @@ fn hand_written_early_returns_raise_no_alarm() {
     for change in changes {
         let explorer = Explorer::new(move |factory| Ok(start(factory, &MAPS, reconcile))).manifest(CRD).manifest(config("c", "v1"));
         let explorer = explorer.step("create", spec(json!({"image": "v1", "config": "c"}))).step("change", spec(change));
-        assert_masked(&clean_report(explorer), "while a reconcile returns early");
+        assert_masked(&passes_downtime(explorer), "while a reconcile returns early");
     }
 }

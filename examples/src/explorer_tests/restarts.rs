@@ -96,8 +96,8 @@ fn the_order_of_a_hash_map_is_found_in_a_list_a_text_and_a_hash() {
     for (render, cause) in renderings.into_iter().zip(["sort the items", "sort the items", "HashMap"]) {
         let explorer = |is_sorted: bool| {
             let explorer = Explorer::new(move |factory| {
-                // With four items, three runs and a restart agree once in 14,000 tries. The faults would then show it.
-                let settings = HashMap::from([("A", 1), ("B", 2), ("C", 3), ("D", 4)]);
+                // Each process has its own order.
+                let settings = HashMap::from([("A", 1), ("B", 2), ("C", 3), ("D", 4), ("E", 5), ("F", 6)]);
                 Ok(start_declared(factory, move |it| {
                     let sorted: BTreeMap<_, _> = settings.clone().into_iter().collect();
                     let names = if is_sorted { sorted.into_keys().collect() } else { settings.keys().copied().collect() };
@@ -122,7 +122,6 @@ fn a_time_in_whole_seconds_in_a_child_is_found() {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
         site.put(MAPS, "a", json!({"data": {"file": format!("# generated at {now}")}}))
     });
-    // One finding takes a second for each run.
     let finding = only_finding(explorer, "restart/1", "configmaps default/a", "a restart changes data.file");
     assert!(finding.cause.contains("puts a time"), "{finding}");
 }

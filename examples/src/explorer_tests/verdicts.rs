@@ -33,7 +33,7 @@ fn a_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
     };
     let finding = only_finding(explorer(false), "history/3", DEPLOYMENT, "deleted while configmaps default/new was missing");
     assert!(finding.cause.contains("return early"), "{finding}");
-    passes(explorer(true));
+    _ = passes_downtime(explorer(true));
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn the_first_example_of_the_manual_passes_while_its_input_comes_and_goes() {
         explorer.step("lose", |it| it.delete("configmaps", "old")).step("restore", put_config("old", "v2"))
     };
     only_finding(explorer(false), "history/3", DEPLOYMENT, "was created again once that existed");
-    passes(explorer(true));
+    _ = passes_downtime(explorer(true));
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn a_failed_read_that_is_taken_for_not_found_is_found() {
     };
     let finding = only_finding(explorer(false), "failed-read/1/", "secrets default/a", "data.password was overwritten");
     assert!(finding.cause.starts_with("a failed read is taken for a missing object"), "{finding}");
-    passes(explorer(true));
+    passes_fault(explorer(true), &finding.id);
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_crash_that_lasts_into_the_next_step_shows_a_late_finalizer() {
             if fixed {
                 sites.add_finalizer(&site.object, "example.com/map")?;
             }
-            site.api(MAPS).apply(&key("a"), &object(MAPS, "a", json!({})))?;
+            site.ensure_unowned(MAPS, "a")?;
             Ok(sites.add_finalizer(&site.object, "example.com/map").map(drop)?)
         };
         explorer(PODS, reconcile).step("delete", delete).skip("stale")

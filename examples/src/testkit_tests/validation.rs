@@ -52,7 +52,7 @@ fn each_patch_gets_its_verdict(cluster: Cluster) {
             patch(preparation).expect(line);
         }
         let verdict = patch(last).map_or_else(|error| error.to_string(), |()| "ok".into());
-        if verdict != *expected && !(verdict.contains("422") && verdict.contains(&format!("{expected}:"))) {
+        if verdict != *expected && !(verdict.contains(" is invalid: ") && verdict.contains(&format!("{expected}:"))) {
             wrong.push(format!("{line}\n    {verdict:.600}"));
         }
     }

@@ -38,20 +38,18 @@ pub(super) fn check(kind: &str, new: &Value, old: &Value, schema: Schema<'_>) ->
 }
 
 fn job(mut new: Value, mut old: Value) -> Vec<Cause> {
+    // The real server also wants the condition `Suspended`, which no controller sets here.
     let may_reschedule = old["spec"]["suspend"] == true && old["status"]["active"].as_u64().unwrap_or(0) == 0;
     for spec in [&mut new, &mut old].into_iter().filter_map(|job| job.get_mut("spec")) {
         default(spec, "completionMode", "NonIndexed".into());
         if let Some(template) = spec.get_mut("template").filter(|_| may_reschedule) {
             remove_scheduling_fields(template);
         }
-        if spec["parallelism"].is_null() {
-            default(spec, "completions", 1.into());
-        }
     }
     let (new, old) = (&new["spec"], &old["spec"]);
     let is_elastic = new["completionMode"] == "Indexed" && new["completions"] == new["parallelism"];
-    // The real server would have stored the default of 1, and a patch that adds `parallelism` would keep it.
-    let may_differ = is_elastic || (new["completions"].is_null() && old["completions"] == 1);
+    // Where `completions` is missing, the real server may have stored a default of 1 that the simulator has not.
+    let may_differ = is_elastic || [new, old].iter().all(|spec| spec["completions"].as_u64().unwrap_or(1) == 1);
     let fields = ["selector", "template", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy"];
     let fields = fields.into_iter().chain(["successPolicy"]).chain((!may_differ).then_some("completions"));
     let changed = fields.filter(|&name| new[name] != old[name]);

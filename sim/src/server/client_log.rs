@@ -132,7 +132,8 @@ impl Server {
         has_written: bool,
     ) -> Result<Answer, Status> {
         let Ok(target) = self.target(&request.path) else { return answer };
-        if has_written && self.is_conditional_write(&target, request) {
+        let is_create = matches!(answer, Ok(Answer::Json { status: 201, .. }));
+        if has_written && !is_create && self.is_conditional_write(&target, request) {
             self.client_log.conditional_writes += 1;
         }
         self.log_warnings(&target, request);

@@ -14,7 +14,7 @@ use informer_sim::__private::Author;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-const EXTRA_DELETE_CAUSE: &str = "the controller deletes an object that it should keep";
+const EXTRA_DELETE_CAUSE: &str = "the controller deletes an object that it keeps without the fault";
 
 const OMITTED_DELETE_CAUSE: &str = "the fault makes the controller skip the replacement of an object, or that replacement is \
                                     needless without the fault";
@@ -154,11 +154,15 @@ impl<'a> Baseline<'a> {
             let changed = outcome.repetitions.iter().find_map(|repetition| repetition.judge(is_exempt));
             return changed.map_or(Verdict::Same, Verdict::Differs);
         }
+        let follows_fault = part.first > fault.last;
+        let previous = &self.runs[0][part.first.saturating_sub(1)];
+        // An extra object that was tolerated while its parent waited is pruned now.
+        let is_surplus = |label: &str| follows_fault && fault.changes_view() && !previous.state.contains_key(label);
         // What a hidden step calls for may be done in any later one.
         let part = &Plan { first: if fault.hides_a_step() { fault.first } else { part.first }, ..part.clone() };
         let extra_delete = || {
-            let difference = self.excess("deleted", part, outcome, |outcome| &outcome.deleted)?;
-            Some(difference.because(format!("{EXTRA_DELETE_CAUSE}; {}", fault.likely_cause())))
+            let difference = self.excess("deleted", part, outcome, |outcome| &outcome.deleted).find(|it| !is_surplus(&it.place.0))?;
+            Some(difference.because(format!("{EXTRA_DELETE_CAUSE}: {}", fault.likely_cause())))
         };
         let damage = (self.rules.panic(outcome))
             .or_else(extra_delete)
@@ -173,7 +177,7 @@ impl<'a> Baseline<'a> {
             return Verdict::Incomparable;
         }
         let is_compared = |place: &Place| !self.may_depend_on(fault, part.last, outcome, place);
-        let transient = || self.excess("created", part, outcome, |outcome| &outcome.created);
+        let transient = || self.excess("created", part, outcome, |outcome| &outcome.created).next();
         let difference = (pairs.iter().find_map(|pair| self.difference(pair, part.last, is_compared)))
             .or_else(|| self.omitted_delete(part, outcome).filter(|it| is_compared(&it.place)))
             .or_else(|| self.omitted_time(part, outcome).filter(|it| is_compared(&it.place)))
@@ -225,8 +229,8 @@ impl<'a> Baseline<'a> {
         part: &Plan,
         outcome: &Outcome,
         counts: fn(&Outcome) -> &BTreeMap<String, usize>,
-    ) -> Option<Difference> {
-        counts(outcome).iter().filter(|(label, _)| !self.rules.ignores(label, "")).find_map(|(label, &count)| {
+    ) -> impl Iterator<Item = Difference> {
+        counts(outcome).iter().filter(|(label, _)| !self.rules.ignores(label, "")).filter_map(move |(label, &count)| {
             let usual = self.most(part.steps(), |outcome| counts(outcome).get(label).copied());
             (count > usual).then(|| Difference::new(label, format!("it was {verb} {count} time(s) instead of {usual}")))
         })

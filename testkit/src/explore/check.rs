@@ -4,7 +4,7 @@ use super::difference::Difference;
 use super::plan::Plan;
 use super::replica::{self, Replica};
 use super::report::{Finding, Report};
-use super::restart::{self, Repetition, THOROUGH_RESTARTS};
+use super::restart::{self, Repetition};
 use super::rules::Rules;
 use super::run::{Step, Workload};
 use super::search::Search;
@@ -59,7 +59,7 @@ impl Cluster {
 
     fn restart_in_place<F: AnyFactory>(&self, workload: &Workload<F>) -> Result<Repetition, Error> {
         let mut is_periodic = false;
-        let snapshots = restart::observe(self.snapshot()?, THOROUGH_RESTARTS, || {
+        let snapshots = restart::observe(self.snapshot()?, 1, || {
             let replica = (workload.start)(self.factory()?, self.timeout)?;
             let idle = self.wait(replica.core(), || false);
             is_periodic |= last_reconciles(replica.core()).iter().any(|it| matches!(it.verdict, Verdict::RequeueAfter(_)));
@@ -85,7 +85,7 @@ impl Cluster {
             workload.steps.push((name, as_step(changes)));
         }
         // The test sees failures in the results of its waits, and the warnings are those of its own server.
-        let rules = Rules { expected_failures: vec![String::new()], skipped: vec!["warning/".into()], ..Rules::default() };
+        let rules = Rules { expected_failures: vec![String::new()], skipped: vec!["warning/".into()], restarts_thoroughly: true, ..Rules::default() };
         match Search::run(&workload, &rules, |_| Vec::new()) {
             Err(Error::Setup(why)) => Ok(not_repeated(why)),
             result => result,

@@ -154,7 +154,7 @@ impl Plan {
     /// What is usually wrong with a controller that this fault leads astray.
     pub(super) fn likely_cause(&self) -> String {
         match &self.fault {
-            Kind::Clean | Kind::Restart { .. } => "the controller goes wrong without any fault".into(),
+            Kind::Clean | Kind::Restart { .. } => "the controller breaks a rule without any fault".into(),
             Kind::Rejected { .. } => "the error of a write is dropped, or its retry skips or repeats work".into(),
             Kind::FailedRead { .. } => "a failed read is taken for a missing object, or its error is dropped".into(),
             Kind::Conflict { .. } => "a write that gets 409 Conflict is not retried, or its retry repeats work".into(),

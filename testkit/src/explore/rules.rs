@@ -14,6 +14,8 @@ pub(super) struct Rules {
     /// Prefixes of ids, each with a final slash.
     pub(super) skipped: Vec<String>,
     pub(super) transient: bool,
+    /// Many restarts follow the last step, because no runs with faults will show a value that rarely changes.
+    pub(super) restarts_thoroughly: bool,
 }
 
 impl Rules {
@@ -57,7 +59,8 @@ impl Rules {
         let mut all = now.chain(hidden.map(|it| (it, "failed until it was deleted")));
         let (failing, how) = all.find(|(failing, _)| !self.expects_failure(failing))?;
         let how = format!("its reconcile {how} (see Explorer::expect_failure): {}", failing.message);
-        Some(Difference::new(&label(failing), how))
+        let difference = Difference::new(&label(failing), how);
+        Some(if previous.is_some() { difference.because("a reconcile keeps failing") } else { difference })
     }
 
     /// One line for each of the user's exceptions, and for each key that fails or panics in `run` without being a finding.

@@ -160,6 +160,11 @@ impl<'a, F: AnyFactory> Run<'a, F> {
         self.settle(|_| false)?;
         self.step = part.last + 1;
 
+        if part.last < self.plan.first {
+            // Nothing before the fault is judged.
+            self.cluster.server(|server| client_log(server).take_reads());
+            return Ok(Some((part, Outcome::default())));
+        }
         let mut outcome = self.summarize(since);
         self.cluster.server(|server| {
             outcome.writes = server.client_writes() - earlier_writes;

@@ -129,8 +129,10 @@ impl<'a, F: AnyFactory> Search<'a, F> {
     fn check_restarts(&mut self) -> Result<(), Error> {
         for step in 0..self.workload.steps.len() {
             // Without objects, a restart at the start only repeats it.
-            if step > 0 || !self.baseline.runs[0][0].reconciles.is_empty() {
-                self.check_restart(step, 1)?;
+            let is_empty = step == 0 && self.baseline.runs[0][0].reconciles.is_empty();
+            let is_thorough = self.baseline.rules.restarts_thoroughly && step + 1 == self.workload.steps.len();
+            if !is_empty && !self.is_baseline_wrong {
+                self.check_restart(step, if is_thorough { THOROUGH_RESTARTS } else { 1 })?;
             }
         }
         Ok(())

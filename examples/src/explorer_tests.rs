@@ -170,7 +170,11 @@ fn token() -> String {
 /// The first finding with a run whose id starts with `id`. It must be about `object` and mention `difference`.
 #[track_caller]
 fn found<'a>(report: &'a Report, id: &str, object: &str, difference: &str) -> &'a Finding {
-    let is_wanted = |it: &&Finding| it.also.iter().chain([&it.id]).any(|it| it.starts_with(id)) && it.object == object && it.difference.contains(difference);
+    let is_wanted = |it: &&Finding| {
+        it.also.iter().chain([&it.id]).any(|it| it.starts_with(id))
+            && it.object == object
+            && it.difference.contains(difference)
+    };
     report.findings.iter().find(is_wanted).unwrap_or_else(|| panic!("no [{id}] {object}: {difference}\n{report}"))
 }
 
@@ -195,7 +199,8 @@ fn clean_report(explorer: Explorer<Factory>) -> Report {
 /// Tries the faults that hide inputs from the controller, and so change its history.
 #[track_caller]
 fn passes_downtime(explorer: Explorer<Factory>) -> Report {
-    let others = ["rejected", "failed-read", "conflict", "lost-response", "crash", "long-crash", "stale", "lag", "missed"];
+    let others =
+        ["rejected", "failed-read", "conflict", "lost-response", "crash", "long-crash", "stale", "lag", "missed"];
     clean_report_without(&others, explorer)
 }
 

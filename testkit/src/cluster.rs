@@ -338,7 +338,8 @@ impl Cluster {
         let objects = match &self.backend {
             Backend::Real(real) => real.written_objects()?,
             Backend::Simulated(_) => self.server(|server| {
-                let of = |it: &Resource| Vec::from_iter(server.list(it).iter().map(|object| (it.clone(), parse(object))));
+                let of =
+                    |it: &Resource| Vec::from_iter(server.list(it).iter().map(|object| (it.clone(), parse(object))));
                 state::resources(server).flat_map(of).collect()
             }),
         };

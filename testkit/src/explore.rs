@@ -4,6 +4,7 @@ mod agreement;
 mod baseline;
 mod check;
 mod deletes;
+mod dependence;
 mod difference;
 mod family;
 mod fresh;
@@ -166,11 +167,15 @@ impl<F: AnyFactory> Explorer<F> {
     /// If the workload cannot be run, if it causes no reconcile, if a [skipped](Self::skip) id names no kind of fault or
     /// check, on a timeout, or if `INFORMER_TEST_SERVER` is `real`.
     pub fn run(&self) -> Result<Report, Error> {
-        let is_known = |id: &str| plan::KINDS.iter().chain(&plan::CHECKS).any(|kind| id.split('/').next() == Some(kind));
+        let is_known =
+            |id: &str| plan::KINDS.iter().chain(&plan::CHECKS).any(|kind| id.split('/').next() == Some(kind));
         if let Some(id) = self.rules.skipped.iter().find(|id| !is_known(id)) {
             let what = format!("cannot skip {:?}", id.trim_end_matches('/'));
             let [kinds, checks] = [&plan::KINDS[..], &plan::CHECKS].map(|names| names.join(", "));
-            return Err(Error::setup(what, format_args!("the kinds of fault are {kinds}, and the checks are {checks}")));
+            return Err(Error::setup(
+                what,
+                format_args!("the kinds of fault are {kinds}, and the checks are {checks}"),
+            ));
         }
         require_simulator()?;
         let is_wanted = |plan: &Plan| !self.rules.skips(&plan.to_string());

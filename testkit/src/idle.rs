@@ -106,7 +106,12 @@ impl Cluster {
 
     /// Waits until the controllers on the simulator are idle, or until `give_up` returns true. It does not wait for a
     /// manager to lead.
-    pub(crate) fn settle(&self, factory: &FactoryCore, timers: Timers, give_up: impl Fn(&mut Server) -> bool) -> Result<Idle, Error> {
+    pub(crate) fn settle(
+        &self,
+        factory: &FactoryCore,
+        timers: Timers,
+        give_up: impl Fn(&mut Server) -> bool,
+    ) -> Result<Idle, Error> {
         Wait::new(self, factory, None).run(timers, || self.server(&give_up))
     }
 

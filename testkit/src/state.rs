@@ -18,6 +18,10 @@ pub(crate) type State = BTreeMap<String, Vec<Fields>>;
 /// Replaces a date and time, or a Unix time.
 pub(crate) const TIME: &str = "<time>";
 
+/// These replace an `observedGeneration`.
+pub(crate) const CURRENT: &str = "<current>";
+pub(crate) const OUTDATED: &str = "<outdated>";
+
 const UNKNOWN_UID: &str = "<uid of no existing object>";
 
 /// A number this close to the clock counts as a Unix time. Other clock values are found by comparing runs.
@@ -104,7 +108,7 @@ impl Names {
         let mask = |(path, value): (String, String)| {
             // A generation counts writes, so only whether it was observed can be compared.
             let value = match path.ends_with(".observedGeneration") {
-                true => if value == generation { "<current>" } else { "<outdated>" }.into(),
+                true => if value == generation { CURRENT } else { OUTDATED }.into(),
                 false => self.mask(&value),
             };
             (self.mask(&path), value)
@@ -195,7 +199,10 @@ mod tests {
         for (text, masked) in [
             ("é-2026-01-02T03:04:05Z, 2026-01-02T03:04:05.5-07:00.", "é-<time>, <time>."),
             ("a-0b5e2f0c-6d1a-4c57-9a0e-3f8f6f1d2c44-b", "a-<uid of no existing object>-b"),
-            ("2026-01-02 2026-01-02T 0b5e2f0c-6d1a 2026-01-02T03", "2026-01-02 2026-01-02T 0b5e2f0c-6d1a 2026-01-02T03"),
+            (
+                "2026-01-02 2026-01-02T 0b5e2f0c-6d1a 2026-01-02T03",
+                "2026-01-02 2026-01-02T 0b5e2f0c-6d1a 2026-01-02T03",
+            ),
         ] {
             assert_eq!(Names::default().mask(text), masked);
         }

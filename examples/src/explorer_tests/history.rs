@@ -122,7 +122,12 @@ fn a_time_that_each_restart_renews_is_found() {
         with_site(explorer).step("change", image("v2"))
     };
     let report = explorer(false).replay("down/2/2").unwrap();
-    found(&report, "restart/1", "deployments.apps default/a", "a restart changes spec.template.metadata.annotations.startedAt");
+    found(
+        &report,
+        "restart/1",
+        "deployments.apps default/a",
+        "a restart changes spec.template.metadata.annotations.startedAt",
+    );
     passes(explorer(true));
 }
 

@@ -26,7 +26,9 @@ fn a_missing_prune_is_found_behind_a_step_that_marks_a_child_as_ready() {
     assert!(finding.cause.contains("does not call `prune_children`"), "{finding}");
     // During the upgrade, the reconcile returns early and the Service stays.
     let upgrade = spec(json!({"image": "v2", "public": true}));
-    _ = passes_downtime(explorer(true).step("show", spec(json!({"image": "v1", "public": true}))).step("upgrade", upgrade));
+    _ = passes_downtime(
+        explorer(true).step("show", spec(json!({"image": "v1", "public": true}))).step("upgrade", upgrade),
+    );
 }
 
 #[test]
@@ -99,12 +101,30 @@ fn readiness_must_follow_the_children_but_a_version_may_wait_for_them() {
 #[test]
 fn leftovers_of_hand_written_code_are_found() {
     type Reconcile = fn(&Site) -> Result;
-    let cases: [(Reconcile, &str, &str); 5] = [
-        (|site| site.ensure(DEPLOYMENTS, "a", deployment(site.image())).map(drop), DEPLOYMENT, r#"image is "v1", but "v2""#),
-        (|site| site.put(MAPS, site.image().as_str().unwrap(), json!({})), "configmaps default/v1", "it exists"),
-        (|site| site.put(MAPS, "a", json!({"data": {site.image().as_str().unwrap(): "on"}})), "configmaps default/a", "data.v1"),
+    let cases: [(Reconcile, &str, &str); 6] = [
         (
-            |site| site.set_status(if site.image() == "v1" { json!({"error": "too old"}) } else { json!({"ok": true}) }),
+            |site| match site.json["status"].is_null() {
+                true => site.set_status(json!({"observedGeneration": site.json["metadata"]["generation"]})),
+                false => Ok(()),
+            },
+            SITE,
+            "status.observedGeneration is <outdated>",
+        ),
+        (
+            |site| site.ensure(DEPLOYMENTS, "a", deployment(site.image())).map(drop),
+            DEPLOYMENT,
+            r#"image is "v1", but "v2""#,
+        ),
+        (|site| site.put(MAPS, site.image().as_str().unwrap(), json!({})), "configmaps default/v1", "it exists"),
+        (
+            |site| site.put(MAPS, "a", json!({"data": {site.image().as_str().unwrap(): "on"}})),
+            "configmaps default/a",
+            "data.v1",
+        ),
+        (
+            |site| {
+                site.set_status(if site.image() == "v1" { json!({"error": "too old"}) } else { json!({"ok": true}) })
+            },
             SITE,
             r#"status.error is "too old", but absent"#,
         ),
@@ -112,7 +132,8 @@ fn leftovers_of_hand_written_code_are_found() {
             |site| {
                 let body = json!({"metadata": {"labels": {"app": "a"}}, "data": {"image": site.image()}});
                 if site.ensure(MAPS, "a", body.clone())?["data"] != body["data"] {
-                    site.api(MAPS).merge_patch(&key("a"), &json!({"metadata": {"labels": null}, "data": body["data"]}))?;
+                    site.api(MAPS)
+                        .merge_patch(&key("a"), &json!({"metadata": {"labels": null}, "data": body["data"]}))?;
                 }
                 Ok(())
             },
@@ -124,7 +145,12 @@ fn leftovers_of_hand_written_code_are_found() {
         only_finding(explorer(PODS, reconcile).step("upgrade", image("v2")), "history/2", object, difference);
     }
     let without_owner = |site: &Site| site.ensure_unowned(MAPS, "a");
-    only_finding(explorer(PODS, without_owner).step("delete", delete), "history/2", "configmaps default/a", "it exists");
+    only_finding(
+        explorer(PODS, without_owner).step("delete", delete),
+        "history/2",
+        "configmaps default/a",
+        "it exists",
+    );
     passes_checks(explorer(PODS, without_owner).step("delete", delete).ignore("configmaps", ""));
     passes_fault(explorer(PODS, without_owner).step("delete", delete).skip("history"), "clean");
 }
@@ -154,7 +180,9 @@ fn records_of_history_raise_no_alarm() {
         site.ensure(Resource::namespaced("batch", "v1", "jobs", "Job"), site.image().as_str().unwrap(), job)?;
         let mut images = status["images"].as_array().cloned().unwrap_or_default();
         images.push(site.image().clone());
-        site.set_status(json!({"image": site.image(), "previous": status["image"], "count": images.len(), "images": images}))
+        site.set_status(
+            json!({"image": site.image(), "previous": status["image"], "count": images.len(), "images": images}),
+        )
     };
     let report = passes_downtime(explorer(PODS, reconcile).step("upgrade", image("v2")).step("again", image("v3")));
     assert_masked(&report, "status.count depends on history");
@@ -178,7 +206,10 @@ fn kept_create_only_and_released_children_raise_no_alarm() {
     });
     let explorer = explorer.step("create", spec(json!({"image": "v1", "replicas": 1, "public": true})));
     let explorer = explorer.step("change", spec(json!({"image": "v2", "replicas": 2}))).step("delete", delete);
-    assert_masked(&passes_downtime(explorer), "services default/a: it depends on history, through a child that is kept");
+    assert_masked(
+        &passes_downtime(explorer),
+        "services default/a: it depends on history, through a child that is kept",
+    );
 }
 
 #[test]
@@ -201,8 +232,11 @@ fn hand_written_early_returns_raise_no_alarm() {
         json!({"image": "v2", "config": "missing"}),
     ];
     for change in changes {
-        let explorer = Explorer::new(move |factory| Ok(start(factory, &MAPS, reconcile))).manifest(CRD).manifest(config("c", "v1"));
-        let explorer = explorer.step("create", spec(json!({"image": "v1", "config": "c"}))).step("change", spec(change));
+        let explorer = Explorer::new(move |factory| Ok(start(factory, &MAPS, reconcile)))
+            .manifest(CRD)
+            .manifest(config("c", "v1"));
+        let explorer =
+            explorer.step("create", spec(json!({"image": "v1", "config": "c"}))).step("change", spec(change));
         assert_masked(&passes_downtime(explorer), "while a reconcile returns early");
     }
 }

@@ -47,7 +47,18 @@ fn operator(options: impl Fn() -> ManagerOptions + 'static) -> Explorer<Factory>
 
 #[test]
 fn failover_without_the_freshness_wait_rolls_back_and_leaks() {
-    let skipped = ["crash", "crash-before", "long-crash", "rejected", "failed-read", "conflict", "lost-response", "lag", "missed", "down"];
+    let skipped = [
+        "crash",
+        "crash-before",
+        "long-crash",
+        "rejected",
+        "failed-read",
+        "conflict",
+        "lost-response",
+        "lag",
+        "missed",
+        "down",
+    ];
     let report = skipped.into_iter().fold(operator(|| options(false)), Explorer::skip).run().unwrap();
     let rollback = r#"image went back from "v2" to "v1""#;
     let finding = found(&report, "failover/2/sites.example.com/1", "deployments.apps default/a", rollback);

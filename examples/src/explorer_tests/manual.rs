@@ -16,7 +16,8 @@ fn managing(
     let explorer = Explorer::new(move |factory: &Factory| {
         let mut controller = Controller::new(factory.informer_of::<DynamicObject>(SITES)).field_manager("sites");
         for kind in &kinds {
-            controller = controller.manages(&factory.informer_with(InformerSpec::<DynamicObject>::of(kind.clone()).optional()));
+            controller =
+                controller.manages(&factory.informer_with(InformerSpec::<DynamicObject>::of(kind.clone()).optional()));
         }
         if let Some(rollout) = &rollout {
             controller = controller.rollout(rollout.clone());
@@ -79,7 +80,9 @@ fn the_staged_rollout_of_the_upgrades_page_passes() {
         cx.set_status(db, json!({}), [cx.ready_condition(&result)])?;
         Ok(result?)
     });
-    _ = passes_downtime(explorer.step("create", image("v1")).step("ready", replicas_ready(1)).step("upgrade", image("v2")));
+    _ = passes_downtime(
+        explorer.step("create", image("v1")).step("ready", replicas_ready(1)).step("upgrade", image("v2")),
+    );
 }
 
 #[test]

@@ -81,7 +81,8 @@ fn a_result_that_is_cached_in_memory_is_found() {
             site.put(DEPLOYMENTS, "a", deployment(&image))
         }))
     });
-    let finding = only_finding(with_site(explorer).step("upgrade", image("v2")), "restart/2", DEPLOYMENT, "a restart changes");
+    let finding =
+        only_finding(with_site(explorer).step("upgrade", image("v2")), "restart/2", DEPLOYMENT, "a restart changes");
     assert!(finding.cause.contains("in memory"), "{finding}");
 }
 
@@ -100,7 +101,8 @@ fn the_order_of_a_hash_map_is_found_in_a_list_a_text_and_a_hash() {
                 let settings = HashMap::from([("A", 1), ("B", 2), ("C", 3), ("D", 4), ("E", 5), ("F", 6)]);
                 Ok(start_declared(factory, move |it| {
                     let sorted: BTreeMap<_, _> = settings.clone().into_iter().collect();
-                    let names = if is_sorted { sorted.into_keys().collect() } else { settings.keys().copied().collect() };
+                    let names =
+                        if is_sorted { sorted.into_keys().collect() } else { settings.keys().copied().collect() };
                     let mut child = web(&json!("v1"));
                     let container = child["spec"]["template"]["spec"]["containers"][0].as_object_mut().unwrap();
                     container.extend(render(names).as_object().unwrap().clone());
@@ -140,5 +142,10 @@ fn runs_that_disagree_on_a_delete_are_found() {
     };
     let explorer = explorer(MAPS, reconcile).step("upgrade", image("v2"));
     let explorer = explorer.before_each_run(move || *counted.lock().unwrap() += 1);
-    only_finding(explorer, "repeat/2", "pods default/a", "deleted 0 time(s) in one run without faults, and 1 in another");
+    only_finding(
+        explorer,
+        "repeat/2",
+        "pods default/a",
+        "deleted 0 time(s) in one run without faults, and 1 in another",
+    );
 }

@@ -31,7 +31,8 @@ fn a_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
         let explorer = site_operator(returns_early).step("hide", spec(json!({"config": "old"})));
         explorer.step("rename", spec(json!({"config": "new"}))).step("configure", put_config("new", "v2"))
     };
-    let finding = only_finding(explorer(false), "history/3", DEPLOYMENT, "deleted while configmaps default/new was missing");
+    let finding =
+        only_finding(explorer(false), "history/3", DEPLOYMENT, "deleted while configmaps default/new was missing");
     assert!(finding.cause.contains("return early"), "{finding}");
     _ = passes_downtime(explorer(true));
 }

@@ -25,13 +25,17 @@ fn start(factory: &Factory, bugs: &'static [Bug]) -> RunningController {
     controller.start(move |key, cx| {
         let Some(parent) = cx.get(&key).filter(|_| key.name() == "parent") else { return Ok(Outcome::done()) };
         let settings = Key::new(key.namespace(), "settings");
-        let settings = if bugs.contains(&Bug::UntrackedRead) { cx.get(&settings) } else { cx.read(&maps.lister(), &settings)? };
+        let settings =
+            if bugs.contains(&Bug::UntrackedRead) { cx.get(&settings) } else { cx.read(&maps.lister(), &settings)? };
         let mut data = json!(settings.ok_or("no settings")?.data);
         if bugs.contains(&Bug::RandomChild) {
             data["process"] = process.as_str().into();
         }
         let metadata = json!({"name": parent.data.as_ref().ok_or("no data")?["child"]});
-        cx.apply_child(&parent, json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}))?;
+        cx.apply_child(
+            &parent,
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}),
+        )?;
         if !bugs.contains(&Bug::NoPrune) {
             cx.prune_children(&parent)?;
         }
@@ -47,7 +51,9 @@ fn findings(cluster: &Cluster, bugs: &'static [Bug], changes: &[(&str, &str)]) -
     let factory: Factory = cluster.factory().unwrap();
     start(&factory, bugs);
     for (name, data) in changes {
-        cluster.apply(&format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {data}}}")).unwrap();
+        cluster
+            .apply(&format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {data}}}"))
+            .unwrap();
         cluster.wait_idle(&factory).unwrap();
     }
     let report = cluster.check(&factory, move |factory| Ok(start(factory, bugs))).unwrap();

@@ -94,7 +94,8 @@ fn an_empty_file_is_refused_and_utf_16_is_read() {
         }
     }
 
-    let text = |name: &str| format!("\u{feff}{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{a: é}}}}");
+    let text =
+        |name: &str| format!("\u{feff}{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{a: é}}}}");
     let little: Vec<u8> = text("little").encode_utf16().flat_map(u16::to_le_bytes).collect();
     let big: Vec<u8> = text("big").encode_utf16().flat_map(u16::to_be_bytes).collect();
     for (name, bytes) in [("little", &little[..]), ("big", &big), ("utf8", text("utf8").as_bytes())] {

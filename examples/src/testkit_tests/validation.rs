@@ -16,7 +16,8 @@ const CASES: &str = include_str!("validation.txt");
 fn object(name: &str) -> Value {
     let labels = json!({"app": "a"});
     let pod = json!({"containers": [{"name": "a", "image": "a:1"}]});
-    let workload = json!({"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
+    let workload =
+        json!({"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
     let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "2Gi"}}});
     let role = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "a"});
     let (version, spec) = match name {
@@ -29,7 +30,9 @@ fn object(name: &str) -> Value {
             spec["volumeClaimTemplates"] = json!([{"metadata": {"name": "a"}, "spec": claim}]);
             ("apps/v1", spec)
         }
-        "Job" => ("batch/v1", json!({"template": {"spec": {"restartPolicy": "Never", "containers": pod["containers"]}}})),
+        "Job" => {
+            ("batch/v1", json!({"template": {"spec": {"restartPolicy": "Never", "containers": pod["containers"]}}}))
+        }
         "PodDisruptionBudget" => ("policy/v1", json!({"minAvailable": 1})),
         _ => return json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": name, "roleRef": role}),
     };
@@ -37,7 +40,8 @@ fn object(name: &str) -> Value {
 }
 
 fn each_patch_gets_its_verdict(cluster: Cluster) {
-    let class = "kind: StorageClass, metadata: {name: expandable}, provisioner: example.com/a, allowVolumeExpansion: true";
+    let class =
+        "kind: StorageClass, metadata: {name: expandable}, provisioner: example.com/a, allowVolumeExpansion: true";
     cluster.apply(&format!("{{apiVersion: storage.k8s.io/v1, {class}}}")).unwrap();
     let mut wrong = Vec::new();
     for (number, line) in CASES.lines().enumerate().filter(|(_, line)| !line.is_empty()) {

@@ -17,7 +17,7 @@ const MAX_ENTRIES: usize = 200;
 /// How often equal reads are logged. Later ones mostly come from the same line of a repeated reconcile.
 const MAX_REPEATS: usize = 2;
 
-/// See the module.
+/// The reads, conditional writes and warnings of a server's clients, and the faults that are due among them.
 #[derive(Debug, Default)]
 pub struct ClientLog {
     reads: Vec<ClientRead>,

@@ -23,7 +23,8 @@ impl Baseline<'_> {
                     self.rules.ignores(label, path) || self.is_intended(&race, step, other, &difference.place)
                 };
                 let differences = counts(first, other).into_iter().filter(|it| !is_exempt(it));
-                let orders = orders(first, other).into_iter().filter(|it| !self.rules.ignores(&it.place.0, &it.place.1));
+                let orders =
+                    orders(first, other).into_iter().filter(|it| !self.rules.ignores(&it.place.0, &it.place.1));
                 found.extend(differences.chain(orders).next().map(|difference| (step, difference)));
             }
         }
@@ -38,7 +39,9 @@ fn counts(first: &Outcome, other: &Outcome) -> Vec<Difference> {
         let existing = [first, other].map(|outcome| outcome.state.get(label).map_or(0, Vec::len));
         let deleted = [first, other].map(|outcome| outcome.deleted.get(label).copied().unwrap_or(0));
         let how = match (existing, deleted) {
-            (_, [a, b]) if a != b => format!("it was deleted {a} time(s) in one run without faults, and {b} in another"),
+            (_, [a, b]) if a != b => {
+                format!("it was deleted {a} time(s) in one run without faults, and {b} in another")
+            }
             ([a, b], _) if a != b => format!("there are {a} in one run without faults, and {b} in another"),
             _ => return None,
         };

@@ -1,8 +1,8 @@
 //! [`Baseline`]: what the runs without faults did. It yields the faults to try, and judges their outcomes.
 
+use super::dependence::Dependence;
 use super::difference::{CHILD_MARKER, Difference, Place, differing, is_informational, is_secret, quote, values};
 use super::history::Outcome;
-use super::leftover::Dependence;
 use super::order;
 use super::plan::{Kind, Plan};
 use super::random::without_digits;
@@ -62,9 +62,10 @@ impl<'a> Baseline<'a> {
 
     /// Learns from one more run without faults.
     pub(super) fn add(&mut self, run: Vec<Outcome>) {
-        for (step, other) in run.iter().enumerate().filter(|_| !self.runs.is_empty()).collect::<Vec<_>>() {
+        for (step, other) in run.iter().enumerate() {
+            let first = self.runs.first().map_or(other, |first| &first[step]);
             let mut unstable = Vec::new();
-            for (label, a, b) in self.pairs(&self.runs[0][step].state, &other.state) {
+            for (label, a, b) in self.pairs(&first.state, &other.state) {
                 if a.len() != b.len() {
                     unstable.push((label.clone(), String::new()));
                     continue;
@@ -139,18 +140,27 @@ impl<'a> Baseline<'a> {
         plans
     }
 
-    /// True if the plan's second step writes a child that the controller writes in the first, as when a test marks a
-    /// changed Deployment as ready. That cannot happen before the controller has acted.
+    /// True if the plan's second step cannot happen before the controller has acted on the first. It writes a child that the
+    /// controller writes in the first, as when a test marks a changed Deployment as ready. Or it deletes a child that the first
+    /// has edited, as when a finished Job expires.
     pub(super) fn reorders_steps(&self, plan: &Plan) -> bool {
-        let depends =
-            |run: &Vec<Outcome>| !run[plan.first].written_children.is_disjoint(&run[plan.last].written_by_test);
-        plan.first < plan.last && self.runs.iter().any(depends)
+        let depends = |run: &Vec<Outcome>| {
+            let first = &run[plan.first];
+            let last = &run[plan.last];
+            last.written_by_test.iter().any(|label| {
+                let was_edited = first.children.contains(label) && first.written_by_test.contains(label);
+                first.written_children.contains(label) || (was_edited && last.deleted_by_others.contains(label))
+            })
+        };
+        plan.hides_a_step() && self.runs.iter().any(depends)
     }
 
     /// Judges the outcome of the steps of `part`, in a run with `fault`.
     pub(super) fn compare(&self, fault: &Plan, part: &Plan, outcome: &Outcome, masked: impl FnMut(String)) -> Verdict {
         if let Kind::Restart { .. } = fault.fault {
-            let is_exempt = |place: &Place| self.rules.ignores(&place.0, &place.1) || (is_informational(&place.1) && self.is_exempt(place));
+            let is_exempt = |place: &Place| {
+                self.rules.ignores(&place.0, &place.1) || (is_informational(&place.1) && self.is_exempt(place))
+            };
             let changed = outcome.repetitions.iter().find_map(|repetition| repetition.judge(is_exempt));
             return changed.map_or(Verdict::Same, Verdict::Differs);
         }
@@ -161,7 +171,9 @@ impl<'a> Baseline<'a> {
         // What a hidden step calls for may be done in any later one.
         let part = &Plan { first: if fault.hides_a_step() { fault.first } else { part.first }, ..part.clone() };
         let extra_delete = || {
-            let difference = self.excess("deleted", part, outcome, |outcome| &outcome.deleted).find(|it| !is_surplus(&it.place.0))?;
+            let difference = self
+                .excess("deleted", part, outcome, |outcome| &outcome.deleted)
+                .find(|it| !is_surplus(&it.place.0))?;
             Some(difference.because(format!("{EXTRA_DELETE_CAUSE}: {}", fault.likely_cause())))
         };
         let damage = (self.rules.panic(outcome))
@@ -188,7 +200,12 @@ impl<'a> Baseline<'a> {
     }
 
     /// Calls the value of the runs without faults the right one only if its inputs also give it afresh.
-    fn difference(&self, (label, expected, found): &Pair<'_>, step: usize, is_compared: impl Fn(&Place) -> bool) -> Option<Difference> {
+    fn difference(
+        &self,
+        (label, expected, found): &Pair<'_>,
+        step: usize,
+        is_compared: impl Fn(&Place) -> bool,
+    ) -> Option<Difference> {
         let place = |path: &str| (label.to_string(), path.to_owned());
         if expected.len() != found.len() {
             let how = match (expected.len(), found.len(), self.is_confirmed(step, &place(""))) {
@@ -205,7 +222,9 @@ impl<'a> Baseline<'a> {
             Some((expected, found, paths.filter(|path| *path != CHILD_MARKER).min()?))
         })?;
         if let Some(list) = order::reordered(expected, found, path) {
-            return Some(Difference::in_field(&place(list), "has another order than without the fault").because(order::CAUSE));
+            return Some(
+                Difference::in_field(&place(list), "has another order than without the fault").because(order::CAUSE),
+            );
         }
         let [usual, value] = [expected, found].map(|fields| quote(fields.get(path)));
         let how = match self.is_confirmed(step, &place(path)) {
@@ -243,8 +262,13 @@ impl<'a> Baseline<'a> {
         labels.filter(|label| !self.rules.ignores(label, "")).find_map(|label| {
             let deletes = |outcome: &Outcome| outcome.deleted.get(label).copied().unwrap_or(0);
             let (count, usual) = (deletes(outcome), self.runs.iter().map(|run| deletes(&run[part.last])).min()?);
-            (count < usual)
-                .then(|| Difference::new(label, format!("it was deleted {count} time(s) instead of {usual} as without the fault")).because(OMITTED_DELETE_CAUSE))
+            (count < usual).then(|| {
+                Difference::new(
+                    label,
+                    format!("it was deleted {count} time(s) instead of {usual} as without the fault"),
+                )
+                .because(OMITTED_DELETE_CAUSE)
+            })
         })
     }
 
@@ -284,7 +308,9 @@ impl<'a> Baseline<'a> {
             group
         };
         let labels: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
-        let labels = labels.into_iter().filter(|&label| a.get(label) != b.get(label) && !self.is_exempt(&(label.clone(), String::new())));
+        let labels = labels
+            .into_iter()
+            .filter(|&label| a.get(label) != b.get(label) && !self.is_exempt(&(label.clone(), String::new())));
         labels.map(|label| (label, compared(a, label), compared(b, label))).collect()
     }
 }

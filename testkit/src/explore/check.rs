@@ -62,7 +62,8 @@ impl Cluster {
         let snapshots = restart::observe(self.snapshot()?, 1, || {
             let replica = (workload.start)(self.factory()?, self.timeout)?;
             let idle = self.wait(replica.core(), || false);
-            is_periodic |= last_reconciles(replica.core()).iter().any(|it| matches!(it.verdict, Verdict::RequeueAfter(_)));
+            is_periodic |=
+                last_reconciles(replica.core()).iter().any(|it| matches!(it.verdict, Verdict::RequeueAfter(_)));
             replica.stop()?;
             idle.and_then(|_| self.snapshot())
         })?;
@@ -85,7 +86,12 @@ impl Cluster {
             workload.steps.push((name, as_step(changes)));
         }
         // The test sees failures in the results of its waits, and the warnings are those of its own server.
-        let rules = Rules { expected_failures: vec![String::new()], skipped: vec!["warning/".into()], restarts_thoroughly: true, ..Rules::default() };
+        let rules = Rules {
+            expected_failures: vec![String::new()],
+            skipped: vec!["warning/".into()],
+            restarts_thoroughly: true,
+            ..Rules::default()
+        };
         match Search::run(&workload, &rules, |_| Vec::new()) {
             Err(Error::Setup(why)) => Ok(not_repeated(why)),
             result => result,

@@ -17,7 +17,8 @@ pub(super) fn premature(run: &[Outcome]) -> Option<(usize, Difference)> {
         });
         let (child, input) = deleted.find_map(|child| Some((child, awaited_input(&run[step - 1..], child)?)))?;
         let how = format!("it was deleted while {input} was missing, and was created again once that existed");
-        let cause = format!("the reconciler deletes a child because {input} is missing; return early, or use `cx.skip_child`");
+        let cause =
+            format!("the reconciler deletes a child because {input} is missing; return early, or use `cx.skip_child`");
         Some((step, Difference::new(child, how).because(cause)))
     })
 }
@@ -55,9 +56,16 @@ pub(super) fn unfinished(run: &[Outcome]) -> Option<(usize, Difference)> {
     // A status may say why the deletion is refused.
     let status = |outcome: &Outcome| {
         let fields = object(&outcome.state, &label).into_iter().flatten();
-        fields.filter(|(path, _)| path.starts_with("status.") && !path.ends_with("Generation")).map(|(_, value)| value.clone()).collect::<Vec<_>>()
+        fields
+            .filter(|(path, _)| path.starts_with("status.") && !path.ends_with("Generation"))
+            .map(|(_, value)| value.clone())
+            .collect::<Vec<_>>()
     };
-    let is_stuck = was_just_deleted && has_ended && !is_held_by_test && status(before) == status(last) && !last.state.iter().any(is_awaited);
+    let is_stuck = was_just_deleted
+        && has_ended
+        && !is_held_by_test
+        && status(before) == status(last)
+        && !last.state.iter().any(is_awaited);
     let how = format!("it is still held by {}", input.stored["metadata"]["finalizers"]);
     let cause = "the controller does not remove its finalizer from an object that is being deleted";
     is_stuck.then(|| (run.len() - 1, Difference::new(&label, how).because(cause)))

@@ -150,7 +150,11 @@ impl<'a, F: AnyFactory> FreshRun<'a, F> {
             for resource in state::resources(server) {
                 let mut objects = server.list(resource);
                 objects.retain(|object| {
-                    !self.inputs.objects.iter().any(|it| it.resource == *resource && key_of(&it.stored) == *object.key())
+                    !self
+                        .inputs
+                        .objects
+                        .iter()
+                        .any(|it| it.resource == *resource && key_of(&it.stored) == *object.key())
                 });
                 children.extend(objects.iter().map(|object| (resource.clone(), parse(object))));
             }
@@ -207,7 +211,9 @@ fn ready_status(resource: &Resource, object: &Value) -> Option<Value> {
             "observedGeneration": generation, "desiredNumberScheduled": 1, "currentNumberScheduled": 1,
             "updatedNumberScheduled": 1, "numberReady": 1, "numberAvailable": 1,
         }),
-        "jobs.batch" => json!({"succeeded": 1, "active": null, "conditions": [condition("Complete", "CompletionsReached")]}),
+        "jobs.batch" => {
+            json!({"succeeded": 1, "active": null, "conditions": [condition("Complete", "CompletionsReached")]})
+        }
         "pods" => json!({"phase": "Running", "podIP": "192.0.2.1", "conditions": [condition("Ready", "Ready")]}),
         "persistentvolumeclaims" => json!({"phase": "Bound"}),
         "services" if object["spec"]["type"] == "LoadBalancer" => address,

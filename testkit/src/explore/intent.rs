@@ -6,7 +6,7 @@ use super::history::Outcome;
 use crate::idle::POLLING_LIMIT;
 use crate::state::Fields;
 use informer_core::controller::Verdict;
-use informer_runtime::__private::Reconciled;
+use informer_runtime::__private::{Reconciled, StatedChild};
 
 /// By the conventions of Kubernetes, these hold data or record the past, so hand-written code may leave them as they are.
 const RETAINED: [&str; 5] =
@@ -42,7 +42,9 @@ impl Point<'_> {
             match (self.seen.stated_child(label), marker) {
                 (Some(child), _) => child.keeps_values,
                 (None, Some(marker)) => marker.contains(" keep "),
-                (None, None) => RETAINED.iter().any(|prefix| label.starts_with(prefix)) && self.seen.children.contains(label),
+                (None, None) => {
+                    RETAINED.iter().any(|prefix| label.starts_with(prefix)) && self.seen.children.contains(label)
+                }
             }
         })
     }
@@ -96,7 +98,7 @@ fn is_paused(parent: &Fields) -> bool {
 }
 
 impl Outcome {
-    pub(super) fn stated_child(&self, label: &str) -> Option<&informer_runtime::__private::StatedChild> {
+    pub(super) fn stated_child(&self, label: &str) -> Option<&StatedChild> {
         let mut children = self.reconciles.iter().flat_map(|reconciled| &reconciled.children);
         children.find(|child| label.split_once(' ') == Some((&child.resource, child.key.as_str())))
     }

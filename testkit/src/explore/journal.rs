@@ -120,14 +120,17 @@ impl Journal {
     pub(super) fn explain_loop(&self, label: &str) -> String {
         let last_update = self.writes(0).into_iter().rev().find_map(|(_, write)| {
             let (old, new) = write.old.zip(write.new)?;
-            (format!("{} {}", write.resource, new.key()) == label).then(|| [old, new].map(|it| state::fields(&parse(&it))))
+            (format!("{} {}", write.resource, new.key()) == label)
+                .then(|| [old, new].map(|it| state::fields(&parse(&it))))
         });
         let Some([old, new]) = last_update else {
             return "the controller keeps creating and deleting an object".into();
         };
         match differing(&old, &new).min_by_key(|path| *path == CHILD_MARKER) {
             Some(path) if order::reordered(&old, &new, path).is_some() => order::CAUSE.into(),
-            Some(path) => format!("each reconcile writes another value to {path}, and that write causes the next reconcile"),
+            Some(path) => {
+                format!("each reconcile writes another value to {path}, and that write causes the next reconcile")
+            }
             None => "each reconcile writes the object, and that write causes the next reconcile".into(),
         }
     }

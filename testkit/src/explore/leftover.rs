@@ -4,37 +4,23 @@
 //! no inputs give afresh, such as a count of upgrades, records history on purpose.
 
 use super::baseline::Baseline;
+use super::dependence::Dependence;
 use super::difference::{CHILD_MARKER, Difference, Place, is_informational, is_secret, quote};
-use super::family::{label_of, lineage, object};
+use super::family::{label_of, object};
 use super::fresh::FreshRun;
 use super::history::Outcome;
 use super::intent::Point;
 use super::order;
-use super::plan::Plan;
 use super::run::Workload;
 use super::view::{View, condition_type};
 use crate::error::Error;
+use crate::state::{CURRENT, OUTDATED};
 use informer_runtime::testing::AnyFactory;
 use informer_sim::__private::Author;
 use std::collections::BTreeSet;
 
 /// The seeds of the first fresh run and of the one that confirms it. No other run has them.
 const SEEDS: [u64; 2] = [100, 101];
-
-/// What depends on history at one idle point, without being a bug.
-#[derive(Default)]
-pub(super) struct Dependence {
-    /// The inputs could be created afresh.
-    pub(super) is_known: bool,
-    /// Kept objects, and what may follow from them.
-    kept: BTreeSet<Place>,
-    /// Values that record history.
-    recorded: BTreeSet<Place>,
-    /// The parents whose reconcile has left objects as they were, in order to wait.
-    waiting: BTreeSet<String>,
-    /// The parents whose reconcile has returned early, whether or not that left anything.
-    unfinished: BTreeSet<String>,
-}
 
 /// The result of the check.
 #[derive(Default)]
@@ -109,7 +95,8 @@ impl<F: AnyFactory> Check<'_, F> {
 
         let point = Point { run: &self.baseline.runs[0], seen, fresh: &fresh };
         let mut dependence = Dependence { is_known: true, ..Dependence::default() };
-        dependence.unfinished = seen.reconciles.iter().filter(|it| point.has_returned_early(it)).map(label_of).collect();
+        dependence.unfinished =
+            seen.reconciles.iter().filter(|it| point.has_returned_early(it)).map(label_of).collect();
         let mut suspects = Vec::new();
         for place in &places {
             match self.classify(&point, place, &places) {
@@ -125,7 +112,8 @@ impl<F: AnyFactory> Check<'_, F> {
 
     fn view(&self, outcome: &Outcome) -> View {
         View::new(&outcome.state, |place| {
-            self.baseline.is_exempt(place) || outcome.fields.get(place).is_some_and(|it| it.author == Some(Author::Test))
+            self.baseline.is_exempt(place)
+                || outcome.fields.get(place).is_some_and(|it| it.author == Some(Author::Test))
         })
     }
 
@@ -156,7 +144,8 @@ impl<F: AnyFactory> Check<'_, F> {
             Some(name) => fresh.part(label, &format!("status.conditions[{name}]")).is_empty(),
             None => !fresh.objects.contains_key(label),
         });
-        let is_kept_relative = |(other, _): &Place| point.is_kept(other) && point.lineage(other).last() == lineage.last();
+        let is_kept_relative =
+            |(other, _): &Place| point.is_kept(other) && point.lineage(other).last() == lineage.last();
         if !is_surplus && all.iter().any(is_kept_relative) {
             return Class::Kept;
         }
@@ -181,6 +170,9 @@ impl<F: AnyFactory> Check<'_, F> {
             && order::reordered(ours, theirs, path).is_some()
         {
             return None;
+        }
+        if is_generation_behind(now, place) {
+            return earlier.len().checked_sub(1);
         }
         // A list in a status that has grown is a log.
         let list = path.split_once('[').filter(|_| path.starts_with("status.") && condition_type(path).is_none());
@@ -264,20 +256,39 @@ impl<F: AnyFactory> Check<'_, F> {
         if path.is_empty() {
             let is_declared = object(&point.seen.state, label).is_some_and(|it| it.contains_key(CHILD_MARKER));
             let (how, cause) = match (ours.len(), theirs.len()) {
-                (0, _) => ("it is missing, but exists".into(), "the controller does not create a child that is missing; it may trust a record that it has done so"),
-                (_, 0) if is_declared => ("it exists, but does not".into(), "the reconciler no longer applies this child, and does not call `prune_children`; if the child is to stay, use `Child::keep`"),
-                (_, 0) => ("it exists, but does not".into(), "nothing deletes this object when it is no longer wanted; if it is to stay, use `Explorer::ignore`"),
-                (ours, theirs) => (format!("there are {ours}, but {theirs}"), "the controller does not bring the number of these objects up to date"),
+                (0, _) => (
+                    "it is missing, but exists".into(),
+                    "the controller does not create a child that is missing; it may trust a record that it has done so",
+                ),
+                (_, 0) if is_declared => (
+                    "it exists, but does not".into(),
+                    "the reconciler no longer applies this child, and does not call `prune_children`; if the child is to stay, use `Child::keep`",
+                ),
+                (_, 0) => (
+                    "it exists, but does not".into(),
+                    "nothing deletes this object when it is no longer wanted; if it is to stay, use `Explorer::ignore`",
+                ),
+                (ours, theirs) => (
+                    format!("there are {ours}, but {theirs}"),
+                    "the controller does not bring the number of these objects up to date",
+                ),
             };
             return Difference::new(label, format!("{how} {AFRESH}")).because(cause);
         }
         let (ours, theirs) = ours.into_iter().zip(theirs).find(|(a, b)| a != b).unwrap_or_default();
         let cause = match (condition_type(path), ours, theirs) {
-            (Some(name), _, None) => format!("the condition {name} is never cleared; state it on every path, or remove it with `Condition::absent`"),
+            (Some(name), _, None) => format!(
+                "the condition {name} is never cleared; state it on every path, or remove it with `Condition::absent`"
+            ),
             (Some(name), ..) => format!("the condition {name} is not kept up to date; state it on every path"),
-            (None, _, None) => "a field is not removed when it is no longer wanted; a merge patch removes only what it sets to null".into(),
+            (None, _, None) => {
+                "a field is not removed when it is no longer wanted; a merge patch removes only what it sets to null"
+                    .into()
+            }
             (None, None, _) => "an update leaves out a field that the creation sets".into(),
-            (None, ..) => "a field keeps the value of earlier inputs; if that is intended, use `Explorer::ignore`".into(),
+            (None, ..) => {
+                "a field keeps the value of earlier inputs; if that is intended, use `Explorer::ignore`".into()
+            }
         };
         let how = match is_secret(label) {
             true => format!("is different {AFRESH}"),
@@ -287,43 +298,15 @@ impl<F: AnyFactory> Check<'_, F> {
     }
 }
 
+/// The views say only whether a generation is the current one, so one that stays behind does not look unchanged.
+fn is_generation_behind(views: &Views, place: &Place) -> bool {
+    let is = |view: &View, wanted: &str| view.values(place).into_iter().flatten().any(|value| value == wanted);
+    matches!(place.1.as_str(), "status.observedGeneration" | "status.conditions[Ready].observedGeneration")
+        && is(&views.seen, OUTDATED)
+        && views.fresh.as_ref().is_some_and(|fresh| is(fresh, CURRENT))
+}
+
 /// These have to follow the children, and may not keep the value that they had when those were ready.
 fn is_readiness(path: &str) -> bool {
     matches!(path, "status.ready" | "status.conditions[Ready].status" | "status.conditions[Available].status")
-}
-
-impl Baseline<'_> {
-    /// True if a correct controller may have another value after `step`, because `fault` has changed which inputs it saw.
-    pub(super) fn may_depend_on(&self, fault: &Plan, step: usize, outcome: &Outcome, place: &Place) -> bool {
-        let recorded = || self.points(fault, step).iter().any(|it| covers(&it.recorded, place));
-        fault.changes_view() && (self.is_intended(fault, step, outcome, place) || (fault.hides_a_step() && recorded()))
-    }
-
-    /// True if the place is kept, or belongs to a parent that waits after `step`.
-    pub(super) fn is_intended(&self, fault: &Plan, step: usize, outcome: &Outcome, place: &Place) -> bool {
-        let points = self.points(fault, step);
-        let usual = &self.runs[0][step];
-        let is_waiting = |point: &Dependence| {
-            let lineage = lineage(&[&outcome.state, &usual.state], &place.0);
-            usual.responsible(&lineage).into_iter().map(label_of).any(|parent| {
-                point.waiting.contains(&parent) || (fault.hides_a_step() && point.unfinished.contains(&parent))
-            })
-        };
-        points.iter().any(|it| covers(&it.kept, place)) || points.iter().rfind(|it| it.is_known).is_some_and(is_waiting)
-    }
-
-    /// True if the runs without faults have the value that the inputs give afresh, so that another one is wrong.
-    pub(super) fn is_confirmed(&self, step: usize, place: &Place) -> bool {
-        self.dependence.get(step).is_some_and(|point| {
-            point.is_known && point.waiting.is_empty() && !covers(&point.kept, place) && !covers(&point.recorded, place)
-        })
-    }
-
-    fn points(&self, fault: &Plan, step: usize) -> &[Dependence] {
-        self.dependence.get(fault.first..=step).unwrap_or_default()
-    }
-}
-
-fn covers(places: &BTreeSet<Place>, (label, path): &Place) -> bool {
-    places.iter().any(|(other, prefix)| other == label && path.starts_with(prefix))
 }

@@ -42,7 +42,8 @@ pub(super) fn explain(
 /// The same for keys that were reconciled, perhaps too early. Only a read from a cache that is no source is evidence then.
 pub(super) fn explain_untracked_read(factory: &FactoryCore, keys: &[Reconciled], writes: &[Write]) -> Option<String> {
     let suspects = writes.iter().flat_map(|write| keys.iter().filter_map(|key| Suspect::new(factory, key, write, &[])));
-    let mut untracked = suspects.filter(|it| it.relation == Relation::CacheRead && it.subscription == Subscription::None);
+    let mut untracked =
+        suspects.filter(|it| it.relation == Relation::CacheRead && it.subscription == Subscription::None);
     untracked.next().map(|suspect| suspect.describe())
 }
 
@@ -52,7 +53,8 @@ impl Suspect {
         let key = object.key();
         let resource = write.resource.to_string();
         let is_read = |read: &ClientRead| read.resource == resource && (read.key == *key || read.key.name().is_empty());
-        let is_child = || items(&parse(object), "/metadata/ownerReferences").iter().any(|it| it["name"] == reconciled.key.name());
+        let is_child =
+            || items(&parse(object), "/metadata/ownerReferences").iter().any(|it| it["name"] == reconciled.key.name());
         let relation = if reconciled.resource == resource && reconciled.key == *key {
             Relation::Primary
         } else if reconciled.lookups.iter().any(|it| it.resource == resource && it.key == *key) {

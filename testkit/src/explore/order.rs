@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn reordering_is_told_from_other_changes() {
-        let env = |a: [&str; 2], b: [&str; 2]| json!({"pods": [{"env": [{"k": a[0], "v": a[1]}, {"k": b[0], "v": b[1]}]}]});
+        let env =
+            |a: [&str; 2], b: [&str; 2]| json!({"pods": [{"env": [{"k": a[0], "v": a[1]}, {"k": b[0], "v": b[1]}]}]});
         let original = env(["a", "1"], ["b", "2"]);
         for (a, b, path, expected) in [
             (&original, env(["b", "2"], ["a", "1"]), "pods[0].env[0].v", Some("pods[0].env")),

@@ -5,7 +5,18 @@ use std::ops::RangeInclusive;
 
 /// The first part of each fault's id.
 pub(super) const KINDS: [&str; 12] = [
-    "rejected", "failed-read", "conflict", "lost-response", "crash", "crash-before", "long-crash", "lag", "stale", "failover", "missed", "down",
+    "rejected",
+    "failed-read",
+    "conflict",
+    "lost-response",
+    "crash",
+    "crash-before",
+    "long-crash",
+    "lag",
+    "stale",
+    "failover",
+    "missed",
+    "down",
 ];
 
 /// The first part of the id of each check that needs no fault. The second is the step.
@@ -89,7 +100,12 @@ impl Plan {
     pub(super) fn changes_view(&self) -> bool {
         matches!(
             self.fault,
-            Kind::LongCrash { .. } | Kind::Lag { .. } | Kind::Stale { .. } | Kind::Failover { .. } | Kind::Missed | Kind::Down
+            Kind::LongCrash { .. }
+                | Kind::Lag { .. }
+                | Kind::Stale { .. }
+                | Kind::Failover { .. }
+                | Kind::Missed
+                | Kind::Down
         )
     }
 
@@ -126,7 +142,9 @@ impl Plan {
         let steps = self.steps().map(|step| format!("{:?}", name(step))).collect::<Vec<_>>().join(" and ");
         match &self.fault {
             Kind::Clean | Kind::Restart { .. } => "no fault".into(),
-            Kind::FailedRead { read } => format!("read {read} during {steps}, or after a restart then, fails with status 500"),
+            Kind::FailedRead { read } => {
+                format!("read {read} during {steps}, or after a restart then, fails with status 500")
+            }
             Kind::Conflict { write } => {
                 format!("another client changes the object just before conditional write {write} during {steps}")
             }

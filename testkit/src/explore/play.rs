@@ -55,13 +55,18 @@ pub(super) fn play<F: AnyFactory>(
     let finding = |Difference { place: (object, _), how, cause, .. }, until: usize| {
         let fault = plan.describe(|step| &workload.steps[step].0);
         let cause = cause.unwrap_or_else(|| plan.likely_cause());
-        Finding { writes: run.journal.describe(run.fault_at..until), ..Finding::new(plan.to_string(), fault, cause, object, how) }
+        Finding {
+            writes: run.journal.describe(run.fault_at..until),
+            ..Finding::new(plan.to_string(), fault, cause, object, how)
+        }
     };
     // A step that ran before the controller had acted may break an invariant by itself.
     let is_test_at_fault = played.is_inapplicable && plan.hides_a_step();
     if let Some((violation, at)) = run.journal.take_violation().map_err(in_run)?.filter(|_| !is_test_at_fault) {
         played.is_inapplicable = false;
-        played.findings.push(finding(Difference::new(&format!("invariant {:?}", violation.name), violation.message), at));
+        played
+            .findings
+            .push(finding(Difference::new(&format!("invariant {:?}", violation.name), violation.message), at));
     } else if let Some(error) = failed {
         return Err(in_run(error));
     }

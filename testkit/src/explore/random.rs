@@ -86,7 +86,12 @@ impl Baseline<'_> {
     }
 
     /// A random value that is missing, was not renewed, or does not relate to the others as it should.
-    pub(super) fn random_difference(&self, plan: &Plan, outcome: &Outcome, is_compared: impl Fn(&Place) -> bool) -> Option<Difference> {
+    pub(super) fn random_difference(
+        &self,
+        plan: &Plan,
+        outcome: &Outcome,
+        is_compared: impl Fn(&Place) -> bool,
+    ) -> Option<Difference> {
         let clean: Vec<&Outcome> = self.runs.iter().map(|run| &run[plan.last]).collect();
         let mut present = Vec::new();
         for place in self.random.iter().filter(|place| is_compared(place)) {

@@ -87,7 +87,9 @@ impl Repetition {
                 let before = pair[0].get(label);
                 let after = pair[1].get(label);
                 let paths = match before.zip(after) {
-                    Some((a, b)) if a.get("metadata.uid") == b.get("metadata.uid") => differing(a, b).cloned().collect(),
+                    Some((a, b)) if a.get("metadata.uid") == b.get("metadata.uid") => {
+                        differing(a, b).cloned().collect()
+                    }
                     Some(_) | None => vec![String::new()],
                 };
                 for path in paths {

@@ -44,7 +44,9 @@ impl Baseline<'_> {
             Kind::Stale { .. } if !self.subject.is_manager => {
                 Some("after a stale restart, which only a Manager prevents")
             }
-            Kind::LostResponse { .. } | Kind::Rejected { .. } | Kind::FailedRead { .. } | Kind::Conflict { .. } if is_status => {
+            Kind::LostResponse { .. } | Kind::Rejected { .. } | Kind::FailedRead { .. } | Kind::Conflict { .. }
+                if is_status =>
+            {
                 Some("after a failed request, which a status may report")
             }
             Kind::Lag { .. } | Kind::Missed if is_status => Some("while a cache lags, which a status may reflect"),

@@ -43,7 +43,10 @@ impl Rules {
     /// The first panic that is not expected, whether or not its key has recovered.
     pub(super) fn panic(&self, outcome: &Outcome) -> Option<Difference> {
         let panic = outcome.panics.iter().find(|panic| !self.expects_panic(panic))?;
-        Some(Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)")).because("the controller panics"))
+        Some(
+            Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)"))
+                .because("the controller panics"),
+        )
     }
 
     /// A key that should not fail. The deletion of its object must not hide that it was failing after the `previous` step.

@@ -348,7 +348,8 @@ impl<'a, F: AnyFactory> Run<'a, F> {
     fn restart_when_idle(&mut self, times: usize) -> Result<(), Error> {
         self.settle(|_| false)?;
         let writes = self.writes_of_step();
-        let suspect = self.active.as_ref().and_then(|it| missed::explain_untracked_read(it.core(), &self.reconciles(), &writes));
+        let suspect =
+            self.active.as_ref().and_then(|it| missed::explain_untracked_read(it.core(), &self.reconciles(), &writes));
         let snapshots = restart::observe(self.cluster.snapshot()?, times, || {
             self.crash()?;
             self.settle(|_| false)?;

@@ -74,8 +74,13 @@ impl<'a, F: AnyFactory> Search<'a, F> {
 
     /// Stops at the first check that fails, because one bug often fails the later ones too.
     fn check_without_faults(&mut self) -> Result<(), Error> {
-        let checks: [fn(&mut Self) -> Result<(), Error>; 5] =
-            [Self::add_first_runs, Self::check_deletes, Self::check_restarts, Self::check_history, Self::check_agreement];
+        let checks: [fn(&mut Self) -> Result<(), Error>; 5] = [
+            Self::add_first_runs,
+            Self::check_deletes,
+            Self::check_restarts,
+            Self::check_history,
+            Self::check_agreement,
+        ];
         for check in checks {
             if !self.is_baseline_wrong {
                 check(self)?;
@@ -183,7 +188,8 @@ impl<'a, F: AnyFactory> Search<'a, F> {
     /// Reports the warnings that only a fault brings about, as for the status field that holds an error.
     fn report_warnings_under(&mut self, plan: &Plan, outcome: &Outcome) {
         let rules = self.baseline.rules;
-        let usual: Vec<_> = self.baseline.runs.iter().flatten().flat_map(|it| &it.warnings).map(|it| &it.text).collect();
+        let usual: Vec<_> =
+            self.baseline.runs.iter().flatten().flat_map(|it| &it.warnings).map(|it| &it.text).collect();
         for warning in outcome.warnings.iter().filter(|it| !usual.contains(&&it.text) && !rules.skips("warning")) {
             let Difference { place: (object, path), how, cause, .. } = warnings::difference(warning);
             if !rules.ignores(&object, &path) {

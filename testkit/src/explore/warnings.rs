@@ -14,7 +14,8 @@ pub(super) fn difference(ClientWarning { resource, key, text }: &ClientWarning) 
         }
         None => {
             let text = if resource == "secrets" { "(left out, because it may quote the Secret)" } else { text };
-            Difference::new(&label, format!("the server warns: {text}")).because("the server warns about a request of the controller")
+            Difference::new(&label, format!("the server warns: {text}"))
+                .because("the server warns about a request of the controller")
         }
     }
 }

@@ -240,3 +240,23 @@ fn hand_written_early_returns_raise_no_alarm() {
         assert_masked(&passes_downtime(explorer), "while a reconcile returns early");
     }
 }
+
+#[test]
+fn an_old_child_may_stay_until_its_successor_is_ready() {
+    let explorer = |cleans_up: bool| {
+        let reconcile = move |site: &Site| {
+            let Some(image) = site.live(SITES, "a")?.map(|it| it["spec"]["image"].clone()) else { return Ok(()) };
+            site.ensure(MAPS, image.as_str().unwrap(), json!({}))?;
+            site.put(DEPLOYMENTS, "a", deployment(&image))?;
+            let stored = site.live(DEPLOYMENTS, "a")?.unwrap_or_default();
+            let is_rolled_out = stored["status"]["observedGeneration"] == stored["metadata"]["generation"];
+            if cleans_up && is_rolled_out && image != "v1" && site.live(MAPS, "v1")?.is_some() {
+                site.delete(MAPS, "v1")?;
+            }
+            Ok(())
+        };
+        explorer(DEPLOYMENTS, reconcile).step("upgrade", image("v2"))
+    };
+    only_finding(explorer(false), "history/2", "configmaps default/v1", "it exists");
+    _ = passes_downtime(explorer(true));
+}

@@ -116,3 +116,16 @@ fn a_status_field_that_the_crd_prunes_is_found() {
     passes_checks(explorer("phase"));
     passes_checks(explorer("phaze").ignore("sites", "status.phaze"));
 }
+
+#[test]
+fn a_rejected_change_that_is_taken_back_raises_no_alarm() {
+    let explorer = declared(|it| {
+        let mut child = service();
+        child["spec"]["clusterIP"] = it.spec["address"].clone();
+        it.apply(child)?;
+        it.prune()
+    });
+    let address = |address: &str| spec(json!({"address": address}));
+    let explorer = explorer.step("create", address("10.96.0.1")).step("move", address("10.96.0.2"));
+    _ = passes_downtime(explorer.step("move back", address("10.96.0.1")));
+}

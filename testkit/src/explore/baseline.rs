@@ -164,6 +164,9 @@ impl<'a> Baseline<'a> {
             let changed = outcome.repetitions.iter().find_map(|repetition| repetition.judge(is_exempt));
             return changed.map_or(Verdict::Same, Verdict::Differs);
         }
+        if fault.hides_a_step() && self.avoids_failure(part.last, outcome) {
+            return Verdict::Incomparable;
+        }
         let follows_fault = part.first > fault.last;
         let previous = &self.runs[0][part.first.saturating_sub(1)];
         // An extra object that was tolerated while its parent waited is pruned now.
@@ -234,6 +237,13 @@ impl<'a> Baseline<'a> {
         };
         let may_be_chance = path.starts_with("status.") && without_digits(&usual) == without_digits(&value);
         Some(Difference { may_be_chance, ..Difference::in_field(&place(path), &how) })
+    }
+
+    /// True if a key succeeds that fails without faults, as when the change of an immutable field comes before the creation.
+    fn avoids_failure(&self, step: usize, outcome: &Outcome) -> bool {
+        let fails =
+            |key: &FailingKey| outcome.failing.iter().any(|it| it.resource == key.resource && it.key == key.key);
+        !self.runs[0][step].failing.iter().all(fails)
     }
 
     /// True if a run without faults also leaves this key failing after the step, and that is not the last one.

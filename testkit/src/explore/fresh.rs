@@ -3,7 +3,7 @@
 use super::history::Outcome;
 use super::inputs::{Authored, Inputs};
 use super::plan::Plan;
-use super::run::{Run, Workload};
+use super::run::{Run, Stop, Workload};
 use crate::cluster::{Cluster, parse};
 use crate::error::Error;
 use crate::objects::{items, key_of, text};
@@ -16,6 +16,8 @@ use std::collections::BTreeSet;
 
 /// The longest chain of children that each wait for an edit of the previous one.
 const MAX_ROUNDS: usize = 10;
+
+static CLEAN: Plan = Plan::CLEAN;
 
 /// A run that starts from the inputs of an idle point.
 pub(super) struct FreshRun<'a, F: AnyFactory> {
@@ -30,7 +32,6 @@ pub(super) struct FreshRun<'a, F: AnyFactory> {
 impl<'a, F: AnyFactory> FreshRun<'a, F> {
     /// Returns when the controller is idle, and the test's edits of its children have been repeated.
     pub(super) fn start(workload: &'a Workload<F>, inputs: &'a Inputs, seed: u64) -> Result<Self, Error> {
-        static CLEAN: Plan = Plan::CLEAN;
         let run = Run::on(workload.new_cluster(seed)?, workload, &CLEAN, &[]);
         let mut fresh = FreshRun { run, inputs, pending: inputs.objects.iter().collect(), edited: BTreeSet::new() };
         fresh.create_inputs()?;
@@ -39,6 +40,17 @@ impl<'a, F: AnyFactory> FreshRun<'a, F> {
             Some(input) => Err(Error::Setup(format!("the owner of {} was not created", key_of(&input.stored)))),
             None => Ok(fresh),
         }
+    }
+
+    /// Reaches the same inputs the usual way instead, by playing the workload up to `step`.
+    pub(super) fn with_history(workload: &'a Workload<F>, inputs: &'a Inputs, step: usize) -> Result<Self, Error> {
+        let mut run = Run::new(workload, &CLEAN, 0)?;
+        for _ in 0..=step {
+            if let Err(Stop::Failed(error)) = run.advance() {
+                return Err(error);
+            }
+        }
+        Ok(FreshRun { run, inputs, pending: Vec::new(), edited: BTreeSet::new() })
     }
 
     pub(super) fn outcome(&mut self) -> Outcome {

@@ -220,19 +220,22 @@ impl<F: AnyFactory> Check<'_, F> {
         }
     }
 
-    /// Makes another fresh run, which shows the values that are random, and what the controller does once its children are ready.
+    /// Reaches both states again. That shows the values that are random, and what changes once the children are ready.
     fn confirm(&mut self, point: &Point<'_>, suspects: Vec<&Place>, dependence: &mut Dependence) -> Result<(), Error> {
         let mut run = FreshRun::start(self.workload, &point.seen.inputs, SEEDS[1])?;
         let unstable = self.view(&run.outcome()).differences(&self.view(point.fresh));
-        let ready = run.make_children_ready()?;
-        let [unready_view, ready_view] = [point.fresh, &ready].map(|outcome| self.view(outcome));
+        let fresh_when_ready = self.view(&run.make_children_ready()?);
+        drop(run);
+        let mut run = FreshRun::with_history(self.workload, &point.seen.inputs, self.views.len() - 1)?;
+        let seen_again = self.view(&run.outcome());
+        let seen_when_ready = self.view(&run.make_children_ready()?);
+        let fresh = self.view(point.fresh);
         let mut leftovers = Vec::new();
         for place in suspects.into_iter().filter(|place| !unstable.contains(place)) {
-            let responsible = point.seen.responsible(&point.lineage(&place.0));
-            let prunes_when_ready =
-                responsible.iter().any(|it| !it.has_pruned && ready.counterpart(it).is_some_and(|it| it.has_pruned));
-            let follows_readiness = ready_view.values(place) != unready_view.values(place) && !is_readiness(&place.1);
-            if prunes_when_ready || follows_readiness {
+            let follows_readiness = fresh_when_ready.values(place) != fresh.values(place)
+                || seen_when_ready.values(place) != seen_again.values(place);
+            if follows_readiness && !is_readiness(&place.1) {
+                let responsible = point.seen.responsible(&point.lineage(&place.0));
                 self.tolerate(place, Class::Waiting(responsible.into_iter().map(label_of).collect()), dependence);
             } else {
                 dependence.recorded.insert(place.clone());

@@ -27,6 +27,7 @@ mod startup;
 mod status;
 mod term;
 mod testing;
+pub(crate) mod traced;
 mod trigger;
 mod watchdog;
 mod workers;

@@ -1,6 +1,6 @@
 //! [`Rules`]: what the user has declared to be right or wrong.
 
-use super::baseline::Difference;
+use super::difference::Difference;
 use super::history::Outcome;
 use crate::panics::Panic;
 use informer_runtime::__private::FailingKey;
@@ -11,12 +11,20 @@ pub(super) struct Rules {
     pub(super) ignored: Vec<(String, String)>,
     /// Prefixes of keys.
     pub(super) expected_failures: Vec<String>,
+    /// Prefixes of ids, each with a final slash.
+    pub(super) skipped: Vec<String>,
     pub(super) transient: bool,
+    /// Many restarts follow the last step, because no runs with faults will show a value that rarely changes.
+    pub(super) restarts_thoroughly: bool,
 }
 
 impl Rules {
     pub(super) fn ignores(&self, label: &str, path: &str) -> bool {
         self.ignored.iter().any(|(object, field)| label.starts_with(object) && path.starts_with(field))
+    }
+
+    pub(super) fn skips(&self, id: &str) -> bool {
+        self.skipped.iter().any(|prefix| format!("{id}/").starts_with(prefix))
     }
 
     fn expects(&self, resource: &str, key: &str) -> bool {
@@ -35,7 +43,10 @@ impl Rules {
     /// The first panic that is not expected, whether or not its key has recovered.
     pub(super) fn panic(&self, outcome: &Outcome) -> Option<Difference> {
         let panic = outcome.panics.iter().find(|panic| !self.expects_panic(panic))?;
-        Some(Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)")))
+        Some(
+            Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)"))
+                .because("the controller panics"),
+        )
     }
 
     /// A key that should not fail. The deletion of its object must not hide that it was failing after the `previous` step.
@@ -51,7 +62,8 @@ impl Rules {
         let mut all = now.chain(hidden.map(|it| (it, "failed until it was deleted")));
         let (failing, how) = all.find(|(failing, _)| !self.expects_failure(failing))?;
         let how = format!("its reconcile {how} (see Explorer::expect_failure): {}", failing.message);
-        Some(Difference::new(&label(failing), how))
+        let difference = Difference::new(&label(failing), how);
+        Some(if previous.is_some() { difference.because("a reconcile keeps failing") } else { difference })
     }
 
     /// One line for each of the user's exceptions, and for each key that fails or panics in `run` without being a finding.

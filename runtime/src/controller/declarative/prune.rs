@@ -2,7 +2,7 @@
 
 use super::gate::finish_rollout;
 use super::kinds::{Target, Unwanted};
-use super::progress::{Gate, Progress};
+use super::progress::Progress;
 use super::records::{ChildRecord, Spared};
 use super::session::{Deleted, MAX_CONFLICTS, Pending, SendRequest, Session};
 use crate::api::PatchType;
@@ -73,7 +73,7 @@ impl<T> Context<T> {
 async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     let session = session?;
     // A parent that waits has not applied the children after the gate.
-    let is_waiting = matches!(session.scope.progress.lock().gate, Some(Gate::Closed { .. }));
+    let is_waiting = session.scope.progress.lock().awaits_rollout();
     if session.parent.is_terminating || is_waiting {
         return Ok(());
     }

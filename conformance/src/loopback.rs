@@ -34,6 +34,8 @@ use crate::outcome::Request;
 use crate::scenario::{EndKind, Verb};
 use crate::script::{Answer, Script, Timeline};
 use informer_core::wire::query_pairs;
+use informer_sim::__private::{InvalidRequest, RequestReader};
+use informer_sim::HttpRequest;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -43,10 +45,8 @@ use std::time::{Duration, Instant};
 
 /// Limit on open connections. One informer needs at most two, so more indicate a leak. Further ones are closed.
 const MAX_CONNECTIONS: usize = 64;
-/// Maximum size of a request head, in bytes.
-const MAX_HEAD: usize = 64 * 1024;
-/// Maximum number of headers in a request.
-const MAX_HEADERS: usize = 64;
+/// Maximum size of a request body, in bytes. Lists and watches have none.
+const MAX_BODY: usize = 64 * 1024;
 /// Timeout for [`Loopback::stop`] to connect to its own port. On loopback, that succeeds at once or not at all.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -234,27 +234,27 @@ enum AfterResponse {
 
 fn serve(shared: &Shared, stream: &TcpStream) -> AfterResponse {
     let mut number = 0;
-    let mut buffer = Vec::new();
+    let mut reader = RequestReader::new(stream, MAX_BODY);
     loop {
-        let head = match read_head(stream, &mut buffer) {
-            Ok(Some(head)) => head,
+        let received = match reader.next_request(|| {}) {
+            Ok(Some(received)) => received,
             Ok(None) => return AfterResponse::Close,
-            Err(error) => {
-                let text = error.to_string();
-                let length = text.len();
+            Err(InvalidRequest { status, message }) => {
+                let length = message.len();
                 let mut to = stream;
-                let _ = write!(to, "HTTP/1.1 400 \r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{text}");
+                let _ =
+                    write!(to, "HTTP/1.1 {status} \r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{message}");
                 return AfterResponse::Close;
             }
         };
         let arrived = Instant::now();
-        let after = match record_request(shared, &head, &mut number) {
+        let after = match record_request(shared, &received.request, &mut number) {
             // The runner did not call `gate`. A reset is the closest that a listener can come to a refusal.
             Answer::Refuse => AfterResponse::Reset,
             Answer::Hang { .. } => until_closed(stream),
             Answer::Reply(timeline) => send_response(shared, stream, timeline, arrived).unwrap_or(AfterResponse::Close),
         };
-        if after != AfterResponse::Reuse || head.closes() {
+        if after != AfterResponse::Reuse || received.close_after {
             return if after == AfterResponse::Reset { AfterResponse::Reset } else { AfterResponse::Close };
         }
     }
@@ -269,18 +269,6 @@ fn close(stream: &TcpStream, last: AfterResponse) {
     }
 }
 
-struct Head {
-    path: String,
-    query: Vec<(String, String)>,
-    headers: Vec<(String, String)>,
-}
-
-impl Head {
-    fn closes(&self) -> bool {
-        has_connection_close(&self.headers)
-    }
-}
-
 fn has_connection_close(headers: &[(String, String)]) -> bool {
     let is_close = |(name, value): &(String, String)| {
         name.eq_ignore_ascii_case("connection") && value.trim().eq_ignore_ascii_case("close")
@@ -288,45 +276,13 @@ fn has_connection_close(headers: &[(String, String)]) -> bool {
     headers.iter().any(is_close)
 }
 
-/// Reads the next request head, or returns `None` at the end of the connection. Extra bytes stay in `buffer`.
-fn read_head(mut stream: &TcpStream, buffer: &mut Vec<u8>) -> io::Result<Option<Head>> {
-    loop {
-        let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
-        let mut request = httparse::Request::new(&mut headers);
-        match request.parse(buffer).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))? {
-            httparse::Status::Complete(length) => {
-                let (path, query) = split_target(request.path.unwrap_or("/"));
-                let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-                let headers = request.headers.iter().map(|header| (header.name.to_owned(), text(header.value)));
-                let head = Head { path, query, headers: headers.collect() };
-                buffer.drain(..length);
-                return Ok(Some(head));
-            }
-            httparse::Status::Partial if buffer.len() > MAX_HEAD => {
-                return Err(io::Error::new(ErrorKind::InvalidData, "request head is too long"));
-            }
-            httparse::Status::Partial => {}
-        }
-        let mut chunk = [0; 4096];
-        match stream.read(&mut chunk) {
-            Ok(0) | Err(_) => return Ok(None),
-            Ok(length) => buffer.extend_from_slice(&chunk[..length]),
-        }
-    }
-}
-
-/// Splits a request target into its path and decoded query.
-fn split_target(target: &str) -> (String, Vec<(String, String)>) {
-    let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    (path.to_owned(), query_pairs(query).collect())
-}
-
 /// Records a request and looks up its response. Assigns the connection's `number` on its first request.
-fn record_request(shared: &Shared, head: &Head, number: &mut u64) -> Answer {
+fn record_request(shared: &Shared, received: &HttpRequest, number: &mut u64) -> Answer {
     let at_ms = shared.now_ms();
-    let mut request = Request::new(at_ms, &head.path, &head.query, &head.headers);
+    let query: Vec<(String, String)> = query_pairs(&received.query).collect();
+    let mut request = Request::new(at_ms, &received.path, &query, &received.headers);
     let mut state = shared.state();
-    let answer = state.script.request(at_ms, request.verb, &head.query, &head.headers);
+    let answer = state.script.request(at_ms, request.verb, &query, &received.headers);
     if answer != Answer::Refuse {
         if *number == 0 {
             state.used_connections += 1;

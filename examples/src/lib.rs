@@ -1,19 +1,15 @@
 //! The code that the examples share.
 //!
-//! - [`reconcile`]: what the controller wants, as a pure function. Both runtimes share it, line for line.
-//! - [`world`]: the people and machines around it: they make, change and delete parents, restart the server, and check
-//!   at the end that every child is as it should be.
+//! - [`reconcile`]: the controller's desired state, as a pure function that every runtime uses.
+//! - [`world`]: the simulated cluster. It creates, changes and deletes parents, restarts the server, and checks every
+//!   child at the end.
 //!
 //! `controller_tokio` and `controller_threads` put the two together; `bare_core` needs no runtime at all, and
 //! `indexer_tour` no network either.
 #![forbid(unsafe_code)]
 
 pub mod bugs;
-#[cfg(test)]
-mod explorer_tests;
 pub mod reconcile;
-#[cfg(test)]
-mod testkit_tests;
 pub mod world;
 
 #[cfg(doctest)]

@@ -1,10 +1,10 @@
 //! A parent and its child: every `Widget` has a `ConfigMap` of the same name with its text.
 
-use informer_core::{Metadata, Object, Resource};
+use informer_core::{Metadata, Resource, impl_object};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The label by which our children are known.
+/// The label that selects our children.
 pub const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "informer-example");
 
 /// A custom resource.
@@ -12,28 +12,18 @@ pub const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "informer-
 pub struct Widget {
     /// Metadata.
     pub metadata: Metadata,
-    /// What the widget shall be.
+    /// The desired state.
     pub spec: WidgetSpec,
 }
 
-/// What a widget shall be.
+/// The desired state of a widget.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WidgetSpec {
-    /// What stands in its child.
+    /// The text to store in the widget's child.
     pub text: String,
 }
 
-impl Object for Widget {
-    type Meta = Metadata;
-
-    fn resource() -> Resource {
-        Resource::namespaced("example.com", "v1", "widgets", "Widget")
-    }
-
-    fn metadata(&self) -> &Metadata {
-        &self.metadata
-    }
-}
+impl_object!(Widget, Resource::namespaced("example.com", "v1", "widgets", "Widget"));
 
 /// The child, with the fields that matter here. Do not pass such a type to `update`, which would erase the others.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -45,17 +35,7 @@ pub struct ConfigMap {
     pub data: BTreeMap<String, String>,
 }
 
-impl Object for ConfigMap {
-    type Meta = Metadata;
-
-    fn resource() -> Resource {
-        Resource::namespaced("", "v1", "configmaps", "ConfigMap")
-    }
-
-    fn metadata(&self) -> &Metadata {
-        &self.metadata
-    }
-}
+impl_object!(ConfigMap, Resource::namespaced("", "v1", "configmaps", "ConfigMap"));
 
 /// The child that a widget should have.
 pub fn desired(widget: &Widget) -> ConfigMap {

@@ -1,6 +1,8 @@
-//! Plumbing for `informer-testkit` and the `informer` command. Not part of the public API.
+//! Plumbing for `informer-testkit`, `informer-conformance` and the `informer` command. Not part of the public API.
 
 pub use crate::fault::{Effect, Rules, Subject, injected_status};
+#[cfg(feature = "serve")]
+pub use crate::serve::request::{InvalidRequest, Received, RequestReader};
 pub use crate::server::client_log::{ClientLog, ClientRead, ClientWarning};
 pub use crate::server::observe::{Author, Write};
 use crate::{Config, Server};

@@ -24,6 +24,7 @@
 //! ```
 
 mod connection;
+pub(crate) mod request;
 
 use crate::fill::Churn;
 use crate::message::{CallId, Input, Output};

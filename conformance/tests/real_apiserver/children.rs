@@ -1,12 +1,8 @@
 //! Children and status on a real server. The controller applies whatever its parent's spec lists.
 
-#[path = "children/live/mod.rs"]
 mod live;
-#[path = "children/oracle.rs"]
 mod oracle;
-#[path = "children/rules.rs"]
 mod rules;
-#[path = "children/scene.rs"]
 mod scene;
 
 use informer_blocking::ErrorKind;

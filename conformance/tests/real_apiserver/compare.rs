@@ -1,11 +1,8 @@
 //! Sends the same requests to the simulated server and the real one. The responses must match, except for values that
 //! vary between runs (uids, times, versions, tokens) and the entries of [`DIFFERENCES`].
 
-#[path = "compare/deleting.rs"]
 mod deleting;
-#[path = "compare/operator.rs"]
 mod operator;
-#[path = "compare/resources.rs"]
 mod resources;
 
 use crate::harness::{Cluster, cluster, eventually};

@@ -119,7 +119,7 @@ fn parse(raw: &[u8]) -> io::Result<Answer> {
         let mut rest = rest;
         loop {
             let httparse::Status::Complete((at, size)) =
-                httparse::parse_chunk_size(rest).map_err(|_| io::Error::other("a chunk without a size"))?
+                httparse::parse_chunk_size(rest).map_err(|_| io::Error::other("invalid chunk size"))?
             else {
                 return Err(cut());
             };

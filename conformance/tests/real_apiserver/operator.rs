@@ -2,11 +2,8 @@
 //!
 //! `INFORMER_OPERATOR_APPS` sets the number of custom resources (default 40), and `INFORMER_FAULT_SEED` the random kills.
 
-#[path = "operator/demo.rs"]
 mod demo;
-#[path = "operator/fleet.rs"]
 mod fleet;
-#[path = "operator/replica.rs"]
 mod replica;
 
 use crate::harness::{Cluster, cluster, eventually};

@@ -1,17 +1,11 @@
 //! The soak test: two fleets of the example operator, one with leader election and one with shards, under continuous edits
 //! and seeded faults. `conformance/soak` runs it, and conformance/README.md describes it.
 
-#[path = "soak/editor.rs"]
 pub(crate) mod editor;
-#[path = "soak/etcd.rs"]
 pub(crate) mod etcd;
-#[path = "soak/fleet.rs"]
 mod fleet;
-#[path = "soak/history.rs"]
 pub(crate) mod history;
-#[path = "soak/replica.rs"]
 pub(crate) mod replica;
-#[path = "soak/usage.rs"]
 mod usage;
 
 use crate::harness::{Cluster, OwnCluster};

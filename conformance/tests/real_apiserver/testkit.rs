@@ -1,8 +1,6 @@
 //! What `informer-testkit` does only on a real server. The tests that run on both servers are in the examples crate.
 
-#[path = "testkit/live.rs"]
 mod live;
-#[path = "testkit/process.rs"]
 mod process;
 
 use informer_blocking::prelude::*;

@@ -1,6 +1,5 @@
 //! Multi-namespace informers, driven manually.
 
-#[path = "namespaces/controller.rs"]
 mod controller;
 
 use super::*;

@@ -3,21 +3,16 @@
 //! The requests of a connection are handled one at a time. The reader keeps reading during a response, to detect that
 //! the client has disconnected.
 
+use super::request::{Received, RequestReader};
 use super::{HIGH_WATER, LOW_WATER, Shared};
-use crate::message::{CallId, HttpRequest, Input};
+use crate::message::{CallId, Input};
 use crate::server::MAX_BODY;
 use std::fmt::Write as _;
-use std::io::{self, Read, Write as _};
+use std::io::{self, Write as _};
 use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-
-/// Maximum size of a request head. Selectors can be long, and the real server accepts 1 MiB.
-const MAX_HEAD: usize = 1024 * 1024;
-
-/// Maximum number of headers in a request.
-const MAX_HEADERS: usize = 100;
 
 /// A client that reads none of its pending data for this long is disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -179,6 +174,13 @@ impl Connection {
         !out.closed && !out.closing
     }
 
+    fn send_continue(&self) {
+        if self.wait_for_response() {
+            self.out().bytes.extend_from_slice(b"HTTP/1.1 100 Continue\r\n\r\n");
+            self.changed.notify_all();
+        }
+    }
+
     /// Responds to a malformed or oversized request without involving the server, and closes the connection.
     fn reject(&self, status: u16, text: &str) {
         let mut out = self.out();
@@ -232,38 +234,19 @@ fn write(shared: &Arc<Shared>, connection: &Arc<Connection>) {
 }
 
 fn read(shared: &Arc<Shared>, connection: &Arc<Connection>) {
-    let mut buffer = Vec::new();
+    let mut reader = RequestReader::new(&connection.stream, MAX_BODY);
     let mut call = None;
-    'requests: loop {
-        let request = loop {
-            match parse(&buffer) {
-                Ok(Parsed::Request { request, used, is_http11, close_after }) => {
-                    buffer.drain(..used);
-                    break (request, is_http11, close_after);
-                }
-                Ok(Parsed::Partial { wants_continue }) => {
-                    if wants_continue && connection.wait_for_response() {
-                        let mut out = connection.out();
-                        out.bytes.extend_from_slice(b"HTTP/1.1 100 Continue\r\n\r\n");
-                        connection.changed.notify_all();
-                        drop(out);
-                    }
-                    if !receive(connection, &mut buffer, wants_continue) {
-                        break 'requests;
-                    }
-                }
-                Err(ParseError(status, message)) => {
-                    if connection.wait_for_response() {
-                        connection.reject(status, message);
-                    }
-                    break 'requests;
-                }
-            }
-        };
+    while let Some(received) = reader.next_request(|| connection.send_continue()).transpose() {
         if !connection.wait_for_response() {
             break;
         }
-        let (request, is_http11, close_after) = request;
+        let Received { request, is_http11, close_after } = match received {
+            Ok(received) => received,
+            Err(error) => {
+                connection.reject(error.status, error.message);
+                break;
+            }
+        };
         {
             let mut out = connection.out();
             out.is_http11 = is_http11;
@@ -289,106 +272,6 @@ fn read(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     }
 }
 
-/// Reads more bytes, and returns false at the end of the connection. If `sent_continue` is set, reads the rest of the
-/// request, so that `100 Continue` is sent only once.
-fn receive(connection: &Connection, buffer: &mut Vec<u8>, sent_continue: bool) -> bool {
-    let mut chunk = [0; 16 * 1024];
-    loop {
-        match (&connection.stream).read(&mut chunk) {
-            Ok(0) => return false,
-            Ok(len) => buffer.extend_from_slice(&chunk[..len]),
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-            Err(_) => return false,
-        }
-        if !sent_continue || !matches!(parse(buffer), Ok(Parsed::Partial { .. })) {
-            return true;
-        }
-    }
-}
-
-enum Parsed {
-    Partial { wants_continue: bool },
-    Request { request: HttpRequest, used: usize, is_http11: bool, close_after: bool },
-}
-
-/// The HTTP status and message for a request that cannot be parsed.
-struct ParseError(u16, &'static str);
-
-fn parse(buffer: &[u8]) -> Result<Parsed, ParseError> {
-    let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
-    let mut head = httparse::Request::new(&mut headers);
-    let partial = Ok(Parsed::Partial { wants_continue: false });
-    let body_at = match head.parse(buffer) {
-        Ok(httparse::Status::Complete(at)) => at,
-        Ok(httparse::Status::Partial) if buffer.len() > MAX_HEAD => {
-            return Err(ParseError(431, "the request head is too large"));
-        }
-        Ok(httparse::Status::Partial) => return partial,
-        Err(httparse::Error::TooManyHeaders) => return Err(ParseError(431, "there are too many headers")),
-        Err(_) => return Err(ParseError(400, "invalid HTTP request")),
-    };
-    let is_http11 = head.version == Some(1);
-    let mut request =
-        HttpRequest::new(head.method.expect("the head is complete"), head.path.expect("the head is complete"));
-    for header in head.headers.iter() {
-        let value = String::from_utf8_lossy(header.value);
-        request = request.header(header.name, value.trim());
-    }
-    let has = |name: &str, token: &str| request.value(name).is_some_and(|value| value.eq_ignore_ascii_case(token));
-    let close_after = has("connection", "close") || (!is_http11 && !has("connection", "keep-alive"));
-    let rest = &buffer[body_at..];
-    let wants_continue = rest.is_empty() && has("expect", "100-continue");
-    let (body, used) = if has("transfer-encoding", "chunked") {
-        match dechunk(rest)? {
-            Some(found) => found,
-            None => return Ok(Parsed::Partial { wants_continue }),
-        }
-    } else {
-        let length = match request.value("content-length").map(str::parse::<usize>) {
-            None => 0,
-            Some(Ok(length)) if length > MAX_BODY => return Err(ParseError(413, "the body is too large")),
-            Some(Ok(length)) => length,
-            Some(Err(_)) => return Err(ParseError(400, "content-length is not a number")),
-        };
-        if rest.len() < length {
-            return Ok(Parsed::Partial { wants_continue });
-        }
-        (rest[..length].to_vec(), length)
-    };
-    request.body = body;
-    Ok(Parsed::Request { request, used: body_at + used, is_http11, close_after })
-}
-
-/// Decodes a chunked body. Returns it with the number of bytes consumed, or `None` if it is incomplete.
-fn dechunk(mut rest: &[u8]) -> Result<Option<(Vec<u8>, usize)>, ParseError> {
-    let total = rest.len();
-    let mut body = Vec::new();
-    loop {
-        let (at, size) = match httparse::parse_chunk_size(rest) {
-            Ok(httparse::Status::Complete(found)) => found,
-            Ok(httparse::Status::Partial) => return Ok(None),
-            Err(_) => return Err(ParseError(400, "invalid chunk size")),
-        };
-        let size = usize::try_from(size).unwrap_or(usize::MAX);
-        if size.saturating_add(body.len()) > MAX_BODY {
-            return Err(ParseError(413, "the body is too large"));
-        }
-        // The chunk's data and CRLF. For the last chunk this is the final empty line; trailers are not supported.
-        let end = at + size + 2;
-        if rest.len() < end {
-            return Ok(None);
-        }
-        if rest[at + size..end] != *b"\r\n" {
-            return Err(ParseError(400, "chunk data is not followed by CRLF"));
-        }
-        body.extend_from_slice(&rest[at..at + size]);
-        rest = &rest[end..];
-        if size == 0 {
-            return Ok(Some((body, total - rest.len())));
-        }
-    }
-}
-
 fn reason(status: u16) -> &'static str {
     match status {
         200 => "OK",
@@ -409,44 +292,5 @@ fn reason(status: u16) -> &'static str {
         503 => "Service Unavailable",
         504 => "Gateway Timeout",
         _ => "Unknown",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn request(text: &str) -> Option<(HttpRequest, usize, bool)> {
-        match parse(text.as_bytes()) {
-            Ok(Parsed::Request { request, used, close_after, .. }) => Some((request, used, close_after)),
-            Ok(Parsed::Partial { .. }) => None,
-            Err(ParseError(status, text)) => panic!("{status} {text}"),
-        }
-    }
-
-    #[test]
-    fn parses_content_length_and_chunked_bodies() {
-        let length = "POST /a?b HTTP/1.1\r\nContent-Length: 3\r\n\r\nxyzGET";
-        let (parsed, used, close_after) = request(length).unwrap();
-        assert_eq!((parsed.body.as_slice(), used, close_after), (b"xyz".as_slice(), length.len() - 3, false));
-        let chunks = "PUT /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n2\r\nxy\r\n1;q\r\nz\r\n0\r\n\r\n";
-        let (parsed, used, close_after) = request(chunks).unwrap();
-        assert_eq!((parsed.body.as_slice(), used, close_after), (b"xyz".as_slice(), chunks.len(), true));
-        for cut in 0..chunks.len() {
-            assert!(request(&chunks[..cut]).is_none(), "{cut}");
-        }
-    }
-
-    #[test]
-    fn malformed_and_oversized_requests_are_rejected() {
-        for (text, status) in [
-            ("\u{1}\r\n\r\n", 400),
-            ("GET / HTTP/1.1\r\nContent-Length: x\r\n\r\n", 400),
-            ("GET / HTTP/1.1\r\nContent-Length: 99999999\r\n\r\n", 413),
-            ("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nz\r\n", 400),
-            ("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nabc", 400),
-        ] {
-            assert!(matches!(parse(text.as_bytes()), Err(ParseError(have, _)) if have == status), "{text:?}");
-        }
     }
 }

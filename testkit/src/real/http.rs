@@ -10,9 +10,6 @@ use std::time::{Duration, Instant};
 
 const MAX_HEAD: u64 = 1 << 20;
 
-/// Well above the server's own limit, so that the client gets the server's error.
-const MAX_REQUEST_BODY: u64 = 64 << 20;
-
 /// kube-apiserver closes a connection that was idle for 90 s.
 const MAX_IDLE: Duration = Duration::from_secs(30);
 
@@ -137,22 +134,6 @@ impl Framing {
         *left -= count as u64;
         if count == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(count) }
     }
-}
-
-pub(super) fn read_request(client: &mut impl BufRead) -> io::Result<HttpRequest> {
-    let (bytes, mut fields) = (read_head(client)?, [httparse::EMPTY_HEADER; 128]);
-    let mut parsed = httparse::Request::new(&mut fields);
-    parsed.parse(&bytes).map_err(io::Error::other)?;
-    let mut request = HttpRequest::new(parsed.method.unwrap_or_default(), parsed.path.unwrap_or_default());
-    request.headers = lower_case(parsed.headers);
-    let (mut framing, mut buffer) = (Framing::of(&request.headers), [0; 16_384]);
-    while let count @ 1.. = framing.read(client, &mut buffer)? {
-        request.body.extend(&buffer[..count]);
-        if request.body.len() as u64 > MAX_REQUEST_BODY {
-            return Err(io::Error::other("the request is too large"));
-        }
-    }
-    Ok(request)
 }
 
 /// Sends each piece of the body as soon as it has been read.

@@ -4,17 +4,20 @@
 //! during a delay or a watch.
 
 use super::gateway::{Gateway, Target, is_watch};
-use super::http::{is_last, read_request, respond};
+use super::http::{is_last, respond};
 use super::lock;
 use informer_core::wire::query_pairs;
-use informer_sim::__private::{Effect, Rules, Subject, injected_status};
+use informer_sim::__private::{Effect, RequestReader, Rules, Subject, injected_status};
 use informer_sim::HttpRequest;
-use std::io::{self, BufReader};
+use std::io;
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
+
+/// Well above the server's own limit, so that the client gets the server's error.
+const MAX_REQUEST_BODY: usize = 64 << 20;
 
 pub(super) struct Proxy {
     pub(super) address: SocketAddr,
@@ -74,11 +77,16 @@ impl Shared {
 
     fn serve(&self, client: &TcpStream) {
         _ = client.set_nodelay(true);
-        let ((sender, requests), watch) = (mpsc::sync_channel(0), &Mutex::<Watch>::default());
+        let (sender, requests) = mpsc::sync_channel(0);
+        let watch = &Mutex::<Watch>::default();
         thread::scope(|scope| {
             scope.spawn(move || {
-                let mut reader = BufReader::new(client);
-                while read_request(&mut reader).is_ok_and(|request| sender.send(request).is_ok()) {}
+                let mut reader = RequestReader::new(client, MAX_REQUEST_BODY);
+                while let Ok(Some(received)) = reader.next_request(|| {}) {
+                    if sender.send(received.request).is_err() {
+                        break;
+                    }
+                }
                 lock(watch).update(|watch| watch.is_client_gone = true);
             });
             let connection = Connection { client, requests, watch };

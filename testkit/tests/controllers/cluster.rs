@@ -1,4 +1,4 @@
-//! Tests of `informer-testkit` that need a runtime.
+//! Tests of `Cluster`.
 
 /// Runs functions that take a `Cluster` on the simulator and on a real server.
 macro_rules! on_both_servers {
@@ -25,7 +25,7 @@ mod manager;
 mod plan;
 mod validation;
 
-use crate::reconcile::ConfigMap;
+use crate::types::ConfigMap;
 use informer_blocking::prelude::*;
 use informer_testkit::{Cluster, Explorer, Fault};
 use serde_json::{Value, json};
@@ -152,7 +152,7 @@ fn a_blocked_mapper_is_not_idle(cluster: Cluster) {
 async fn idle_can_be_awaited_on_a_single_thread(cluster: Cluster) {
     let factory = cluster.factory().unwrap();
     let _controller = count_on!(informer_tokio, &factory);
-    let (_fed, feeder) = factory.fed(informer_tokio::sources::FedSpec::<crate::reconcile::Widget>::new()).unwrap();
+    let (_fed, feeder) = factory.fed(informer_tokio::sources::FedSpec::<crate::types::Widget>::new()).unwrap();
     feeder.list([], informer_tokio::objects::Version::new("1")).unwrap();
     cluster.apply(MAP).unwrap();
     cluster.idle(&factory).await.unwrap();
@@ -290,7 +290,7 @@ fn fault_rules_match_the_same_requests(cluster: Cluster) {
 fn mistakes_in_a_test_get_an_error_that_names_them(cluster: Cluster) {
     cluster.apply_file("src/bugs/crd.yaml").unwrap();
     let [factory, empty] = [(); 2].map(|()| cluster.factory::<Factory>().unwrap());
-    let _widgets = factory.informer::<crate::reconcile::Widget>();
+    let _widgets = factory.informer::<crate::types::Widget>();
     let database = "{apiVersion: example.com/v1, kind: Database, metadata: {name: a}, replicas: -1}";
     for (result, cause) in [
         (cluster.apply_file("missing.yaml"), "missing.yaml"),

@@ -21,42 +21,24 @@ use informer_runtime::{Config, Error};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
 
-#[path = "drive/controller.rs"]
 mod controller;
-#[path = "drive/drops.rs"]
 mod drops;
-#[path = "drive/feed.rs"]
 mod feed;
-#[path = "drive/forms.rs"]
 mod forms;
-#[path = "drive/handlers.rs"]
 mod handlers;
-#[path = "drive/inside.rs"]
 mod inside;
-#[path = "drive/mutation.rs"]
 mod mutation;
-#[path = "drive/namespaces.rs"]
 mod namespaces;
-#[path = "drive/own_writes.rs"]
 mod own_writes;
-#[path = "drive/preloaded.rs"]
 mod preloaded;
-#[path = "drive/reads.rs"]
 mod reads;
-#[path = "drive/recreated.rs"]
 mod recreated;
-#[path = "drive/settings.rs"]
 mod settings;
-#[path = "drive/stop_one.rs"]
 mod stop_one;
-#[path = "drive/stored_formats.rs"]
 mod stored_formats;
 #[cfg(feature = "async")]
-#[path = "drive/streams.rs"]
 mod streams;
-#[path = "drive/synced.rs"]
 mod synced;
-#[path = "drive/types.rs"]
 mod types;
 
 fn pods() -> Resource {

@@ -1,14 +1,10 @@
 //! The command as a shell sees it: exit codes, first lines, and the form of each line.
 #![cfg(unix)]
 
-#[path = "command/environment.rs"]
 mod environment;
-#[path = "command/kubectl.rs"]
 mod kubectl;
 
-#[path = "command/serve.rs"]
 mod serve;
-#[path = "command/watch.rs"]
 mod watch;
 
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! `wait_idle` with the factory of a `Manager`.
 
 use super::{MAP, in_default, next_mark};
-use crate::reconcile::ConfigMap;
+use crate::types::ConfigMap;
 use informer_blocking::prelude::*;
 use informer_blocking::{ManagerHandle, Sharding};
 use informer_testkit::Cluster;

@@ -23,7 +23,7 @@ fn a_key_that_never_succeeds_is_a_finding_without_any_fault() {
 #[test]
 fn an_object_that_does_not_decode_is_a_finding() {
     let explorer = Explorer::new(|factory: &Factory| {
-        let sites = factory.informer_of::<crate::reconcile::Widget>(SITES);
+        let sites = factory.informer_of::<crate::types::Widget>(SITES);
         Ok(Controller::new(sites).start(|_, _| Ok(Outcome::done())))
     });
     let broken = "{apiVersion: example.com/v1, kind: Site, metadata: {name: a}, spec: {text: [1]}}";
@@ -139,7 +139,7 @@ fn an_exploration_that_would_check_nothing_is_an_error() {
 
 #[test]
 fn exploration_on_a_real_server_is_an_error() {
-    const NAME: &str = "explorer_tests::failures::exploration_on_a_real_server_is_an_error";
+    const NAME: &str = "explorer::failures::exploration_on_a_real_server_is_an_error";
     if std::env::var_os("INFORMER_TEST_SERVER").is_some_and(|server| server == "real") {
         let error = explorer(MAPS, |_| Ok(())).run().unwrap_err();
         return assert!(error.to_string().contains("needs the simulator"), "{error}");

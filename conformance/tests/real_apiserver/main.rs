@@ -1,0 +1,55 @@
+//! Against a real kube-apiserver and etcd on loopback (`peers/apiserver`): whether what we believe about the API is true.
+//!
+//! ```text
+//! peers/apiserver/build
+//! export KUBEBUILDER_ASSETS=$(peers/apiserver/build --where | cut -d' ' -f2-)
+//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --test-threads 1
+//! ```
+//!
+//! The tests that need the server are ignored by default, and fail if they are run without it. Those named `slow_…` take
+//! half a minute or more each. `INFORMER_FAULT_SEED=N` chooses another random schedule of network faults.
+#![cfg(unix)]
+
+mod balancer;
+mod certificate;
+mod children;
+mod client;
+mod collection_delete;
+mod compare;
+mod content;
+mod credentials;
+mod definition;
+mod deletion;
+mod discovery;
+mod failover;
+mod frozen;
+mod harness;
+mod http;
+mod kinds;
+mod kubectl;
+mod late_etcd;
+mod late_watches;
+mod leader_task;
+mod namespaces;
+mod network;
+mod operator;
+mod optional;
+mod outage;
+mod plan;
+mod process;
+mod programs;
+mod protobuf;
+mod proxy;
+mod recovery;
+mod refused;
+mod restart;
+mod restore;
+mod rollouts;
+mod sharding;
+mod soak;
+mod standby;
+mod status;
+mod sync;
+mod testkit;
+mod two_servers;
+mod watcher;

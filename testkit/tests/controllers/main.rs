@@ -1,0 +1,5 @@
+//! Tests of the test kit that run controllers.
+
+mod cluster;
+mod explorer;
+mod types;

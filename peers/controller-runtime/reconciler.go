@@ -132,17 +132,15 @@ func (r *reconciler) deleteChild(ctx context.Context, reader client.Reader, app 
 	return client.IgnoreNotFound(err)
 }
 
-// setStatus patches the status and records an Event, unless the status is unchanged.
+// setStatus updates the status and records an Event, unless the status is unchanged.
 func (r *reconciler) setStatus(ctx context.Context, app *App, status metav1.ConditionStatus, reason, message string) error {
-	// A merge patch replaces the whole list, so the lock protects other writers' conditions.
-	patch := client.MergeFromWithOptions(app.DeepCopy(), client.MergeFromWithOptimisticLock{})
 	condition := metav1.Condition{Type: "Deployed", Status: status, Reason: reason, Message: message, ObservedGeneration: app.Generation}
 	// The condition contains the generation, so it changes whenever observedGeneration does.
 	if !meta.SetStatusCondition(&app.Status.Conditions, condition) {
 		return nil
 	}
 	app.Status.ObservedGeneration = app.Generation
-	if err := r.Status().Patch(ctx, app, patch); err != nil {
+	if err := r.Status().Update(ctx, app); err != nil {
 		return err
 	}
 	eventType := corev1.EventTypeNormal

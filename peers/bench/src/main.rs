@@ -6,7 +6,7 @@ use informer_peers::{Report, cache, forms, handover, operator, queue, wire};
 use std::process::ExitCode;
 
 const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue [--quick]
-       peers/run operator [--apps N] [--rounds N] [--only ours,optimized,update,apply,floor] [--ours FILE]
+       peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
        peers/run handover [--pods N] [--rounds N]";
 
 fn main() -> ExitCode {

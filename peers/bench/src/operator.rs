@@ -13,15 +13,13 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
 const OURS: &str = "ours";
-const OPTIMIZED: &str = "informer, Cargo's default profile";
 const UPDATE: &str = "controller-runtime, CreateOrUpdate";
 const APPLY: &str = "controller-runtime, always apply";
 const FLOOR: &str = "floor";
 /// The names for `--only`, and their columns.
-const SIDES: [(&str, &str); 5] =
-    [("ours", OURS), ("optimized", OPTIMIZED), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
+const SIDES: [(&str, &str); 4] = [("ours", OURS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
 
-const ROWS: [Row; 10] = [
+const ROWS: [Row; 11] = [
     Row { name: "time to converge", unit: "s" },
     Row { name: "operator CPU", unit: "s" },
     Row { name: "peak RSS", unit: "MiB" },
@@ -32,11 +30,11 @@ const ROWS: [Row; 10] = [
     Row { name: "writes after a restart", unit: "with Events" },
     Row { name: "operator CPU after a restart", unit: "s" },
     Row { name: "peak RSS after a restart", unit: "MiB" },
+    Row { name: "API server CPU", unit: "s" },
 ];
 // Positions in `ROWS`.
 const CPU: usize = 1;
 const PEAK: usize = 2;
-const WRITES: usize = 3;
 const AT_REST: usize = 6;
 const AFTER_RESTART: usize = 7;
 
@@ -66,12 +64,25 @@ pub struct Usage {
     pub events: f64,
     /// Get and list requests, without those for Leases.
     pub reads: f64,
+    /// The user and system time of kube-apiserver.
+    pub server_cpu_s: f64,
+}
+
+/// The cluster that `operator-trial` sets up. It is passed as JSON.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Workload {
+    /// The number of Apps.
+    pub apps: usize,
+    /// The number of Secrets of 32 KiB that no App refers to.
+    pub unread_secrets: usize,
+    /// A kube-controller-manager, to run its Deployment and ReplicaSet controllers.
+    pub controller_manager: Option<PathBuf>,
 }
 
 /// The command's options.
 #[derive(Debug)]
 pub struct Options {
-    apps: usize,
+    workload: Workload,
     rounds: usize,
     sides: Vec<&'static str>,
     ours: Option<PathBuf>,
@@ -84,16 +95,16 @@ impl Options {
     ///
     /// If an option is unknown or its value is invalid.
     pub fn parse(args: &[&str]) -> Result<Self, String> {
-        let mut options = Options { apps: 2_000, rounds: 3, sides: SIDES.map(|side| side.1).into(), ours: None };
+        let workload = Workload { apps: 2_000, unread_secrets: 0, controller_manager: None };
+        let mut options = Options { workload, rounds: 3, sides: SIDES.map(|side| side.1).into(), ours: None };
         for [name, value] in pairs(args)? {
             match name {
-                "--apps" => options.apps = positive(name, value)?,
+                "--apps" => options.workload.apps = positive(name, value)?,
+                "--secrets" => options.workload.unread_secrets = positive(name, value)?,
+                "--live" => options.workload.controller_manager = Some(existing_file(name, value)?),
                 "--rounds" => options.rounds = positive(name, value)?,
                 "--only" => options.sides = select(value)?,
-                "--ours" => {
-                    let file = Path::new(&std::env::var_os("PEERS_CALLER_DIR").unwrap_or_default()).join(value);
-                    options.ours = Some(file.canonicalize().map_err(|error| format!("{name} {value}: {error}"))?);
-                }
+                "--ours" => options.ours = Some(existing_file(name, value)?),
                 _ => return Err(format!("unknown option {name}")),
             }
         }
@@ -101,7 +112,14 @@ impl Options {
     }
 }
 
+fn existing_file(option: &str, value: &str) -> Result<PathBuf, String> {
+    let file = Path::new(&std::env::var_os("PEERS_CALLER_DIR").unwrap_or_default()).join(value);
+    file.canonicalize().map_err(|error| format!("{option} {value}: {error}"))
+}
+
 fn select(names: &str) -> Result<Vec<&'static str>, String> {
+    // `optimized` is the former name of what `ours` now measures.
+    let names = names.replace("optimized", "ours");
     if let Some(name) = names.split(',').find(|name| SIDES.iter().all(|side| side.0 != *name)) {
         return Err(format!("unknown side {name:?}"));
     }
@@ -116,16 +134,15 @@ fn select(names: &str) -> Result<Vec<&'static str>, String> {
 pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> {
     let trial = build::controller_side("operator-trial")?;
     let go = || build::go("controller-runtime", "controller-runtime", ".");
-    let example = |profile| build::example("operator", profile);
+    let example = || build::example("operator", "optimized");
     let mut trials = Vec::new();
     for &name in &options.sides {
         let (phases, file, flag) = match name {
-            OURS => ("all", options.ours.clone().map_or_else(|| example("release"), Ok)?, Some("--replica")),
-            OPTIMIZED => ("all", example("optimized")?, Some("--replica")),
+            OURS => ("all", options.ours.clone().map_or_else(example, Ok)?, Some("--replica")),
             FLOOR => ("first", build::controller_side("operator-floor")?, None),
             peer => ("all", go()?, (peer == APPLY).then_some("--apply")),
         };
-        let mut args = vec![options.apps.to_string(), phases.into(), file.display().to_string()];
+        let mut args = vec![serde_json::json!(options.workload).to_string(), phases.into(), file.display().to_string()];
         args.extend(flag.map(String::from));
         trials.push((Program { name, file: trial.clone() }, args));
     }
@@ -138,7 +155,7 @@ pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> 
 ///
 /// If the server or a side fails.
 pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<Report, String> {
-    let Options { apps, rounds, .. } = *options;
+    let Options { workload: Workload { apps, unread_secrets, ref controller_manager }, rounds, .. } = *options;
     let mut sides: Vec<_> =
         trials.iter().map(|(program, _)| Side { name: program.name, values: vec![Vec::new(); ROWS.len()] }).collect();
     for round in 1..=rounds {
@@ -157,32 +174,40 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
                 Some(first.peak_mib),
                 Some(first.writes / apps as f64),
                 Some(first.events / apps as f64),
-                Some(first.reads / apps as f64),
+                // The server's metrics do not tell the operator's reads from those of the controller manager.
+                controller_manager.is_none().then(|| first.reads / apps as f64),
                 rest.map(|usage| usage.writes + usage.events),
                 restart.map(|usage| usage.writes + usage.events),
                 restart.map(|usage| usage.cpu_s),
                 restart.map(|usage| usage.peak_mib),
+                Some(first.server_cpu_s),
             ];
             side.values.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
         }
     }
-    let title = format!("operator: {apps} Apps, {rounds} rounds");
+    let mut title = format!("operator: {apps} Apps, {rounds} rounds");
+    if unread_secrets > 0 {
+        title += &format!(", {unread_secrets} unread Secrets");
+    }
+    if controller_manager.is_some() {
+        title += ", with kube-controller-manager";
+    }
     Ok(Report { title, rows: ROWS.into(), sides, bounds: bounds(&options.sides) })
 }
 
 /// The aims that can be judged with the measured sides.
 fn bounds(sides: &[&'static str]) -> Vec<Bound> {
     let mut bounds = Vec::new();
-    for ours in [OURS, OPTIMIZED].into_iter().filter(|ours| sides.contains(ours)) {
-        for (row, limit) in [(CPU, 0.5), (PEAK, 0.5), (WRITES, 1.0)] {
-            let peers: Vec<_> =
-                [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
-            if !peers.is_empty() {
-                bounds.push(Bound::beside_least(ROWS[row].name, (ours, row), &peers, AtMost(limit)).over((FLOOR, row)));
-            }
-        }
-        bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (ours, row), AtMost(0.0))));
+    if !sides.contains(&OURS) {
+        return bounds;
     }
+    for (row, limit) in [(CPU, 0.4), (PEAK, 1.0 / 3.0)] {
+        let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
+        if !peers.is_empty() {
+            bounds.push(Bound::beside_least(ROWS[row].name, (OURS, row), &peers, AtMost(limit)).over((FLOOR, row)));
+        }
+    }
+    bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (OURS, row), AtMost(0.0))));
     bounds
 }
 
@@ -193,7 +218,7 @@ mod tests {
     #[test]
     fn only_omits_aims_that_need_other_sides() {
         let aims = |only| bounds(&Options::parse(&["--only", only]).unwrap().sides).len();
-        assert_eq!(["floor,update", "ours", "apply,ours"].map(aims), [0, 2, 5]);
+        assert_eq!(["floor,update", "ours", "apply,ours"].map(aims), [0, 2, 4]);
     }
 
     #[test]

@@ -14,6 +14,7 @@ use super::plan_log::PlanEntry;
 use super::planned_write::PlannedWrite;
 use super::refused::is_about_secrets;
 use super::report::{RequestReport, Written};
+use super::scope::RequestScope;
 use super::settings::ClientSettings;
 use super::tracked_write::TrackedWrite;
 use crate::clock::{random_seed, system_wall_clock};
@@ -58,6 +59,7 @@ pub struct Execution<R> {
     /// An earlier attempt got a 5xx, and so may have been applied.
     maybe_applied: bool,
     tracked: Option<AssertUnwindSafe<TrackedWrite>>,
+    scopes: AssertUnwindSafe<Vec<Arc<dyn RequestScope>>>,
     mode: AssertUnwindSafe<Mode>,
 }
 
@@ -162,10 +164,8 @@ impl<R> Execution<R> {
         let endable: Vec<_> = scopes.iter().filter(|scope| scope.can_end()).cloned().collect();
         let cancellation =
             (!endable.is_empty()).then(|| Arc::new(move || endable.iter().any(|scope| scope.has_ended())) as _);
-        for scope in scopes {
-            let fence = Arc::clone(&scope);
-            settings.fences.push(Arc::new(move || fence.may_write()));
-            settings.hooks.push(Arc::new(move |report| scope.report(report)));
+        for scope in scopes.iter().cloned() {
+            settings.fences.push(Arc::new(move || scope.may_write()));
         }
         Execution {
             call: Call::new(operation.request),
@@ -179,6 +179,7 @@ impl<R> Execution<R> {
             attempt: None,
             maybe_applied: false,
             tracked,
+            scopes: AssertUnwindSafe(scopes),
             mode: AssertUnwindSafe(Mode::Unchanged(plan)),
         }
     }
@@ -313,7 +314,7 @@ impl<R> Execution<R> {
     }
 
     fn report(&mut self, response: Option<&Response>, sent: bool, duration: Duration) {
-        if self.settings.hooks.is_empty() {
+        if self.settings.hooks.is_empty() && self.scopes.is_empty() {
             return;
         }
         let request = &self.call.request;
@@ -327,6 +328,12 @@ impl<R> Execution<R> {
             written: response.and_then(|response| Written::read(request, response.head.status, &response.body)),
         };
         self.settings.hooks.iter().for_each(|hook| hook(&report));
+        for scope in self.scopes.iter() {
+            scope.report(&report);
+            if let (Some(written), Some(response)) = (&report.written, response) {
+                scope.report_body(written, &response.body);
+            }
+        }
         if let (Some(tracked), Some(response)) = (&mut self.tracked, response) {
             tracked.responded(response.head.status, &response.body, unknown, report.written);
         }

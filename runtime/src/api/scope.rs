@@ -1,7 +1,7 @@
 //! [`RequestScope`]: a write fence and request hook for all calls that start inside a closure, whatever their client.
 
 use super::plan_log::PlanEntry;
-use super::report::RequestReport;
+use super::report::{RequestReport, Written};
 use super::tracked_write::WriteCallback;
 use informer_core::{KeyRef, Resource};
 use std::cell::RefCell;
@@ -13,6 +13,8 @@ pub trait RequestScope: Send + Sync {
     fn may_write(&self) -> bool;
     /// Called after each request, on the caller's thread or task.
     fn report(&self, report: &RequestReport);
+    /// Called after [`report`](Self::report) for a successful write, with the body of its response.
+    fn report_body(&self, _written: &Written, _body: &[u8]) {}
     /// Called when a write starts. The callback receives its outcome, even if the call is cancelled.
     fn track_write(&self) -> Option<WriteCallback> {
         None

@@ -5,7 +5,7 @@ use super::own_writes::ExpectedWrite;
 use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
-use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget};
+use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::HoldReason;
@@ -39,6 +39,12 @@ impl RefUnwindSafe for ReconcileScope {}
 impl ReconcileScope {
     pub(super) fn is_cancelled(&self) -> bool {
         self.shared.is_cancelled() || self.has_ended() || self.early_read.get().is_some()
+    }
+
+    fn is_parent(&self, written: &Written) -> bool {
+        let primary = || self.shared.declarative.upgrade()?.primary.upgrade();
+        written.key == self.key
+            && primary().is_some_and(|primary| primary.scope().resource.plural == written.resource.plural)
     }
 
     /// A reconcile that could not do its work is retried, whatever it has returned.
@@ -82,11 +88,19 @@ impl RequestScope for ReconcileScope {
 
     fn report(&self, report: &RequestReport) {
         *self.retry_after.lock() = report.retry_after;
-        if let Some(written) = report.written.as_ref().filter(|written| written.key == self.key)
-            && let Some(primary) = self.shared.declarative.upgrade().and_then(|state| state.primary.upgrade())
-            && primary.scope().resource.plural == written.resource.plural
-        {
-            self.progress.lock().parent_version.clone_from(&written.version);
+        if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
+            let mut progress = self.progress.lock();
+            progress.parent_version.clone_from(&written.version);
+            progress.parent_response = None;
+        } else if report.code.is_none_or(|code| code >= 400) {
+            // A conflict, or a write with an unknown outcome, may mean that the parent has changed.
+            self.progress.lock().parent_response = None;
+        }
+    }
+
+    fn report_body(&self, written: &Written, body: &[u8]) {
+        if !written.is_delete && self.is_parent(written) {
+            self.progress.lock().parent_response = Some(body.into());
         }
     }
 

@@ -51,6 +51,15 @@ async fn deploy(client: &Client, app: &App) -> Result {
     let finalizer = json!({"metadata": {"resourceVersion": resource_version, "finalizers": ["example.com/cleanup"]}});
     patch(client, &path, MERGE, finalizer).await?;
 
+    let condition = |kind: &str, status: &str, reason: &str| {
+        json!({
+            "type": kind, "status": status, "reason": reason, "message": MESSAGE,
+            "observedGeneration": generation, "lastTransitionTime": "2026-01-01T00:00:00Z",
+        })
+    };
+    let rollout = condition("RolledOut", "False", "Progressing");
+    patch(client, &format!("{path}/status"), MERGE, json!({"status": {"conditions": [rollout]}})).await?;
+
     let labels = json!({"example.com/app": name});
     let metadata = json!({"name": name, "labels": labels, "ownerReferences": [{
         "apiVersion": "example.com/v1", "kind": "App", "name": name, "uid": uid,
@@ -70,10 +79,8 @@ async fn deploy(client: &Client, app: &App) -> Result {
     }});
     patch(client, &format!("/api/v1/namespaces/{NAMESPACE}/services/{name}"), APPLY, service).await?;
 
-    let status = json!({"status": {"observedGeneration": generation, "conditions": [{
-        "type": "Deployed", "status": "True", "reason": "Applied", "message": MESSAGE,
-        "observedGeneration": generation, "lastTransitionTime": "2026-01-01T00:00:00Z",
-    }]}});
+    let conditions = [rollout, condition("Deployed", "True", "Applied"), condition("Ready", "False", "Updating")];
+    let status = json!({"status": {"observedGeneration": generation, "conditions": conditions}});
     patch(client, &format!("{path}/status"), MERGE, status).await
 }
 

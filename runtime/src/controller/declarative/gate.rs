@@ -222,13 +222,9 @@ impl<'a> Rolling<'a> {
 
     /// Returns `None` if the parent on the server is not the one that is being reconciled, or is being deleted.
     async fn read(&self) -> Result<Option<Value>, Error> {
-        let parent = &self.session.parent;
-        let live = self.session.get::<Value>(&self.session.primary.scope().resource, &parent.key).await?;
-        Ok(live.filter(|live| {
+        Ok(self.session.read_parent().await?.filter(|live| {
             let metadata = &live["metadata"];
-            metadata["uid"] == parent.reference.uid
-                && metadata["generation"].as_i64() == parent.generation
-                && metadata["deletionTimestamp"].is_null()
+            metadata["generation"].as_i64() == self.session.parent.generation && metadata["deletionTimestamp"].is_null()
         }))
     }
 

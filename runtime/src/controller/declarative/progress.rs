@@ -30,6 +30,8 @@ pub(crate) struct Progress {
     pub(crate) has_finished_pruning: bool,
     /// The version after the last write to the reconciled object itself.
     pub(crate) parent_version: Option<Version>,
+    /// The response to that write, until it has replaced one read of the parent.
+    pub(crate) parent_response: Option<Box<[u8]>>,
     pub(crate) has_ended: bool,
 }
 

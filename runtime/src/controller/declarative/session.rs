@@ -99,6 +99,24 @@ impl Session {
         }
     }
 
+    /// Reads the parent as the basis of a write that has its version as a precondition. Returns `None` if it is gone.
+    ///
+    /// If this reconcile has just written the parent, that response is used. Should it be outdated, the write gets a
+    /// conflict, and the next call reads from the server.
+    pub(super) async fn read_parent(&self) -> Result<Option<Value>, Error> {
+        let resource = &self.primary.scope().resource;
+        let is_parent = |object: &Value| object["metadata"]["uid"] == self.parent.reference.uid;
+        // A write may return only the metadata, a `Scale`, or another API version.
+        let is_whole = |object: &Value| {
+            object["kind"] == *resource.kind && object["apiVersion"] == resource.api_version().to_string()
+        };
+        let response = self.scope.progress.lock().parent_response.take();
+        match response.and_then(|body| decode(&body).ok()) {
+            Some(object) if is_parent(&object) && is_whole(&object) => Ok(Some(object)),
+            Some(_) | None => Ok(self.get(resource, &self.parent.key).await?.filter(is_parent)),
+        }
+    }
+
     pub(super) async fn patch(
         &self,
         resource: &Resource,

@@ -82,23 +82,17 @@ impl Call {
     async fn converge(&mut self) -> Result<Option<Value>, Error> {
         let mut conflicts = 0;
         loop {
-            let Some(live) = self.read().await? else { return Ok(None) };
+            let Some(live) = self.session.read_parent().await? else { return Ok(None) };
             match self.send_steps(live).await {
                 Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
                 Err(error) if error.has_status(404) => {
-                    let Some(_) = self.read().await? else { return Ok(None) };
+                    let Some(_) = self.session.read_parent().await? else { return Ok(None) };
                     let resource = &self.session.primary.scope().resource;
                     return Err(Error::Context(format!("{resource} has no status subresource; enable it in the CRD")));
                 }
                 result => return result.map(Some),
             }
         }
-    }
-
-    async fn read(&self) -> Result<Option<Value>, Error> {
-        let parent = &self.session.parent;
-        let live = self.session.get::<Value>(&self.session.primary.scope().resource, &parent.key).await?;
-        Ok(live.filter(|live| live["metadata"]["uid"] == parent.reference.uid))
     }
 
     /// Sends at most one patch, and one claim before and after it.

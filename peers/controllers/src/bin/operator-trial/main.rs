@@ -1,4 +1,4 @@
-//! `operator-trial APPS all|first PROGRAM [ARG...]`: measures one operator on an empty server, and prints a [`Trial`].
+//! `operator-trial WORKLOAD all|first PROGRAM [ARG...]`: measures one operator on an empty server, and prints a [`Trial`].
 //!
 //! With `first`, it skips the phases at rest and after a restart.
 
@@ -8,9 +8,9 @@ mod progress;
 mod workload;
 
 use informer_controller_sides::{Result, connect};
-use informer_peers::operator::{Trial, Usage};
+use informer_peers::operator::{Trial, Usage, Workload};
 use informer_tokio::Client;
-use process::Operator;
+use process::{ControllerManager, Operator};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -19,6 +19,8 @@ use tokio::time::sleep;
 const IDLE: Duration = Duration::from_secs(3);
 /// Enough for renewing a Lease.
 const IDLE_CPU_S: f64 = 0.05;
+/// More than this means that the controller manager is still changing the children.
+const IDLE_SERVER_CPU_S: f64 = 0.6;
 /// Longer than the operators' timers for own writes and repeated Events, which are 10 s.
 const REST: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -33,13 +35,16 @@ async fn main() -> ExitCode {
 
 async fn run() -> Result<Trial> {
     let args: Vec<_> = std::env::args().skip(1).collect();
-    let [apps, phases, program, args @ ..] = &args[..] else {
-        return Err("usage: operator-trial APPS all|first PROGRAM [ARG...]".into());
+    let [workload, phases, program, args @ ..] = &args[..] else {
+        return Err("usage: operator-trial WORKLOAD all|first PROGRAM [ARG...]".into());
     };
-    let (client, apps) = (connect()?, apps.parse()?);
+    let Workload { apps, unread_secrets, controller_manager } = serde_json::from_str(workload)?;
+    let client = connect()?;
     // Several times what the slowest side needs on two cores.
     let timeout = Duration::from_secs(120 + apps as u64 / 5);
+    let _controller_manager = controller_manager.as_deref().map(ControllerManager::start).transpose()?;
     workload::create(&client, apps).await?;
+    workload::create_unread_secrets(&client, unread_secrets).await?;
     let progress = progress::Progress::watch(&client).await?;
 
     let before = metrics::requests(&client).await?;
@@ -53,6 +58,9 @@ async fn run() -> Result<Trial> {
     let idle = wait_until_idle(&client, &mut operator).await?;
     let mut trial = Trial { converged_s, first: since(before, idle), rest: None, restart: None };
     workload::verify(&client, apps).await?;
+    if controller_manager.is_some() {
+        workload::verify_observed(&client).await?;
+    }
     if phases == "first" {
         return Ok(trial);
     }
@@ -83,7 +91,7 @@ async fn wait_until_idle(client: &Client, operator: &mut Operator) -> Result<Usa
         operator.check("it became idle")?;
         let now = totals(client, operator).await?;
         let used = since(last, now);
-        if used.writes + used.events == 0.0 && used.cpu_s <= IDLE_CPU_S {
+        if used.writes + used.events == 0.0 && used.cpu_s <= IDLE_CPU_S && used.server_cpu_s <= IDLE_SERVER_CPU_S {
             return Ok(now);
         }
         last = now;
@@ -103,5 +111,6 @@ fn since(before: Usage, now: Usage) -> Usage {
         writes: now.writes - before.writes,
         events: now.events - before.events,
         reads: now.reads - before.reads,
+        server_cpu_s: now.server_cpu_s - before.server_cpu_s,
     }
 }

@@ -1,11 +1,11 @@
-//! Starts, measures and stops the operator's process.
+//! Starts, measures and stops the operator's process, and runs kube-controller-manager.
 
 use informer_controller_sides::{Result, kubeconfig};
 use informer_peers::meter::{cpu_seconds_of, peak_mib_of};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::{Child, Command};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 const LOG_LINES: usize = 20;
@@ -58,6 +58,28 @@ impl Drop for Operator {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
+    }
+}
+
+/// Runs the Deployment and ReplicaSet controllers, so that the children's status changes. Dropping it kills the process.
+pub(crate) struct ControllerManager(Child);
+
+impl ControllerManager {
+    pub(crate) fn start(program: &Path) -> Result<Self> {
+        let mut command = Command::new(program);
+        command.arg("--kubeconfig").arg(kubeconfig()?);
+        command.args(["--controllers=deployment-controller,replicaset-controller", "--leader-elect=false"]);
+        // Its default of 20 requests a second would decide the duration of the trial.
+        command.args(["--secure-port=0", "--kube-api-qps=1000", "--kube-api-burst=1000"]);
+        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        Ok(ControllerManager(child.map_err(|error| format!("cannot start {}: {error}", program.display()))?))
+    }
+}
+
+impl Drop for ControllerManager {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 

@@ -17,6 +17,7 @@ const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 const IMAGE: &str = "pause:3.10";
 const REPLICAS: u32 = 2;
 const SECRET: &str = "credentials";
+const UNREAD_SECRET_BYTES: usize = 32 * 1024;
 const CONCURRENT_CREATES: usize = 8;
 const CRD_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -37,6 +38,18 @@ pub(crate) async fn create(client: &Client, count: usize) -> Result {
         });
     }
     tasks.join_all().await.into_iter().collect()
+}
+
+/// Creates Secrets that no App refers to.
+pub(crate) async fn create_unread_secrets(client: &Client, count: usize) -> Result {
+    let secrets = client.api_of::<DynamicObject>(SECRETS);
+    for number in 0..count {
+        let data = json!({"data": "x".repeat(UNREAD_SECRET_BYTES)});
+        secrets
+            .create(NAMESPACE, &json!({"metadata": {"name": format!("unread-{number}")}, "stringData": data}))
+            .await?;
+    }
+    Ok(())
 }
 
 async fn install_crd(client: &Client) -> Result {
@@ -92,6 +105,17 @@ async fn verify_children(
             if *found != expected {
                 return Err(format!("{kind} {name}: {path} is {found}, expected {expected}").into());
             }
+        }
+    }
+    Ok(())
+}
+
+/// Fails unless the Deployment controller has seen every Deployment.
+pub(crate) async fn verify_observed(client: &Client) -> Result {
+    for deployment in client.api_of::<DynamicObject>(DEPLOYMENTS).list(NAMESPACE, &ListOptions::default()).await?.items
+    {
+        if deployment.parse::<Value>()?["status"]["replicas"] != REPLICAS {
+            return Err(format!("the controller manager has not scaled {}", deployment.metadata().name).into());
         }
     }
     Ok(())

@@ -136,6 +136,7 @@ impl<F: AnyFactory> Explorer<F> {
     }
 
     /// Leaves out the fault or check with this [id](Finding::id), or all below it, as in `stale`, `crash/2` or `history`.
+    /// A `long-crash` is also left out with the `crash` or the `down` that it consists of.
     pub fn skip(mut self, id: &str) -> Self {
         self.rules.skipped.push(format!("{id}/"));
         self
@@ -178,7 +179,7 @@ impl<F: AnyFactory> Explorer<F> {
             ));
         }
         require_simulator()?;
-        let is_wanted = |plan: &Plan| !self.rules.skips(&plan.to_string());
+        let is_wanted = |plan: &Plan| !plan.with_parts().iter().any(|it| self.rules.skips(&it.to_string()));
         let has_invariants = !self.workload.invariants.is_empty();
         Search::run(&self.workload, &self.rules, |baseline| {
             baseline.plans(has_invariants).into_iter().filter(is_wanted).collect()

@@ -1,10 +1,10 @@
 //! The immutable fields of Jobs, StatefulSets, Pods, claims and role bindings.
 //!
-//! The real server compares objects after it has set their defaults. The simulator stores these kinds without, so it sets
-//! them on copies here.
+//! The real server compares objects after it has dropped unknown fields and set defaults. The simulator stores these kinds as
+//! they were sent, so it does both on copies here.
 
 use super::{default, default_pull_policies, items_mut};
-use crate::schema::normalize::fill_defaults;
+use crate::schema::normalize::{fill_defaults, prune};
 use crate::schema::{Schema, items, take, text};
 use crate::status::Cause;
 use serde_json::{Value, json};
@@ -28,6 +28,7 @@ pub(super) fn check(kind: &str, new: &Value, old: &Value, schema: Schema<'_>) ->
     }
     let [new, old] = [new, old].map(|object| {
         let mut object = object.clone();
+        prune(&mut object, schema, "", false, &mut Vec::new());
         fill_defaults(&mut object, schema);
         default_pull_policies(&mut object, "/spec");
         default_pull_policies(&mut object, "/spec/template/spec");

@@ -78,11 +78,15 @@ impl Suspect {
                 format!("it has no source for its children of {resource}; add `owns` or `manages`")
             }
             (_, Subscription::Source) => {
-                format!("its sources of {resource} did not enqueue the key; check their predicates and mappers, or use `cx.read`")
+                format!(
+                    "its sources of {resource} did not enqueue the key; check their predicates and mappers, or use `cx.read`"
+                )
             }
             (_, Subscription::TrackedReads) => "it reads that object without tracking; use `cx.read`".into(),
             (Relation::CacheRead, Subscription::None) => {
-                "it reads that object without tracking; pass the informer to `reads` and use `cx.read`, or add `watches` or `owns`".into()
+                "it reads that object without tracking; pass the informer to `reads` and use `cx.read`, or add \
+                 `watches` or `owns`"
+                    .into()
             }
             (Relation::ServerRead | Relation::Unknown, Subscription::None) => {
                 format!("it has no source of {resource}; add `watches`, or `reads` with `cx.read`")

@@ -109,6 +109,12 @@ impl Plan {
         )
     }
 
+    /// This plan, and the simpler ones that it combines.
+    pub(super) fn with_parts(&self) -> Vec<Plan> {
+        let Kind::LongCrash { write } = self.fault else { return vec![self.clone()] };
+        vec![self.clone(), Plan::at(self.first, Kind::Crash { write }), Plan { fault: Kind::Down, ..self.clone() }]
+    }
+
     pub(super) fn parse(id: &str) -> Option<Plan> {
         let parts: Vec<&str> = id.split('/').collect();
         let [name, step, ref rest @ ..] = *parts else { return (id == "clean").then_some(Plan::CLEAN) };
@@ -177,7 +183,9 @@ impl Plan {
             Kind::FailedRead { .. } => "a failed read is taken for a missing object, or its error is dropped".into(),
             Kind::Conflict { .. } => "a write that gets 409 Conflict is not retried, or its retry repeats work".into(),
             Kind::LostResponse { .. } | Kind::Crash { .. } | Kind::CrashBefore { .. } | Kind::LongCrash { .. } => {
-                "a reconcile that is interrupted after a write does not resume correctly: the next one skips or repeats work, or has lost what was in memory".into()
+                "a reconcile that is interrupted after a write does not resume correctly: the next one \
+                 skips or repeats work, or has lost what was in memory"
+                    .into()
             }
             Kind::Lag { resource } | Kind::Stale { resource, .. } | Kind::Failover { resource, .. } => {
                 format!("the controller trusts its cache of {resource}, which can be out of date")

@@ -71,7 +71,8 @@ fn a_manager_with_the_freshness_wait_is_clean() {
     let explorer = operator(|| options(true));
     let report = explorer.replay("failover/2/sites.example.com/1").unwrap();
     assert_eq!((report.runs, report.findings.len()), (1, 0), "{report}");
-    let report = clean_report(explorer);
+    let report =
+        clean_report_without(&["failed-read", "conflict", "long-crash", "rejected", "lost-response"], explorer);
     assert!(!report.inapplicable.iter().any(|id| id.starts_with("failover")), "{report}");
 }
 

@@ -101,7 +101,9 @@ impl<F: AnyFactory> Check<'_, F> {
         for place in &places {
             match self.classify(&point, place, &places) {
                 Class::Leftover => suspects.push(place),
-                class => self.tolerate(place, class, &mut dependence),
+                class @ (Class::Kept | Class::Waiting(_) | Class::Recorded) => {
+                    self.tolerate(place, class, &mut dependence)
+                }
             }
         }
         if !suspects.is_empty() {

@@ -74,7 +74,7 @@ impl<'a, F: AnyFactory> Search<'a, F> {
 
     /// Stops at the first check that fails, because one bug often fails the later ones too.
     fn check_without_faults(&mut self) -> Result<(), Error> {
-        let checks: [fn(&mut Self) -> Result<(), Error>; 5] = [
+        let checks = [
             Self::add_first_runs,
             Self::check_deletes,
             Self::check_restarts,

@@ -8,7 +8,13 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::{Value, json};
 
-on_both_servers!(each_patch_gets_its_verdict, a_job_is_recreated_and_a_strategy_is_repaired);
+on_both_servers!(invalid_changes_are_refused_and_handled);
+
+/// One test, because a real server takes seconds to start.
+fn invalid_changes_are_refused_and_handled(cluster: Cluster) {
+    a_job_is_recreated_and_a_strategy_is_repaired(&cluster);
+    each_patch_gets_its_verdict(&cluster);
+}
 
 /// Each line has an object of [`object`], the start of the expected cause or `ok`, and merge patches. The verdict is about the last.
 const CASES: &str = include_str!("validation.txt");
@@ -39,7 +45,7 @@ fn object(name: &str) -> Value {
     json!({"apiVersion": version, "kind": name, "spec": spec})
 }
 
-fn each_patch_gets_its_verdict(cluster: Cluster) {
+fn each_patch_gets_its_verdict(cluster: &Cluster) {
     let class =
         "kind: StorageClass, metadata: {name: expandable}, provisioner: example.com/a, allowVolumeExpansion: true";
     cluster.apply(&format!("{{apiVersion: storage.k8s.io/v1, {class}}}")).unwrap();
@@ -63,7 +69,7 @@ fn each_patch_gets_its_verdict(cluster: Cluster) {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-fn a_job_is_recreated_and_a_strategy_is_repaired(cluster: Cluster) {
+fn a_job_is_recreated_and_a_strategy_is_repaired(cluster: &Cluster) {
     let factory: Factory = cluster.factory().unwrap();
     let parents = factory.informer_with(InformerSpec::<ConfigMap>::new().namespace("default"));
     let controller = Controller::new(parents).field_manager("test").manages(&factory.informer::<Job>());

@@ -119,7 +119,8 @@ impl<'a> Baseline<'a> {
             let previous = step.saturating_sub(1);
             for resource in outcome.changes.keys() {
                 let changes = |first| self.most(first..=step, |outcome| outcome.changes.get(resource).copied());
-                if changes(step) > 0 {
+                // The watches of an optional kind cannot be held before the step has installed it.
+                if changes(step) > 0 && self.runs[0][previous].changes.contains_key(resource) {
                     add(Kind::Lag { resource: resource.clone() });
                 }
                 if self.subject.has_election && step > 0 {

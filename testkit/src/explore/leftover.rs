@@ -101,7 +101,9 @@ impl<F: AnyFactory> Check<'_, F> {
         for place in &places {
             match self.classify(&point, place, &places) {
                 Class::Leftover => suspects.push(place),
-                class => self.tolerate(place, class, &mut dependence),
+                class @ (Class::Kept | Class::Waiting(_) | Class::Recorded) => {
+                    self.tolerate(place, class, &mut dependence)
+                }
             }
         }
         if !suspects.is_empty() {
@@ -265,7 +267,8 @@ impl<F: AnyFactory> Check<'_, F> {
                 ),
                 (_, 0) if is_declared => (
                     "it exists, but does not".into(),
-                    "the reconciler no longer applies this child, and does not call `prune_children`; if the child is to stay, use `Child::keep`",
+                    "the reconciler no longer applies this child, and does not call `prune_children`; if the child \
+                     is to stay, use `Child::keep`",
                 ),
                 (_, 0) => (
                     "it exists, but does not".into(),

@@ -9,7 +9,7 @@ pub use crate::controller::children::{
 pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
 pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
-pub use crate::controller::dispatch::enqueue_after;
+pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
 pub use crate::controller::plan::{Effect, Ending, ObjectName, Planner};
 pub use crate::controller::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
 pub use crate::controller::readiness::{NOT_APPLIED, RECONCILE_FAILED};

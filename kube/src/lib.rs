@@ -1,6 +1,7 @@
-//! Runs an existing kube-rs operator under the manager of [`informer_tokio`]. Only `main` changes.
+//! Runs an existing kube-rs operator under the manager of [`informer_tokio`]. Its set-up code changes, and its reconcilers stay.
 //!
 //! - [`KubeControllerExt::start_kube`] takes kube-runtime's `reconcile`, `error_policy` and context.
+//! - [`adapt_kube!`] derives informers from your `kube::Resource` types, and adapts stores, mappers and predicates.
 //! - `kube5::client` builds a `kube::Client` with leader and shard fencing, `read_own_writes` and request metrics.
 //!
 //! ```no_run
@@ -31,14 +32,19 @@
 //! # Other versions of kube
 //!
 //! Only the default feature `kube5` depends on kube. For another major version, turn it off, add a [`FenceLayer`] to your
-//! client, and cache your types as [`Foreign`](informer_tokio::objects::Foreign).
+//! client, and create your informers with [`adapt_kube!`].
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+#[doc(hidden)]
+pub mod __private;
 mod action;
+mod adapt;
 mod controller;
 #[cfg(feature = "kube5")]
 pub mod kube5;
 mod layer;
+mod object;
 
 pub use controller::KubeControllerExt;
 pub use layer::{FenceLayer, FenceService};
+pub use object::KubeObject;

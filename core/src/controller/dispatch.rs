@@ -334,13 +334,6 @@ impl Controller {
         self.check_step();
     }
 
-    /// Ends the delays that would end by `until`. For the test kit.
-    #[doc(hidden)]
-    pub fn skip_delays_until(&mut self, now: Time, until: Time) {
-        self.queue.skip_delays_until(self.clock.advance(now), until);
-        self.check_step();
-    }
-
     /// Returns the next run to start. Call it until it returns `None`, after every other call and at every deadline.
     ///
     /// `None` if no worker is free, no key is ready, the caches are not synced, or the controller is stopping.
@@ -600,6 +593,18 @@ pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Du
     controller.check_step();
 }
 
+/// Cancels the retry or requeue that an earlier run of the key has scheduled, as kube-runtime does when a run starts.
+pub fn cancel_delay(controller: &mut Controller, run: &Run) {
+    controller.queue.cancel_delay(&run.ticket);
+    controller.check_step();
+}
+
+/// Ends the delays that would end by `until`. For the test kit.
+pub fn skip_delays_until(controller: &mut Controller, now: Time, until: Time) {
+    controller.queue.skip_delays_until(controller.clock.advance(now), until);
+    controller.check_step();
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -847,6 +852,28 @@ mod tests {
         }
         assert_eq!(runs.len(), 10_000);
         assert!(runs.values().all(|runs| *runs == 3), "every key has had the same number of turns");
+    }
+
+    #[test]
+    fn cancel_delay_removes_only_the_timer_of_its_key() {
+        for cancelled in 0..7 {
+            let mut controller = open(ControllerConfig::new(1));
+            for number in 0..7 {
+                enqueue_after(&mut controller, Time::ZERO, key(number), Duration::from_secs(1 + number));
+            }
+            controller.enqueue(Time::ZERO, key(cancelled));
+            let run = controller.next(Time::ZERO).unwrap();
+            cancel_delay(&mut controller, &run);
+            controller.finished(Time::ZERO, run, Verdict::Done);
+
+            let mut now = Time::ZERO;
+            for number in (0..7).filter(|number| *number != cancelled) {
+                let run = wait(&mut controller, &mut now);
+                assert_eq!((run.key(), now), (&key(number), Time::from_millis(1_000 * (1 + number))));
+                controller.finished(now, run, Verdict::Done);
+            }
+            assert_eq!(controller.queue().tracked(), 0);
+        }
     }
 
     #[test]

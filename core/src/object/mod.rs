@@ -85,7 +85,7 @@ use triomphe::ThinArc;
             and kube's types, including those derived with `kube::CustomResource`, with the feature `kube`",
     note = "for your own struct with a field `metadata: Metadata`, add `impl_object!({Self}, Resource::namespaced(group, version, \
             plural, kind));`. `DynamicObject` holds any kind",
-    note = "for a type of another major version of kube or k8s-openapi, use `informer_of::<Foreign<{Self}>>(resource)`"
+    note = "for a type of another major version of kube or k8s-openapi, use `informer_kube::adapt_kube!` or `informer_of::<Foreign<{Self}>>(resource)`"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {
     /// The type of the object's `metadata`: [`Metadata`], [`LossyObjectMeta`], or `k8s-openapi`'s `ObjectMeta`.

@@ -354,6 +354,17 @@ impl<K> WorkQueue<K> {
         (entry.source, entry.queued_at)
     }
 
+    /// Cancels the delayed add of a key that is being processed, if it has one.
+    pub(crate) fn cancel_delay(&mut self, ticket: &Ticket) {
+        let entries = &mut self.entries;
+        let position = entries[ticket.slot as usize].timer;
+        if position != NO_TIMER {
+            self.timers.remove(position, |slot, at| entries[slot as usize].timer = at);
+            entries[ticket.slot as usize].timer = NO_TIMER;
+        }
+        self.check_step();
+    }
+
     /// How often a key was queued, not counting adds of a key that was already waiting.
     pub fn adds(&self) -> u64 {
         self.adds

@@ -89,6 +89,12 @@ impl Timers {
         Some(due)
     }
 
+    /// Removes the timer at `position`. No timer may be due at time zero.
+    pub(super) fn remove(&mut self, position: u32, mut place: impl FnMut(u32, u32)) {
+        self.make_earlier(position, Time::ZERO, &mut place);
+        self.pop_due(Time::ZERO, place);
+    }
+
     /// Takes out all timers, in no particular order.
     pub(super) fn take(&mut self) -> Vec<Timer> {
         core::mem::take(&mut self.heap)

@@ -17,6 +17,7 @@ pub async fn main() -> Result {
     let client = informer_kube::kube5::client(manager.factory().client(), kube::Config::infer().await?)?;
     Controller::new(manager.factory().informer::<Page>())
         .owns(&manager.factory().informer::<MetadataOnly<ConfigMap>>())
+        .workers(usize::MAX)
         .start_kube(reconcile, error_policy, Arc::new(Context { client }));
     manager.add_task("webhooks", RunWhen::BeforeSync, |cx| webhooks::serve_until(cx.stopped()));
     manager.run().await?;

@@ -2,19 +2,22 @@
 
 use informer_kube::{FenceLayer, KubeControllerExt};
 use informer_sim::{Fault, Served, Server};
-use informer_tokio::{Controller, Foreign, Key, LeaderElection, Manager, ManagerOptions, Object, Resource};
+use informer_tokio::{Controller, Key, LeaderElection, Manager, ManagerOptions, Object, Resource};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, PostParams};
 use kube::client::ClientBuilder;
 use kube::runtime::controller::Action;
 use kube::runtime::finalizer::{self, Event, finalizer};
-use kube::{Api, CustomResource, CustomResourceExt, Resource as _};
+use kube::{Api, CustomResource, CustomResourceExt, Resource as _, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const WIDGETS: Resource = Resource::namespaced("example.com", "v1", "widgets", "Widget");
+mod cached {
+    informer_kube::adapt_kube!();
+}
+
 const MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 
 #[derive(CustomResource, Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
@@ -25,13 +28,13 @@ struct WidgetSpec {
 
 struct Context {
     client: kube::Client,
-    maps: informer_tokio::Lister<Foreign<ConfigMap>>,
+    maps: cached::Store<ConfigMap>,
 }
 
 /// Gives each Widget one ConfigMap with a generated name, which a stale cache would duplicate.
 async fn reconcile(widget: Arc<Widget>, context: Arc<Context>) -> Result<Action, finalizer::Error<kube::Error>> {
     let maps = Api::<ConfigMap>::default_namespaced(context.client.clone());
-    let child = context.maps.list().first().map(|map| map.key().name().to_string());
+    let child = context.maps.state().first().map(|map| map.name_any());
     finalizer(&Api::default_namespaced(context.client.clone()), "example.com/cleanup", widget, |event| async {
         match (event, child) {
             (Event::Apply(widget), None) => {
@@ -76,12 +79,12 @@ async fn reconciler_client_and_types_of_kube_4_work() -> Result<(), Box<dyn std:
     let refused = fenced.create(&post, &widget).await.unwrap_err();
     assert!(refused.to_string().contains("does not hold the Lease"), "{refused}");
 
-    let widgets = manager.factory().informer_of::<Foreign<Widget>>(WIDGETS);
-    let maps = manager.factory().informer_of::<Foreign<ConfigMap>>(MAPS);
+    let widgets = manager.factory().informer_with(cached::spec::<Widget>());
+    let maps = manager.factory().informer_with(cached::spec::<ConfigMap>());
     let running = Controller::new(widgets.clone()).owns(&maps).read_own_writes(Duration::from_secs(3_600)).start_kube(
         reconcile,
         |_, error, _| panic!("{error}"),
-        Arc::new(Context { client, maps: maps.lister() }),
+        Arc::new(Context { client, maps: cached::Store::new(&maps) }),
     );
     let (handle, run) = (manager.handle(), tokio::spawn(manager.run()));
     until("the election", || handle.is_leader()).await;
@@ -96,7 +99,10 @@ async fn reconciler_client_and_types_of_kube_4_work() -> Result<(), Box<dyn std:
     server.with(|server, _| server.release_watches());
     until("the child is cached", || !maps.lister().is_empty() && running.is_idle()).await;
     let (child, parent) = (maps.lister().list()[0].clone(), widgets.lister().get(&Key::new("default", "a")).unwrap());
-    assert_eq!((server.with(|server, _| server.count(&MAPS)), json!(child)["data"].clone()), (1, json!({"size": "3"})));
+    assert_eq!(
+        (server.with(|server, _| server.count(&MAPS)), json!(*child.to_arc())["data"].clone()),
+        (1, json!({"size": "3"}))
+    );
     let (found, expected) = (&child.metadata().owner_references[0], informer_tokio::controller_reference(&parent)?);
     assert_eq!([&found.api_version, &found.kind, &found.uid], [&expected.api_version, &expected.kind, &expected.uid]);
     assert_eq!(child.api_version_and_kind(), ("v1".into(), "ConfigMap".into()));

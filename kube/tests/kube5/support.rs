@@ -5,6 +5,10 @@ use kube::api::ObjectMeta;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
+pub(crate) mod cached {
+    informer_kube::adapt_kube!();
+}
+
 pub(crate) struct Simulator(pub(crate) Served);
 
 impl Simulator {

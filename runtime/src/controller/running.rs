@@ -21,7 +21,9 @@ use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::{Admission, Backoff, Conditions, EarlyRuns, HoldReason, KeyEvent, enqueue_after};
+use informer_core::__private::{
+    Admission, Backoff, Conditions, EarlyRuns, HoldReason, KeyEvent, cancel_delay, enqueue_after,
+};
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
 use informer_core::queue::Priority;
@@ -59,7 +61,8 @@ pub struct ControllerCore {
     /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
     pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
     pub(super) limiter: Quiet<RateLimiter<Key>>,
-    /// As in kube-runtime, the backoff does not apply to a `Verdict::RetryAfter`, and `owns` follows every owner.
+    /// As in kube-runtime, a run cancels the key's earlier delay, the backoff does not apply to a `Verdict::RetryAfter`, and
+    /// `owns` follows every owner.
     pub(super) is_for_kube: bool,
     pub(super) scope: Arc<ControllerScope>,
     /// The factory's caches have caught up since the Lease was acquired.
@@ -330,6 +333,9 @@ impl ControllerCore {
             }
             let conditions = self.conditions(state, leading);
             if let Some(run) = state.next(now, conditions, &mut reports) {
+                if self.is_for_kube {
+                    cancel_delay(&mut state.machine, &run);
+                }
                 work = Work::Run(run);
                 // This worker is busy now, so another one takes over released keys and the timeout of held ones.
                 return !state.machine.queue().is_empty() || state.awaits_writes();

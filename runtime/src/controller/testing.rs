@@ -1,6 +1,7 @@
 //! What `informer-testkit` needs from a controller.
 
 use super::running::{ControllerCore, State};
+use informer_core::__private::skip_delays_until;
 use informer_core::time::Duration;
 
 #[doc(hidden)]
@@ -38,7 +39,7 @@ impl ControllerCore {
             admission.forget_writes();
         }
         match horizon {
-            Some(horizon) => machine.skip_delays_until(now, now + horizon),
+            Some(horizon) => skip_delays_until(machine, now, now + horizon),
             None => machine.skip_delays(now),
         }
         drop(state);

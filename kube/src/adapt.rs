@@ -1,0 +1,199 @@
+//! [`adapt_kube!`](crate::adapt_kube): the glue for the user's own version of kube.
+//!
+//! This crate cannot name the types of every version, so the code that does is expanded in the user's crate.
+
+/// Defines the items that connect informers to your version of kube, from 1.0 on. Call it in a module of its own. It uses
+/// whatever `kube` names there, which needs the feature `runtime`.
+///
+/// | Item | Replaces |
+/// |---|---|
+/// | `spec::<K>()` | `watcher(Api::<K>::all(..), ..)` with a reflector. Pass it to `factory.informer_with` |
+/// | `metadata_spec::<K>()` | `metadata_watcher`. The objects are `PartialObjectMeta<K>` |
+/// | `Store<K>`, from `Store::new(&informer)` | `reflector::Store<K>`, with `get`, `state`, `find`, `state_filter`, `state_filter_selector`, `len` and `is_empty` |
+/// | `mapper(f)` | the function of kube's `watches`. Pass it to `Controller::watches` |
+/// | `predicate(p)` | `predicate_filter(p)`. Pass it to `when`, `owns_when` or `watches_when` |
+/// | `run_item(&object, result)` | an item of the stream of kube's `run`, for `start_kube_with_results` |
+///
+/// ```no_run
+/// use informer_kube::KubeControllerExt;
+/// use informer_tokio::{Controller, Factory};
+/// use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+/// use kube::runtime::{controller::Action, predicates, reflector::ObjectRef};
+/// use std::sync::Arc;
+///
+/// mod cached {
+///     informer_kube::adapt_kube!();
+/// }
+///
+/// fn setup(factory: &Factory) {
+///     let maps = factory.informer_with(cached::spec::<ConfigMap>());
+///     let secrets = factory.informer_with(cached::metadata_spec::<Secret>().namespace("web"));
+///     Controller::new(maps).owns_when(&secrets, cached::predicate(predicates::labels)).start_kube(
+///         |map, secrets| async move {
+///             let name = map.metadata.name.as_deref().unwrap_or_default();
+///             secrets.get(&ObjectRef::new(name).within("web")).ok_or("no Secret")?;
+///             Ok::<_, &str>(Action::await_change())
+///         },
+///         |_, _, _| Action::await_change(),
+///         Arc::new(cached::Store::new(&secrets)),
+///     );
+/// }
+/// ```
+#[macro_export]
+macro_rules! adapt_kube {
+    () => {
+        #[allow(dead_code)]
+        fn resource<K: kube::Resource<DynamicType = (), Scope: 'static>>() -> $crate::__private::Resource {
+            use ::std::any::TypeId;
+            $crate::__private::Resource {
+                group: K::group(&()).into_owned().into(),
+                version: K::version(&()).into_owned().into(),
+                plural: K::plural(&()).into_owned().into(),
+                kind: K::kind(&()).into_owned().into(),
+                namespaced: TypeId::of::<K::Scope>() != TypeId::of::<kube::core::ClusterResourceScope>(),
+            }
+        }
+
+        /// Describes an informer of all objects of `K`.
+        #[allow(dead_code, unreachable_pub)]
+        pub fn spec<K>() -> $crate::__private::InformerSpec<$crate::KubeObject<K>>
+        where
+            K: kube::Resource<DynamicType = (), Scope: 'static>,
+            K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
+        {
+            $crate::__private::InformerSpec::of(resource::<K>())
+        }
+
+        /// Describes an informer of the metadata of all objects of `K`.
+        #[allow(dead_code, unreachable_pub)]
+        pub fn metadata_spec<K>()
+        -> $crate::__private::InformerSpec<$crate::KubeObject<kube::core::PartialObjectMeta<K>, true>>
+        where
+            K: kube::Resource<DynamicType = (), Scope: 'static>,
+            K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
+        {
+            $crate::__private::InformerSpec::of(resource::<K>())
+        }
+
+        /// An informer's cache, with the methods of kube's `reflector::Store`.
+        #[allow(dead_code, unreachable_pub)]
+        pub struct Store<K> {
+            cache: ::std::sync::Arc<dyn $crate::__private::Cache<K>>,
+            namespaced: bool,
+        }
+
+        #[allow(dead_code, unreachable_pub)]
+        impl<K: kube::Resource> Store<K> {
+            /// Reads the cache of `informer`.
+            pub fn new<const METADATA_ONLY: bool>(
+                informer: &$crate::__private::Informer<$crate::KubeObject<K, METADATA_ONLY>>,
+            ) -> Self
+            where
+                K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
+            {
+                Store { cache: ::std::sync::Arc::new(informer.lister()), namespaced: informer.resource().namespaced }
+            }
+
+            /// Returns the object, if it is cached. The namespace is ignored for a cluster-scoped kind.
+            pub fn get(&self, key: &kube::runtime::reflector::ObjectRef<K>) -> Option<::std::sync::Arc<K>> {
+                self.cache.get(key.namespace.as_deref().filter(|_| self.namespaced), &key.name)
+            }
+
+            /// Returns all objects.
+            pub fn state(&self) -> Vec<::std::sync::Arc<K>> {
+                self.cache.list()
+            }
+
+            /// Returns an object that matches.
+            pub fn find(&self, predicate: impl Fn(&K) -> bool) -> Option<::std::sync::Arc<K>> {
+                self.state().into_iter().find(|object| predicate(object))
+            }
+
+            /// Returns the objects that match.
+            pub fn state_filter(&self, predicate: impl Fn(&K) -> bool) -> Vec<::std::sync::Arc<K>> {
+                self.state().into_iter().filter(|object| predicate(object)).collect()
+            }
+
+            /// Returns the objects whose labels match.
+            pub fn state_filter_selector(&self, selector: &kube::core::Selector) -> Vec<::std::sync::Arc<K>> {
+                self.state_filter(|object| {
+                    kube::core::SelectorExt::matches(selector, kube::ResourceExt::labels(object))
+                })
+            }
+
+            /// Returns the number of objects.
+            pub fn len(&self) -> usize {
+                self.cache.count()
+            }
+
+            /// Returns true if there are no objects.
+            pub fn is_empty(&self) -> bool {
+                self.len() == 0
+            }
+        }
+
+        impl<K> Clone for Store<K> {
+            fn clone(&self) -> Self {
+                Store { cache: self.cache.clone(), namespaced: self.namespaced }
+            }
+        }
+
+        impl<K> ::std::fmt::Debug for Store<K> {
+            fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
+                f.debug_struct("Store").finish_non_exhaustive()
+            }
+        }
+
+        /// Adapts a function for kube's `watches`. It receives copies of the old and of the new object.
+        #[allow(dead_code, unreachable_pub)]
+        pub fn mapper<K, Primary, Keys, const METADATA_ONLY: bool>(
+            map: impl Fn(K) -> Keys + Send + Sync + 'static,
+        ) -> impl $crate::__private::Mapper<$crate::KubeObject<K, METADATA_ONLY>>
+        where
+            K: Clone + 'static,
+            Primary: kube::Resource,
+            Keys: IntoIterator<Item = kube::runtime::reflector::ObjectRef<Primary>>,
+        {
+            $crate::__private::mapped(move |object: &$crate::__private::Obj<$crate::KubeObject<K, METADATA_ONLY>>| {
+                let references = map(K::clone(object)).into_iter();
+                references
+                    .map(|it| $crate::__private::Key::new(it.namespace.as_deref().unwrap_or_default(), &it.name))
+                    .collect::<Vec<_>>()
+            })
+        }
+
+        /// Adapts a predicate for kube's `predicate_filter`. Deletions and deletion requests always pass.
+        #[allow(dead_code, unreachable_pub)]
+        pub fn predicate<K, const METADATA_ONLY: bool>(
+            predicate: impl kube::runtime::Predicate<K> + Send + Sync + 'static,
+        ) -> $crate::__private::When<impl $crate::__private::Predicate<$crate::KubeObject<K, METADATA_ONLY>>>
+        where
+            K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
+        {
+            $crate::__private::hash_changed(move |object: &K| predicate.hash_property(object))
+        }
+
+        /// Converts a result of `start_kube_with_results` to an item of the stream that kube's `run` returns.
+        #[allow(
+            dead_code,
+            unreachable_pub,
+            clippy::type_complexity,
+            clippy::result_large_err,
+            clippy::useless_conversion
+        )]
+        pub fn run_item<K: kube::Resource<DynamicType = ()>, E>(
+            object: &K,
+            result: ::std::result::Result<kube::runtime::controller::Action, E>,
+        ) -> ::std::result::Result<
+            (kube::runtime::reflector::ObjectRef<K>, kube::runtime::controller::Action),
+            kube::runtime::controller::Error<E, kube::runtime::watcher::Error>,
+        > {
+            let reference = kube::runtime::reflector::ObjectRef::from_obj(object);
+            match result {
+                Ok(action) => Ok((reference, action)),
+                // Some versions of kube box the reference.
+                Err(error) => Err(kube::runtime::controller::Error::ReconcilerFailed(error, reference.erase().into())),
+            }
+        }
+    };
+}

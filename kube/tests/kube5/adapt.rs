@@ -1,0 +1,146 @@
+//! The items of `adapt_kube!`, on the simulator.
+
+use crate::support::{Simulator, cached, map, until};
+use informer_kube::KubeControllerExt;
+use informer_tokio::{Controller, Factory, Object};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
+use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams, PostParams};
+use kube::core::{DeserializeGuard, PartialObjectMeta, Selector};
+use kube::runtime::controller::Action;
+use kube::runtime::reflector::ObjectRef;
+use kube::runtime::{Predicate, predicates};
+use kube::{Api, ResourceExt};
+use serde_json::json;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+type Seen = Arc<Mutex<Vec<String>>>;
+
+fn client(server: &Simulator) -> kube::Client {
+    kube::Client::try_from(server.kube_config()).unwrap()
+}
+
+async fn start(factory: &Factory) {
+    factory.start();
+    factory.synced(Duration::from_secs(60)).await.unwrap();
+}
+
+#[tokio::test]
+async fn spec_has_the_resource_and_scope_of_the_kube_type() {
+    let server = Simulator::start();
+    let factory = Factory::new(server.client());
+    assert_eq!(*factory.informer_with(cached::spec::<ConfigMap>()).resource(), <ConfigMap as Object>::resource());
+    let namespaces = factory.informer_with(cached::metadata_spec::<Namespace>());
+    assert_eq!(*namespaces.resource(), <Namespace as Object>::resource());
+}
+
+#[tokio::test]
+async fn store_reads_like_kubes() {
+    let server = Simulator::start();
+    let maps = server.maps(&server.client());
+    let mut labelled = map("b");
+    labelled.labels_mut().insert("app".into(), "web".into());
+    for map in [map("a"), labelled] {
+        maps.create(&PostParams::default(), &map).await.unwrap();
+    }
+    let namespace = Namespace { metadata: map("web").metadata, ..Namespace::default() };
+    Api::all(client(&server)).create(&PostParams::default(), &namespace).await.unwrap();
+
+    let factory = Factory::new(server.client());
+    let store = cached::Store::new(&factory.informer_with(cached::spec::<ConfigMap>()));
+    let namespaces = cached::Store::new(&factory.informer_with(cached::metadata_spec::<Namespace>()));
+    start(&factory).await;
+
+    let a = ObjectRef::new("a").within("default");
+    assert!(Arc::ptr_eq(&store.get(&a).unwrap(), &store.clone().get(&a).unwrap()));
+    assert!(store.get(&ObjectRef::new("a").within("web")).is_none());
+    assert_eq!((store.len(), store.state().len(), store.is_empty()), (2, 2, false));
+    assert_eq!(store.find(|map| !map.labels().is_empty()).unwrap().name_any(), "b");
+    assert_eq!(store.state_filter_selector(&Selector::from_iter([("app", "web")])).len(), 1);
+    let web: Arc<PartialObjectMeta<Namespace>> = namespaces.get(&ObjectRef::new("web").within("ignored")).unwrap();
+    assert_eq!(web.name_any(), "web");
+}
+
+#[tokio::test]
+async fn mapper_enqueues_the_references_that_it_finds_in_a_store() {
+    let server = Simulator::start();
+    server.maps(&server.client()).create(&PostParams::default(), &map("a")).await.unwrap();
+    let factory = Factory::new(server.client());
+    let maps = factory.informer_with(cached::spec::<ConfigMap>());
+    let store = cached::Store::new(&maps);
+    let users = cached::mapper(move |_: Secret| store.state().into_iter().map(|map| ObjectRef::from_obj(&*map)));
+    let seen = Seen::default();
+    // The closure needs no annotations.
+    let _running = Controller::new(maps).watches(&factory.informer_with(cached::spec::<Secret>()), users).start_kube(
+        |map, seen| async move {
+            seen.lock().unwrap().push(map.name_any());
+            Ok::<_, String>(Action::await_change())
+        },
+        |_, _, _| unreachable!(),
+        Arc::clone(&seen),
+    );
+    start(&factory).await;
+    until("the first reconcile", || seen.lock().unwrap().len() == 1).await;
+    let secret = Secret { metadata: map("s").metadata, ..Secret::default() };
+    Api::namespaced(client(&server), "default").create(&PostParams::default(), &secret).await.unwrap();
+    until("the mapped reconcile", || *seen.lock().unwrap() == ["a", "a"]).await;
+}
+
+#[tokio::test]
+async fn predicate_drops_equal_hashes_but_not_a_deletion_request() {
+    let server = Simulator::start();
+    let api = server.maps(&server.client());
+    let factory = Factory::new(server.client());
+    let maps = factory.informer_with(cached::spec::<ConfigMap>());
+    let size = |map: &ConfigMap| map.data.as_ref().map(|data| data.len() as u64);
+    let seen = Seen::default();
+    let _running =
+        Controller::new(maps).workers(1).when(cached::predicate(predicates::labels.combine(size))).start_kube(
+            |map, seen| async move {
+                seen.lock().unwrap().push(map.name_any());
+                Ok::<_, String>(Action::await_change())
+            },
+            |_, _, _| unreachable!(),
+            Arc::clone(&seen),
+        );
+    start(&factory).await;
+    let reconciles = async |expected: &[&str]| until("the reconciles", || *seen.lock().unwrap() == expected).await;
+    let patch = async |patch| api.patch("a", &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
+
+    let metadata = ObjectMeta { finalizers: Some(vec!["example.com/a".into()]), ..map("a").metadata };
+    api.create(&PostParams::default(), &ConfigMap { metadata, ..ConfigMap::default() }).await.unwrap();
+    reconciles(&["a"]).await;
+    patch(json!({"metadata": {"annotations": {"ignored": ""}}})).await;
+    api.create(&PostParams::default(), &map("later")).await.unwrap();
+    reconciles(&["a", "later"]).await;
+    patch(json!({"data": {"key": ""}})).await;
+    reconciles(&["a", "later", "a"]).await;
+    api.delete("a", &DeleteParams::default()).await.unwrap();
+    reconciles(&["a", "later", "a", "a"]).await;
+}
+
+#[tokio::test]
+async fn deserialize_guard_shows_an_invalid_object_to_the_reconciler() {
+    #[derive(Clone, Debug, serde::Deserialize, kube::Resource)]
+    #[resource(inherit = ConfigMap)]
+    struct Strict {
+        metadata: ObjectMeta,
+        #[allow(dead_code)]
+        data: std::collections::BTreeMap<String, String>,
+    }
+
+    let server = Simulator::start();
+    server.maps(&server.client()).create(&PostParams::default(), &map("no-data")).await.unwrap();
+    let factory = Factory::new(server.client());
+    let seen = Seen::default();
+    let _running = Controller::new(factory.informer_with(cached::spec::<DeserializeGuard<Strict>>())).start_kube(
+        |guard, seen| async move {
+            seen.lock().unwrap().extend(guard.0.as_ref().err().map(|invalid| invalid.error.clone()));
+            Ok::<_, String>(Action::await_change())
+        },
+        |_, _, _| unreachable!(),
+        Arc::clone(&seen),
+    );
+    start(&factory).await;
+    until("the invalid object", || *seen.lock().unwrap() == ["missing field `data`"]).await;
+}

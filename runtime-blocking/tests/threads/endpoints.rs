@@ -254,7 +254,6 @@ fn status_page_explains_failing_keys_as_text_without_object_contents() {
     with_leader(options().status_page(true), |manager, _| check_page(&get(manager, "/status").1));
 }
 
-/// `INFORMER_SCREENSHOT=$PWD/docs/status-page.png` also updates the picture in the manual.
 #[test]
 #[cfg(unix)]
 #[ignore = "needs Chromium"]
@@ -270,7 +269,6 @@ fn status_page_renders_in_chromium() {
         chromium.arg(format!("--user-data-dir={}", own_file.with_file_name("profile").display()));
         // Chromium does not start with its sandbox as root.
         chromium.args((own_file.metadata().unwrap().uid() == 0).then_some("--no-sandbox"));
-        chromium.args(env::var("INFORMER_SCREENSHOT").map(|file| format!("--screenshot={file}")));
         chromium.arg("--dump-dom").arg(format!("http://{}/status", manager.local_addr().unwrap()));
         check_page(&run_tool(&mut chromium));
     });

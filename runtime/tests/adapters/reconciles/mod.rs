@@ -4,6 +4,7 @@ mod by_type;
 mod declarative;
 mod freshness;
 mod outages;
+mod parent_writes;
 mod plan;
 mod rollouts;
 mod sources;

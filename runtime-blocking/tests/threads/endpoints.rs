@@ -10,7 +10,7 @@ use serde_json::json;
 use std::io::{self, Write};
 use std::net::TcpStream;
 use std::process::Command;
-use std::{env, fs, thread};
+use std::{fs, thread};
 
 const MARKUP: &str = "the registry returned <h1>503</h1><script>document.title='x'</script> &amp;";
 const CONTENT: &str = "confidential";

@@ -213,6 +213,22 @@ fn versions_are_tracked_per_namespace() {
 }
 
 #[test]
+fn catch_up_skips_a_synced_namespace_only_after_403s_for_10s() {
+    let factory = factory();
+    let mut multi = Multi::synced(&factory, &["a"], &["x"]);
+    multi.fail_watch("a", 403);
+    let forbidden_at = multi.now;
+    let catch_up = informer_runtime::__private::FactoryCatchUp::new(&factory).unwrap();
+    let mut is_done_after = |seconds| {
+        catch_up.poll(false).unwrap();
+        multi.now = forbidden_at + Duration::from_secs(seconds);
+        multi.tick();
+        catch_up.poll(false).unwrap().is_none()
+    };
+    assert_eq!([0, 9, 10].map(&mut is_done_after), [false, false, true]);
+}
+
+#[test]
 fn forbidden_namespace_is_visible_and_does_not_delay_the_sync() {
     let factory = factory();
     let mut multi = Multi::start(&factory, &["a", "b"]);

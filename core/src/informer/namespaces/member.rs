@@ -49,7 +49,8 @@ pub(super) struct Member<T> {
     /// It has been stopped, and its objects leave the store after its last output.
     pub(super) removed: bool,
     failure: Option<Failure>,
-    forbidden: bool,
+    /// The first 403 since the last open watch.
+    forbidden_since: Option<Time>,
     /// The last round of catching up that did not wait for this namespace.
     skipped: u64,
     /// The last round that [`take_confirmation`](Self::take_confirmation) returned.
@@ -66,15 +67,17 @@ impl<T> Member<T> {
             deadline: None,
             removed: false,
             failure: None,
-            forbidden: false,
+            forbidden_since: None,
             skipped: 0,
             confirmed: 0,
             reported,
         }
     }
 
-    pub(super) fn record_failure(&mut self, failure: &Failure) {
-        self.forbidden |= failure.code == 403;
+    pub(super) fn record_failure(&mut self, now: Time, failure: &Failure) {
+        if failure.code == 403 {
+            self.forbidden_since.get_or_insert(now);
+        }
         if !failure.quarantined {
             self.failure = Some(failure.clone());
         }
@@ -87,14 +90,14 @@ impl<T> Member<T> {
     pub(super) fn clear_past_failures(&mut self) {
         if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() && !self.is_behind() {
             self.failure = None;
-            self.forbidden = false;
+            self.forbidden_since = None;
         }
     }
 
     /// Returns the status if it differs from the one returned last.
     pub(super) fn take_change(&mut self) -> Option<NamespaceStatus> {
         let synced = self.reported.synced || (self.machine.has_synced() && !self.is_behind());
-        let status = NamespaceStatus { synced, forbidden: self.forbidden, failure: self.failure.clone() };
+        let status = NamespaceStatus { synced, forbidden: self.is_forbidden(), failure: self.failure.clone() };
         (status != self.reported).then(|| {
             self.reported = status.clone();
             status
@@ -109,14 +112,21 @@ impl<T> Member<T> {
 
     /// Returns the round that the informer may confirm as far as this namespace is concerned.
     pub(super) fn catch_up_or_skip(&mut self, now: Time, requested: u64) -> u64 {
-        if self.forbidden || (!self.machine.has_synced() && !self.delays_sync(now)) {
+        let is_revoked = self.revoked_at().is_some_and(|at| at <= now);
+        if is_revoked || (!self.machine.has_synced() && !self.delays_sync(now)) {
             self.skipped = requested;
         }
         self.machine.caught_up().max(self.skipped)
     }
 
+    /// When a 403 stops delaying a catch-up. A starting API server briefly rejects authorized clients too, which is just
+    /// when a manager takes over after an outage.
+    pub(super) fn revoked_at(&self) -> Option<Time> {
+        self.forbidden_since.map(|since| since + FAILING_TIMEOUT)
+    }
+
     pub(super) fn is_forbidden(&self) -> bool {
-        self.forbidden
+        self.forbidden_since.is_some()
     }
 
     pub(super) fn is_listed(&self) -> bool {
@@ -124,7 +134,7 @@ impl<T> Member<T> {
     }
 
     pub(super) fn awaits_install(&self) -> bool {
-        self.machine.absent.is_some() && !self.forbidden
+        self.machine.absent.is_some() && !self.is_forbidden()
     }
 
     fn is_behind(&self) -> bool {
@@ -134,6 +144,6 @@ impl<T> Member<T> {
     pub(super) fn delays_sync(&self, now: Time) -> bool {
         let keeps_failing =
             self.machine.health().degraded_since.is_some_and(|since| now.since(since) >= FAILING_TIMEOUT);
-        !self.machine.has_synced() && !self.forbidden && !keeps_failing
+        !self.machine.has_synced() && !self.is_forbidden() && !keeps_failing
     }
 }

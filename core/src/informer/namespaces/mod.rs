@@ -246,7 +246,17 @@ impl<T> MultiNamespace<T> {
             return Output::Notice(Notice::Phase(phase));
         }
         self.deadline = self.members.values().map(|member| member.deadline).fold(None, Deadline::sooner);
-        Output::Wait(Deadline::sooner(self.deadline, self.handlers.deadline()))
+        let own = Deadline::sooner(self.handlers.deadline(), self.skip_deadline(now));
+        Output::Wait(Deadline::sooner(self.deadline, own))
+    }
+
+    /// When the next forbidden namespace is left out of the catch-up in progress.
+    fn skip_deadline(&self, now: Time) -> Option<Deadline> {
+        if self.caught_up >= self.requested {
+            return None;
+        }
+        let at = self.members.values().filter_map(Member::revoked_at).filter(|at| *at > now).min()?;
+        Some(Deadline { at, why: "a namespace stays forbidden" })
     }
 
     /// Takes one output of a member, and returns what the driver must do about it.
@@ -276,7 +286,7 @@ impl<T> MultiNamespace<T> {
                 (!core::mem::replace(&mut self.is_absent, true)).then_some(output)
             }
             Output::Notice(Notice::Failure(failure)) => {
-                member.record_failure(&failure);
+                member.record_failure(self.handlers.clock.now(), &failure);
                 Some(Output::Notice(Notice::Failure(failure)))
             }
             output @ (Output::Notice(_) | Output::Unwanted(_)) => Some(output),
@@ -362,8 +372,8 @@ impl<T> MultiNamespace<T> {
         self.handlers.has_synced()
     }
 
-    /// The highest [`Input::CatchUp`] that is complete. A namespace that is forbidden or cannot sync is skipped, and does not
-    /// become ready before it has caught up.
+    /// The highest [`Input::CatchUp`] that is complete. A namespace that cannot sync, or has been forbidden for 10 s, is
+    /// skipped, and does not become ready before it has caught up.
     pub fn caught_up(&self) -> u64 {
         self.caught_up
     }

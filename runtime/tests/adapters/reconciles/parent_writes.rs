@@ -10,9 +10,10 @@ fn finalizer_then_status(cluster: Cluster, meanwhile: fn(&Cluster)) -> (Vec<Stri
     let requests = Log::default();
     let sent = requests.clone();
     let client = cluster.factory.client().clone();
-    let factory = Factory::new(
-        client.with_request_hook(Arc::new(move |report| sent.add(format!("{} {}", report.method, report.code.unwrap())))),
-    );
+    let factory =
+        Factory::new(client.with_request_hook(Arc::new(move |report| {
+            sent.add(format!("{} {}", report.method, report.code.unwrap()))
+        })));
     let running = Controller::new(factory.informer::<Widget>()).field_manager("test").start(move |key, cx| {
         let cluster = Arc::clone(&shared);
         reconcile!({

@@ -164,7 +164,8 @@ impl<R> Execution<R> {
         let endable: Vec<_> = scopes.iter().filter(|scope| scope.can_end()).cloned().collect();
         let cancellation =
             (!endable.is_empty()).then(|| Arc::new(move || endable.iter().any(|scope| scope.has_ended())) as _);
-        for scope in scopes.iter().cloned() {
+        for scope in &scopes {
+            let scope = Arc::clone(scope);
             settings.fences.push(Arc::new(move || scope.may_write()));
         }
         Execution {

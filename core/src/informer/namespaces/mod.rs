@@ -255,7 +255,7 @@ impl<T> MultiNamespace<T> {
         if self.caught_up >= self.requested {
             return None;
         }
-        let at = self.members.values().filter_map(Member::revoked_at).filter(|at| *at > now).min()?;
+        let at = self.members.values().filter_map(|member| member.revoked_at()).filter(|at| *at > now).min()?;
         Some(Deadline { at, why: "a namespace stays forbidden" })
     }
 

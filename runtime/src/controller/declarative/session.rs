@@ -108,7 +108,7 @@ impl Session {
         let is_parent = |object: &Value| object["metadata"]["uid"] == self.parent.reference.uid;
         // A write may return only the metadata, a `Scale`, or another API version.
         let is_whole = |object: &Value| {
-            object["kind"] == *resource.kind && object["apiVersion"] == resource.api_version().to_string()
+            object["kind"] == *resource.kind && object["apiVersion"] == resource.api_version()
         };
         let response = self.scope.progress.lock().parent_response.take();
         match response.and_then(|body| decode(&body).ok()) {

@@ -4,7 +4,7 @@
 //! It talks to the cluster with the blocking client, whatever runtime the controller is on.
 
 use crate::reconcile::{ConfigMap, MANAGED_BY, Widget, WidgetSpec, desired};
-use informer_blocking::{Api, Client, Config, DeleteOptions, Error, Factory, InformerSpec, LabelSelector};
+use informer_blocking::{Api, Client, Config, DeleteOptions, Error, Factory, InformerSpec, LabelSelector, ListOptions};
 use informer_core::lister::Objects;
 use informer_core::object::{Meta, controller_reference};
 use informer_core::rng::Rng;
@@ -42,6 +42,10 @@ pub struct World {
     client: Client,
     namespace: String,
     served: Option<Served>,
+    /// False if the namespace existed before this run, which then must not delete it.
+    created_namespace: bool,
+    /// False if the CRD existed before this run, which then must not delete it.
+    created_definition: bool,
     /// The text of each widget that exists.
     expected: BTreeMap<String, String>,
     /// The uid of the child of [`UNDECODABLE`], while that widget exists.
@@ -67,10 +71,14 @@ impl World {
     ///
     /// If the arguments make no sense or the cluster cannot be reached.
     pub fn from_arguments() -> Result<Self, Failure> {
-        let (mut kubeconfig, mut context) = (None, None);
-        let mut arguments = env::args().skip(1);
+        Self::parse(env::args().skip(1))
+    }
+
+    fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Self, Failure> {
+        let mut kubeconfig = None;
+        let mut context = None;
         while let Some(argument) = arguments.next() {
-            let place = match argument.as_str() {
+            let value = match argument.as_str() {
                 "--kubeconfig" => &mut kubeconfig,
                 "--context" => &mut context,
                 other => {
@@ -79,10 +87,11 @@ impl World {
                     );
                 }
             };
-            *place = Some(arguments.next().ok_or_else(|| format!("{argument} needs a value"))?);
+            *value = Some(arguments.next().ok_or_else(|| format!("{argument} needs a value"))?);
         }
         let (config, served) = match kubeconfig {
             Some(file) => (Config::from_kubeconfig(file, context.as_deref())?, None),
+            None if context.is_some() => return Err("--context needs --kubeconfig FILE".into()),
             None => {
                 let mut server = Server::new(SimConfig::default());
                 server.register_common();
@@ -90,11 +99,22 @@ impl World {
                 (Config::from_url(&served.url())?, Some(served))
             }
         };
-        let client = Client::connect(config.clone())?;
-        let namespace = format!("informer-example-{}", process::id());
-        let (expected, rng) = (BTreeMap::new(), Rng::new(u64::from(process::id())));
-        let mut world =
-            World { config, client, namespace, served, expected, survivor: None, rng, counts: Counts::default() };
+        Self::connect(config, served, format!("informer-example-{}", process::id()))
+    }
+
+    fn connect(config: Config, served: Option<Served>, namespace: String) -> Result<Self, Failure> {
+        let mut world = World {
+            client: Client::connect(config.clone())?,
+            config,
+            namespace,
+            served,
+            created_namespace: false,
+            created_definition: false,
+            expected: BTreeMap::new(),
+            survivor: None,
+            rng: Rng::new(u64::from(process::id())),
+            counts: Counts::default(),
+        };
         world.install()?;
         world.create_undecodable()?;
         Ok(world)
@@ -134,14 +154,21 @@ impl World {
         let definitions = self.client.api_of::<DynamicObject>(DEFINITIONS);
         let name = Key::new("", "widgets.example.com");
         patiently("install the definition", || {
-            made(definitions.create("", &definition))?;
-            // One that an earlier run deleted may be on its way out: it must go before ours can come.
-            let there = definitions.get(&name)?;
-            if there.metadata().is_terminating() { definitions.create("", &definition).map(drop) } else { Ok(()) }
+            match definitions.create("", &definition) {
+                Ok(_) => self.created_definition = true,
+                // A terminating CRD, such as that of an earlier run, must be gone before it can be created again.
+                Err(error) if is_already_exists(&error) && !definitions.get(&name)?.metadata().is_terminating() => {}
+                Err(error) => return Err(error),
+            }
+            Ok(())
         })?;
         let namespaces = self.client.api_of::<DynamicObject>(NAMESPACES);
         let namespace = json!({"metadata": {"name": self.namespace}});
-        patiently("make the namespace", || made(namespaces.create("", &namespace)))?;
+        patiently("make the namespace", || {
+            let result = namespaces.create("", &namespace);
+            self.created_namespace = result.is_ok();
+            made(result)
+        })?;
         // A definition takes a moment until its resource is served.
         let widgets = self.widgets();
         let probe = Key::new(&self.namespace, "probe");
@@ -354,14 +381,34 @@ impl World {
     pub fn clean_up(mut self) -> Result<(), Failure> {
         let namespaces = self.client.api_of::<DynamicObject>(NAMESPACES);
         let definitions = self.client.api_of::<DynamicObject>(DEFINITIONS);
-        let own = Key::new("", &self.namespace);
-        patiently("delete the namespace", || gone(namespaces.delete(&own, DeleteOptions::default())))?;
-        let widgets = Key::new("", "widgets.example.com");
-        patiently("delete the definition", || gone(definitions.delete(&widgets, DeleteOptions::default())))?;
+        if self.created_namespace {
+            let key = Key::new("", &self.namespace);
+            patiently("delete the namespace", || gone(namespaces.delete(&key, DeleteOptions::default())))?;
+        }
+        if self.created_definition {
+            let key = Key::new("", "widgets.example.com");
+            patiently("delete the definition", || {
+                // Deleting a CRD deletes its objects in every namespace.
+                if self.has_foreign_widgets()? {
+                    return Ok(());
+                }
+                gone(definitions.delete(&key, DeleteOptions::default()))
+            })?;
+        }
         if let Some(served) = &mut self.served {
             served.stop();
         }
         Ok(())
+    }
+
+    /// True if there are Widgets outside the example's namespace.
+    fn has_foreign_widgets(&self) -> Result<bool, Error> {
+        match self.client.api_of::<DynamicObject>(Widget::resource()).list("", &ListOptions::default()) {
+            Ok(list) => Ok(list.items.iter().any(|widget| widget.metadata().namespace != self.namespace)),
+            // The CRD is gone, as after a delete whose response was lost.
+            Err(Error::Api(error)) if error.status.code == 404 => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 }
 
@@ -394,10 +441,14 @@ fn patiently(what: &str, mut work: impl FnMut() -> Result<(), Error>) -> Result<
     }
 }
 
+fn is_already_exists(error: &Error) -> bool {
+    matches!(error, Error::Api(error) if error.is_already_exists())
+}
+
 /// A creation whose answer was lost has happened all the same.
 fn made<T>(outcome: Result<T, Error>) -> Result<(), Error> {
     match outcome {
-        Err(Error::Api(refused)) if refused.status.reason == "AlreadyExists" => Ok(()),
+        Err(error) if is_already_exists(&error) => Ok(()),
         other => other.map(drop),
     }
 }
@@ -433,5 +484,56 @@ impl Progress {
         if self.terminal {
             println!();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn simulator() -> Served {
+        let mut server = Server::new(SimConfig::default());
+        server.register_common();
+        Served::start(server, SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).unwrap()
+    }
+
+    fn world(served: &Served, namespace: &str) -> World {
+        World::connect(Config::from_url(&served.url()).unwrap(), None, namespace.into()).unwrap()
+    }
+
+    fn has_definition(served: &Served) -> bool {
+        let client = Client::connect(Config::from_url(&served.url()).unwrap()).unwrap();
+        let definition = client.api_of::<DynamicObject>(DEFINITIONS).get(&Key::new("", "widgets.example.com"));
+        definition.is_ok_and(|definition| !definition.metadata().is_terminating())
+    }
+
+    #[test]
+    fn clean_up_deletes_the_crd_that_it_created() {
+        let served = simulator();
+        world(&served, "a").clean_up().unwrap();
+        assert!(!has_definition(&served));
+    }
+
+    #[test]
+    fn clean_up_keeps_a_crd_that_existed_before() {
+        let served = simulator();
+        world(&served, "a").end_of_days().unwrap();
+        world(&served, "b").clean_up().unwrap();
+        assert!(has_definition(&served));
+    }
+
+    #[test]
+    fn clean_up_keeps_a_crd_that_has_widgets_in_another_namespace() {
+        let served = simulator();
+        let creator = world(&served, "a");
+        let _other = world(&served, "b");
+        creator.clean_up().unwrap();
+        assert!(has_definition(&served));
+    }
+
+    #[test]
+    fn context_without_kubeconfig_is_rejected() {
+        let error = World::parse(["--context", "production"].map(String::from).into_iter()).err().unwrap();
+        assert_eq!(error.to_string(), "--context needs --kubeconfig FILE");
     }
 }

@@ -51,8 +51,7 @@ impl<T> Deletion<T> {
             if response.status.as_str() == Some("Failure") {
                 return Some(Err(Status::from_response(code, body)));
             }
-            let uid = response.details.and_then(|details| details.uid).filter(|uid| !uid.is_empty());
-            let uid = uid.map(|uid| Uid::new(&uid));
+            let uid = response.details["uid"].as_str().filter(|uid| !uid.is_empty()).map(Uid::new);
             let is_terminating = code == ACCEPTED;
             return Some(Ok(Deletion {
                 is_terminating,
@@ -163,13 +162,10 @@ struct DeleteResponse {
     /// A string in a Status; any JSON in an object.
     #[serde(default)]
     status: serde_json::Value,
-    details: Option<Details>,
+    /// Holds the uid in a Status; any JSON in a custom resource.
+    #[serde(default)]
+    details: serde_json::Value,
     metadata: Option<DeletionMeta>,
-}
-
-#[derive(Deserialize)]
-struct Details {
-    uid: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -267,6 +263,16 @@ mod tests {
             (true, (String::new(), None)),
             "a deleted object waits for nothing"
         );
+    }
+
+    #[test]
+    fn custom_resource_may_have_its_own_details_field() {
+        for details in [json!("text"), json!(7), json!([1, 2]), json!({"uid": 7}), json!({"uid": "other"})] {
+            let body = json!({"kind": "Widget", "apiVersion": "example.com/v1", "details": details, "metadata": {
+                "uid": "u", "deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["x/y"]}});
+            let deletion = deleted(200, &body);
+            assert_eq!((deletion.is_gone(), deletion.uid()), (false, Some(&Uid::new("u"))), "{details}");
+        }
     }
 
     #[test]

@@ -37,13 +37,19 @@ impl WriteLock {
         let path = lock_path(path);
         let mut result = Ok(());
         let is_free = wait_until(WRITE_TIMEOUT, || {
-            result = File::create_new(&path).map(drop).map_err(|error| error.kind());
-            result != Err(ErrorKind::AlreadyExists)
+            result = File::create_new(&path).map(drop);
+            !matches!(&result, Err(error) if error.kind() == ErrorKind::AlreadyExists)
         });
         if !is_free {
             return Err(io::Error::other(format!("{path:?} exists; remove it if kubectl is not running")));
         }
-        Ok(result.ok().map(|()| WriteLock(path)))
+        match result {
+            Ok(()) => Ok(Some(WriteLock(path))),
+            Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
+                Ok(None)
+            }
+            Err(error) => Err(io::Error::new(error.kind(), format!("cannot create {path:?}: {error}"))),
+        }
     }
 }
 
@@ -68,4 +74,16 @@ fn wait_until(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
         std::thread::sleep(POLL);
     }
     true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn write_lock_reports_an_error_that_is_not_about_permissions() {
+        let folder = tempfile::tempdir().unwrap();
+        let result = WriteLock::acquire(&folder.path().join("missing").join("config"));
+        assert_eq!(result.err().map(|error| error.kind()), Some(ErrorKind::NotFound));
+    }
 }

@@ -40,11 +40,11 @@ const EXIT_CODES: &str =
 
 /// Exit codes, the same for every command.
 mod exit {
-    /// What was asked for was done.
+    /// The command succeeded.
     pub(crate) const DONE: u8 = 0;
     /// A scenario's expectations do not hold.
     pub(crate) const DIFFERS: u8 = 1;
-    /// Standard output could not be written, or nobody read it: what was printed is not all there was.
+    /// Standard output could not be written or was not read, so the output is incomplete.
     pub(crate) const LOST: u8 = 1;
     /// A bad argument, selector, kubeconfig or file, or a resource name that could not be resolved.
     pub(crate) const BAD_INPUT: u8 = 2;

@@ -1,4 +1,5 @@
-//! Lines on standard output: JSON as scenarios have it, or a table. A closed pipe ends the program cleanly.
+//! Prints events to standard output, as a table or in the JSON format of scenarios. A closed pipe ends the program
+//! cleanly.
 
 use crate::diff::diff;
 use crate::terminal::{show_progress, tell};
@@ -17,7 +18,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-/// How lines look.
+/// The output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub(crate) enum Form {
     /// Aligned columns.
@@ -195,13 +196,13 @@ impl Output {
         self.line(&escape_json(value.to_string()));
     }
 
-    /// A reader that went away wants no more lines: that is a clean stop.
+    /// Prints a line. If the reader has closed the pipe, it requests a clean stop.
     fn line(&self, line: &str) {
         let mut out = self.out.lock().unwrap_or_else(PoisonError::into_inner);
         show_progress("");
         if let Err(error) = writeln!(out, "{line}").and_then(|()| out.flush()) {
             let gone = error.kind() == io::ErrorKind::BrokenPipe;
-            // The main thread may have gone already; then it is stopping.
+            // The send fails only if the main thread is already stopping.
             let _ = self.wake.send(if gone { Wake::Stop } else { Wake::Failed(error) });
         }
     }

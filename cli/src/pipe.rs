@@ -1,8 +1,9 @@
-//! Notices that whoever read standard output has gone, also while there is nothing to print: `informer watch … | head -1`
-//! ends at once, and not with the next change of the cluster.
+//! Detects a closed standard output without writing to it, so that `informer watch …
+//!
+//! head -1` exits at once and not at the next event.
 
-/// Calls `gone`, on a thread of its own, once the reader of standard output has closed it. Never, if that is a file, or
-/// where the system does not say: then the next line that is printed finds out.
+/// Calls `gone` on a new thread when the reader closes standard output. It is never called for a file, or on a system
+/// that cannot report that; the next write then fails instead.
 #[cfg(unix)]
 pub(crate) fn when_closed(gone: impl FnOnce() + Send + 'static) {
     use rustix::event::{PollFd, PollFlags, poll};
@@ -10,19 +11,19 @@ pub(crate) fn when_closed(gone: impl FnOnce() + Send + 'static) {
 
     std::thread::spawn(move || {
         let stdout = std::io::stdout();
-        // Nothing is asked for: what is left are the ends, which `poll` always tells.
+        // No events are requested, because `poll` always reports errors and hang-ups.
         let mut ends = [PollFd::new(&stdout, PollFlags::empty())];
         loop {
             match poll(&mut ends, None) {
                 Err(Errno::INTR) => {}
                 Ok(_) if ends[0].revents().intersects(PollFlags::ERR | PollFlags::HUP) => return gone(),
-                // It cannot be waited for.
+                // This kind of file cannot be polled.
                 Ok(_) | Err(_) => return,
             }
         }
     });
 }
 
-/// As above, for systems that do not say.
+/// Does nothing on this system. The next write detects the closed pipe.
 #[cfg(not(unix))]
 pub(crate) fn when_closed(_gone: impl FnOnce() + Send + 'static) {}

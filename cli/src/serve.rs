@@ -22,7 +22,8 @@ pub(crate) struct Options {
     /// Fill a resource with N objects of about BYTES bytes, as in pods=1000:6900; can be repeated
     #[arg(long = "resource", value_name = "RESOURCE=N:BYTES")]
     resources: Vec<Fill>,
-    /// Serve a custom resource as well, as in widgets.v1.example.com=Widget; can be repeated
+    /// Also serve a namespaced custom resource with a status subresource, as in widgets.v1.example.com=Widget; can be
+    /// repeated
     #[arg(long = "custom", value_name = "PLURAL.VERSION.GROUP=KIND", value_parser = custom)]
     customs: Vec<Resource>,
     /// Write a kubeconfig that names this server, for programs that read $KUBECONFIG; only overwrites a file that this command wrote
@@ -39,7 +40,7 @@ pub(crate) struct Options {
     seed: u64,
 }
 
-/// Reads `widgets.v1.example.com=Widget`.
+/// Parses a `--custom` value such as `widgets.v1.example.com=Widget`.
 fn custom(text: &str) -> Result<Resource, String> {
     let error =
         || format!("{text:?} is not of the form PLURAL.VERSION.GROUP=KIND, as in widgets.v1.example.com=Widget");
@@ -51,10 +52,10 @@ fn custom(text: &str) -> Result<Resource, String> {
     Ok(Resource::dynamic(&resource.group, &resource.version, &resource.plural, kind, true))
 }
 
-/// The first line of a kubeconfig that may be written over.
+/// The first line of a generated kubeconfig, which marks it as safe to overwrite.
 const OURS: &str = "# written by `informer serve`\n";
 
-/// Writes a kubeconfig, never over somebody's own.
+/// Writes a kubeconfig for `url`. Refuses to overwrite a file that this command did not write.
 fn write_kubeconfig(path: &Path, url: &str) -> Result<(), Refusal> {
     let place = |error| format!("{}: {error}", path.display());
     match fs::read(path) {
@@ -94,7 +95,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     for fill in &options.resources {
         filled.push(fill.apply(&mut server, options.seed)?);
     }
-    // Not before: a signal ends a fill that takes too long, or more memory than there is, as it ends any process.
+    // Handle signals only after the fill, so that Ctrl-C still kills a fill that is too slow or too large.
     let mut signals = Signals::new([SIGINT, SIGTERM])?;
     let churns: Vec<_> = filled
         .iter()

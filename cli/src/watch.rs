@@ -1,4 +1,4 @@
-//! `informer watch`: one informer, printed.
+//! `informer watch`: runs one informer and prints its events.
 
 use crate::output::{Details, Form, Output, Wake};
 use crate::resolve::resolve;
@@ -22,11 +22,10 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::Duration;
 
-/// How long a stop may take before the process ends all the same.
+/// How long to wait for the informer to stop before exiting anyway.
 const STOP_WITHIN: Duration = Duration::from_secs(2);
 
-/// How long the last line may take to be read. A reader that is alive but does not read would else keep a process that
-/// was told to stop.
+/// How long to wait for the last line to be written. Otherwise a reader that has stopped reading would block the exit.
 const LAST_LINE_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Args)]
@@ -136,7 +135,7 @@ impl Options {
         if let Some(token) = &self.token {
             config = config.with_token(token.clone());
         }
-        // A token that cannot be sent, or whose file is not there, is told before any request.
+        // Report an invalid token or a missing token file before any request.
         config.authorization(false)?;
         Ok(if self.insecure { config.insecure(true) } else { config })
     }
@@ -175,7 +174,7 @@ impl Options {
     }
 }
 
-/// One of the runtimes, with the words that `watch` needs of it.
+/// A running informer on any of the runtimes.
 enum Running {
     Tokio(tokio::runtime::Runtime, informer_tokio::Factory, informer_tokio::Informer<DynamicObject>),
     Smol(informer_smol::Factory, informer_smol::Informer<DynamicObject>),
@@ -293,7 +292,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     }
     let lister = running.lister();
     running.start();
-    // Printed by a thread of its own: a reader that does not read holds up that thread, and not the stop.
+    // Print on a separate thread, so that a stalled reader cannot block the stop.
     let (printer, stores) = mpsc::channel::<Sender<()>>();
     thread::spawn(move || {
         for printed in stores {
@@ -303,7 +302,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     });
     let print = || {
         let (printed, is_printed) = mpsc::channel();
-        // The thread ends with this channel, and not before.
+        // The send cannot fail, because the thread runs until this channel closes.
         let _ = printer.send(printed);
         is_printed
     };

@@ -1,11 +1,11 @@
-//! [`Bytes`]: reading choices out of an input; [`cut`]: the same body in other chunks.
+//! [`Bytes`] reads choices from a fuzz input, and [`cut`] splits a body into chunks.
 
-/// An input as a sequence of choices. What is not there reads as 0, so each prefix of an input is an input.
+/// A fuzz input as a sequence of choices. Missing bytes read as 0, so every prefix of an input is valid.
 #[derive(Clone, Debug)]
 pub struct Bytes<'a>(&'a [u8]);
 
 impl<'a> Bytes<'a> {
-    /// From the first byte.
+    /// Starts at the first byte.
     pub fn new(data: &'a [u8]) -> Self {
         Bytes(data)
     }
@@ -15,14 +15,14 @@ impl<'a> Bytes<'a> {
         self.0.is_empty()
     }
 
-    /// One byte.
+    /// Takes one byte.
     pub fn byte(&mut self) -> u8 {
         let (first, rest) = self.0.split_first().map_or((0, self.0), |(first, rest)| (*first, rest));
         self.0 = rest;
         first
     }
 
-    /// A number below `bound`, which is at most 256.
+    /// Takes a number below `bound`, which is at most 256.
     ///
     /// # Panics
     ///
@@ -31,25 +31,25 @@ impl<'a> Bytes<'a> {
         usize::from(self.byte()) % bound
     }
 
-    /// Two bytes, the low one first.
+    /// Takes a little-endian `u16`.
     pub fn short(&mut self) -> u16 {
         u16::from_le_bytes([self.byte(), self.byte()])
     }
 
-    /// Up to `most` bytes.
+    /// Takes up to `most` bytes.
     pub fn take(&mut self, most: usize) -> &'a [u8] {
         let (taken, rest) = self.0.split_at(most.min(self.0.len()));
         self.0 = rest;
         taken
     }
 
-    /// All that is left.
+    /// Takes all remaining bytes.
     pub fn rest(&mut self) -> &'a [u8] {
         core::mem::take(&mut self.0)
     }
 }
 
-/// `body` in chunks whose sizes follow from `seed`: one byte each, or up to 7, up to 64, up to 5,000; some are empty.
+/// Splits `body` into chunks. `seed` selects their sizes: 1 byte, or up to 7, 64 or 5,000 bytes. Some are empty.
 pub fn cut(body: &[u8], seed: u8) -> Vec<&[u8]> {
     let most = [1, 7, 64, 5000][usize::from(seed % 4)];
     let mut state = u64::from(seed) | 1;

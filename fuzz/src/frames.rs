@@ -1,6 +1,7 @@
-//! The body of a WATCH: any cut gives the same, and what serde_json takes for a frame comes out, at once and in order.
+//! Watch bodies. The result does not depend on chunking, and each frame that serde_json accepts is emitted promptly and
+//! in order.
 //!
-//! First byte: how the body is cut, and whether the limits are small. The rest is the body.
+//! The first byte selects the chunking and whether the limits are small. The rest is the body.
 
 use crate::bytes::{Bytes, cut};
 use crate::json::{describe, expect, is_deep, members};
@@ -11,11 +12,11 @@ use serde_json::value::RawValue;
 
 type Outcome = (Vec<String>, Result<bool, WireError>);
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If two ways to read it differ.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let seed = data.byte();
@@ -49,7 +50,7 @@ fn read(chunks: &[&[u8]], limits: Limits) -> Outcome {
                     rest = &rest[consumed..];
                 }
                 Err(error) => {
-                    // What it quotes depends on what had arrived.
+                    // The quoted excerpt depends on the chunking.
                     let error = if let WireError::NotJson { .. } = error {
                         WireError::NotJson { prefix: String::new() }
                     } else {
@@ -63,7 +64,7 @@ fn read(chunks: &[&[u8]], limits: Limits) -> Outcome {
     (seen, Ok(decoder.is_clean()))
 }
 
-/// Each frame that serde_json finds must have come out, up to the first that is none.
+/// Asserts that each frame that serde_json finds was emitted, up to the first invalid one.
 fn compare(seen: &[String], body: &str) {
     if is_deep(body) {
         return;
@@ -82,11 +83,11 @@ fn compare(seen: &[String], body: &str) {
 
 enum Expected {
     Is(String),
-    /// serde_json makes no tree of the object.
+    /// serde_json cannot parse the object into a `Value`, so only the end of the description is known.
     EndsWith(String),
 }
 
-/// What a frame stands for; `None` if it is none, which ends the stream.
+/// The expected result for a frame. `None` if the frame is invalid, which ends the stream.
 fn model(frame: &str) -> Option<Expected> {
     let members = members(frame)?;
     let last = |wanted: &str| members.iter().rev().find(|(name, _)| name == wanted).map(|(_, value)| *value);
@@ -95,7 +96,7 @@ fn model(frame: &str) -> Option<Expected> {
     let Some(event_type) = last("type").filter(|value| value.get().starts_with('"')) else {
         return control(Control::Error(Status::from_json(frame.as_bytes())?));
     };
-    // A lone half of a surrogate pair is no text, so this names no type.
+    // A string with a lone surrogate is invalid, so it names no event type.
     let Ok(event_type) = serde_json::from_str::<String>(event_type.get()) else {
         return control(Control::Error(Status::from_json(frame.as_bytes())?));
     };
@@ -112,7 +113,7 @@ fn model(frame: &str) -> Option<Expected> {
                 initial_events_end: end == Some("true"),
             });
         }
-        // Of what it says, `status` is the target.
+        // The `status` target checks the contents of a Status.
         "ERROR" => return Some(Expected::EndsWith(")".into())),
         _ => return Some(Expected::EndsWith(" }".into())),
     };

@@ -1,7 +1,7 @@
-//! gzip: any cut gives the same, miniz_oxide finds the same in it, and what was compressed comes out as it went in.
+//! gzip bodies. The result does not depend on chunking, agrees with miniz_oxide, and survives a round trip.
 //!
-//! First byte: how the input is cut. Second byte odd: the rest is gzip as it is. Second byte even: its low half are the
-//! flags of a header that is written here, and the rest is what is compressed, flushed once in a while.
+//! The first byte selects the chunking. If the second byte is odd, the rest is a gzip stream. If it is even, its low
+//! half selects header flags, and the rest is compressed here, with occasional flushes.
 
 use crate::bytes::{Bytes, cut};
 use informer_core::wire::{Crc32, Gunzip, GzipError};
@@ -9,14 +9,14 @@ use miniz_oxide::deflate::core::{CompressorOxide, create_comp_flags_from_zip_par
 use miniz_oxide::deflate::stream::deflate;
 use miniz_oxide::{DataFormat, MZFlush};
 
-/// More than any input of a fuzzer can become in good time.
+/// The output limit, which keeps each run short.
 const MOST: usize = 1 << 20;
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let (seed, mode) = (data.byte(), data.byte());
@@ -27,12 +27,12 @@ pub fn run(data: &[u8]) {
     }
 }
 
-/// Bytes that may be gzip.
+/// Checks arbitrary bytes as a gzip stream.
 fn foreign(gzip: &[u8], seed: u8) {
     let whole = gunzip(&[gzip]);
     assert_eq!(whole, gunzip(&cut(gzip, seed)), "cut by {seed}");
     assert_eq!(whole, gunzip(&cut(gzip, 0)), "byte by byte");
-    // A header without extras, as Go writes it, is ten bytes; behind it miniz_oxide can tell what is right.
+    // A header without optional fields, as Go writes it, has ten bytes. miniz_oxide can check the rest.
     if let ([0x1f, 0x8b, 8, 0, _, _, _, _, _, _, deflated @ ..], (content, Ok(true))) = (gzip, &whole) {
         let reference = miniz_oxide::inflate::decompress_to_vec_with_limit(deflated, MOST);
         let reference = reference.unwrap_or_else(|error| error.output);
@@ -40,7 +40,7 @@ fn foreign(gzip: &[u8], seed: u8) {
     }
 }
 
-/// Content, or the beginning of it, and how it ended: whether it may end there.
+/// Decompresses the chunks. Returns the output so far, and the error or whether the stream may end here.
 fn gunzip(chunks: &[&[u8]]) -> (Vec<u8>, Result<bool, GzipError>) {
     let mut decoder = Gunzip::new();
     let mut content = Vec::new();
@@ -53,7 +53,7 @@ fn gunzip(chunks: &[&[u8]]) -> (Vec<u8>, Result<bool, GzipError>) {
                     content.extend_from_slice(piece);
                 }
                 Ok(None) => break,
-                // How much came out before that depends on the cuts; it is not to be trusted either way.
+                // The output before an error depends on the chunking, and is discarded anyway.
                 Err(error) => return (Vec::new(), Err(error)),
             }
             if content.len() > MOST {
@@ -65,7 +65,7 @@ fn gunzip(chunks: &[&[u8]]) -> (Vec<u8>, Result<bool, GzipError>) {
     (content, Ok(decoder.is_complete()))
 }
 
-/// Compresses, and expects the same back: each piece with the last byte of its flush.
+/// Checks a round trip. Each piece must be emitted with the last byte of its flush.
 fn our_own(content: &[u8], seed: u8, mode: u8) {
     let pieces = cut(content, 3 - seed % 2); // large pieces: thousands of flushes would only cost time
     let level = mode >> 5;
@@ -85,7 +85,7 @@ fn our_own(content: &[u8], seed: u8, mode: u8) {
     assert!(ends.is_empty() || !decoder.is_complete());
     let twice = [&gzip[..], &gzip].concat();
     assert_eq!(gunzip(&cut(&twice, seed)), (content.repeat(2), Ok(true)));
-    // One damaged byte never passes for other content.
+    // A corrupted byte must never yield different content without an error.
     if let Some(at) = usize::from(seed).checked_rem(gzip.len()) {
         let mut damaged = gzip;
         damaged[at] ^= 1 << (mode >> 5);
@@ -95,7 +95,7 @@ fn our_own(content: &[u8], seed: u8, mode: u8) {
     }
 }
 
-/// A gzip member whose header has the parts that `flags` announce; where each piece, flushed, ends.
+/// Builds a gzip member with the header fields in `flags`. Also returns the offset after each flushed piece.
 fn member(flags: u8, level: u8, pieces: &[&[u8]]) -> (Vec<u8>, Vec<usize>) {
     let mut gzip = vec![0x1f, 0x8b, 8, flags, 0, 0, 0, 0, 0, 255];
     if flags & 4 != 0 {

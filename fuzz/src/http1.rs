@@ -1,8 +1,8 @@
-//! An answer over HTTP/1.1: any cut gives the same, a reader that has all of it before it agrees on what is complete and
-//! where it ends, and what broke or was cut short never looks complete.
+//! HTTP/1.1 responses. The result does not depend on chunking, a reference parser agrees on whether and where the
+//! response ends, and a broken or truncated response never looks complete.
 //!
-//! First byte: how the answer is cut. Second byte: behind it the connection stays open, ends, or breaks. The rest is what
-//! the server sends.
+//! The first byte selects the chunking, and the second whether the connection then stays open, closes or breaks. The
+//! rest is what the server sends.
 
 use crate::bytes::{Bytes, cut};
 use informer_core::{Key, Resource};
@@ -12,7 +12,7 @@ use informer_runtime::transport::error::Fault;
 use informer_runtime::transport::http1::{BUFFER, Exchange, Part};
 use informer_runtime::transport::request::Outgoing;
 
-/// What becomes of the connection behind the bytes.
+/// What happens to the connection after the last byte.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Then {
     Open,
@@ -20,7 +20,7 @@ enum Then {
     Breaks,
 }
 
-/// An answer as it was understood.
+/// A parsed response.
 #[derive(PartialEq, Eq, Debug)]
 struct Answer {
     status: Option<u16>,
@@ -30,18 +30,18 @@ struct Answer {
 
 #[derive(PartialEq, Eq, Debug)]
 enum End {
-    /// It is complete, and whether the connection serves another request.
+    /// The response is complete. True if the connection can be reused.
     Done(bool),
-    /// More is to come.
+    /// The response is incomplete.
     Waits,
     Fault(String),
 }
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let (seed, then) = (data.byte(), [Then::Open, Then::Ends, Then::Breaks][data.below(3)]);
@@ -111,7 +111,7 @@ fn read(pieces: &[&[u8]], then: Then) -> Answer {
     }
 }
 
-/// One read; false if there is nothing left.
+/// Passes one read to the parser. Returns false if nothing is left.
 fn feed<'a>(
     exchange: &mut Exchange,
     piece: &mut &'a [u8],
@@ -137,7 +137,7 @@ fn feed<'a>(
     true
 }
 
-/// What one finds who has all of it.
+/// The result of the reference parser, which sees all bytes at once.
 struct Whole {
     status: u16,
     body: Vec<u8>,
@@ -183,10 +183,10 @@ fn naive(bytes: &[u8], ends: bool) -> Option<Whole> {
     })
 }
 
-/// Names, in lower case, and values.
+/// Lower-case header names and their values.
 type Headers = Vec<(String, String)>;
 
-/// Cuts a head off: its minor version, status, and headers.
+/// Removes a head from the front of `rest`, and returns its minor version, status and headers.
 fn naive_head(rest: &mut &[u8]) -> Option<(u8, u16, Headers)> {
     let mut first = line(rest)?;
     while first.is_empty() {
@@ -223,7 +223,7 @@ fn naive_chunks(rest: &mut &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// Cuts a line off, without its end.
+/// Removes a line from the front of `rest`, and returns it without its line ending.
 fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let end = rest.iter().position(|byte| *byte == b'\n')?;
     let line = &rest[..end];

@@ -1,4 +1,4 @@
-//! serde_json's opinion, in the form in which the decoders give theirs.
+//! Reference results from serde_json, in a form that can be compared with those of our decoders.
 
 use informer_core::wire::RawItem;
 use serde::de::{Deserializer, MapAccess, Visitor};
@@ -6,7 +6,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// Nesting beyond which the two opinions may differ: serde_json counts otherwise than we do.
+/// The nesting depth beyond which results may differ, because serde_json counts depth differently.
 const DEPTH: usize = 120;
 
 /// The members of an object in the order of the text, duplicates included.
@@ -32,12 +32,12 @@ impl<'de> serde::Deserialize<'de> for Members<'de> {
     }
 }
 
-/// The members of the object in `text`; `None` if that is no valid JSON object.
+/// The members of the object in `text`; `None` if it is not a valid JSON object.
 pub(crate) fn members(text: &str) -> Option<Vec<(String, &RawValue)>> {
     serde_json::from_str::<Members<'_>>(text).ok().map(|members| members.0)
 }
 
-/// True if `text` nests deeper than both opinions agree on.
+/// True if `text` is nested deeper than [`DEPTH`].
 pub(crate) fn is_deep(text: &str) -> bool {
     let (mut depth, mut deepest, mut in_string, mut escaped) = (0usize, 0, false, false);
     for byte in text.bytes() {
@@ -59,13 +59,13 @@ pub(crate) fn text(value: &RawValue) -> String {
     serde_json::from_str(value.get()).unwrap_or_default()
 }
 
-/// An object as a decoder sees it: kind of item, identity, JSON.
+/// Describes an item as our decoder sees it: its kind, identity and JSON.
 pub(crate) fn describe(item: &RawItem<'_>) -> String {
     let identity = [item.namespace, item.name, item.uid, item.version, item.api_version, item.object_kind];
     format!("{:?} {identity:?} {}", item.kind, String::from_utf8_lossy(item.json))
 }
 
-/// The same by way of a tree; `None` if serde_json makes no tree of it, and so has no opinion.
+/// Computes the expected [`describe`] with serde_json. `None` if serde_json cannot parse the item into a `Value`.
 pub(crate) fn expect(kind: &str, json: &str) -> Option<String> {
     let object: Value = serde_json::from_str(json).ok()?;
     let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("").to_owned();

@@ -1,25 +1,25 @@
-//! A kubeconfig: no panic on any bytes, and no error ever shows a secret.
+//! Kubeconfig files. No input causes a panic, and no error contains a secret.
 //!
-//! First byte odd: the rest is a whole file, as it is. First byte even: a kubeconfig is made by a rule, and the rest
-//! says what is missing, doubled, or of another type in it, and where it is cut; its secrets hold a word that must not
-//! turn up in any error.
+//! If the first byte is odd, the rest is the file. If it is even, a kubeconfig is generated, and the rest selects which
+//! fields are missing, duplicated or of the wrong type, and where the file is truncated. Its secrets contain a marker
+//! that must not appear in any error.
 
 use crate::bytes::Bytes;
 use informer_runtime::config::Config;
 use std::error::Error;
 use std::fmt::Write as _;
 
-/// Stands in every secret field, once as it is and once in base64.
+/// The marker in every secret field, in plain text or in base64.
 const SECRET: &str = "xyzzy-plugh";
 
 /// `SECRET` in base64, without the last group, which depends on what follows.
 const SECRET_BASE64: &str = "eHl6enktcGx1";
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     if data.byte() % 2 == 1 {
@@ -32,7 +32,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
-/// Everything that a user may get to see of a file.
+/// Loads a file, and returns every string that a user could see.
 fn read(bytes: &[u8]) -> Vec<String> {
     let file = tempfile::NamedTempFile::new().expect("create the file");
     std::fs::write(&file, bytes).expect("write the file");
@@ -51,7 +51,8 @@ fn read(bytes: &[u8]) -> Vec<String> {
         Err(error) => show(&error),
         Ok(config) => {
             let mut errors = vec![config.check().err(), config.authorization(false).err()];
-            // Without a CA of its own it would read those of this machine, a hundred times slower and of no interest.
+            // Without its own CA, the config would load the system's, which is a hundred times slower and not under
+            // test.
             if bytes.windows(26).any(|window| window == b"certificate-authority-data") {
                 errors.push(config.tls_config().err());
             }
@@ -62,7 +63,7 @@ fn read(bytes: &[u8]) -> Vec<String> {
     shown
 }
 
-/// A kubeconfig whose fields are by turns right, absent, doubled, or of another type.
+/// Generates a kubeconfig in which each field is valid, missing, duplicated or of the wrong type.
 fn make(data: &mut Bytes<'_>) -> String {
     let mut text = String::new();
     let secret = format!("\"{SECRET}\"");
@@ -102,14 +103,14 @@ fn make(data: &mut Bytes<'_>) -> String {
     text
 }
 
-/// A field that is not there as a rule.
+/// Writes a field that is usually left out.
 fn optional(text: &mut String, data: &mut Bytes<'_>, indent: &str, name: &str, value: &str) {
     if data.below(2) == 1 {
         field(text, data, indent, name, value);
     }
 }
 
-/// Writing to a string cannot fail.
+/// Writes a field in the form that the next byte of `data` selects.
 fn field(text: &mut String, data: &mut Bytes<'_>, indent: &str, name: &str, value: &str) {
     let _ = match data.byte() {
         0..160 => writeln!(text, "{indent}{name}: {value}"),

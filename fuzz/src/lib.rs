@@ -1,17 +1,16 @@
-//! The fuzz targets of informer: for each reader of foreign bytes a function that takes any bytes and panics if
-//! something is wrong.
+//! The fuzz targets: for each parser of untrusted bytes, a function that takes any input and panics if a check fails.
 //!
-//! A target is more than "it does not crash": each has an oracle, a second way to the same answer. A fuzzing build makes
-//! a libFuzzer program of each ([`run`](../run) starts them); on stable Rust the tests replay the corpus.
+//! Each target compares its result with an oracle, so it finds more than crashes. A fuzzing build turns each into a
+//! libFuzzer program, which [`run`](../run) starts. On stable Rust, the tests replay the corpus.
 //!
-//! | target | reads | the other way |
+//! | target | input | oracle |
 //! |---|---|---|
-//! | [`list`] | the body of a LIST | the same bytes cut elsewhere; serde_json |
-//! | [`frames`] | the body of a WATCH | the same bytes cut elsewhere; serde_json |
-//! | [`protobuf`] | a protobuf list, watch or object | the same bytes cut elsewhere; decoding through JSON |
+//! | [`list`] | the body of a LIST | the same bytes in other chunks; serde_json |
+//! | [`frames`] | the body of a WATCH | the same bytes in other chunks; serde_json |
+//! | [`protobuf`] | a protobuf list, watch or object | the same bytes in other chunks; decoding through JSON |
 //! | [`status`] | a Status | serde_json |
-//! | [`http1`] | an answer over HTTP/1.1 | the same bytes cut elsewhere; a reader that has all of it |
-//! | [`gzip`] | gzip | the same bytes cut elsewhere; miniz_oxide |
+//! | [`http1`] | an HTTP/1.1 response | the same bytes in other chunks; a reference parser |
+//! | [`gzip`] | gzip | the same bytes in other chunks; miniz_oxide |
 //! | [`selectors`] | label and field selectors | what they print, parsed again; a naive evaluator |
 //! | [`kubeconfig`] | a kubeconfig | a secret that no error may show |
 //! | [`proxy`] | a proxy's handshake | the same bytes in other chunks; a reference parser |
@@ -34,10 +33,10 @@ pub mod saved;
 pub mod selectors;
 pub mod status;
 
-// The test harness of the reflector is part of `machine`; it names the core's modules as its own crate's.
+// `machine` includes the reflector's test harness, which refers to the core's modules through `crate::`.
 use informer_core::{decode, informer, listener, object, reflector, store, time, wire};
 
-/// What one target does with one input; it panics if something is wrong.
+/// A target. It takes one input, and panics if a check fails.
 pub type Run = fn(&[u8]);
 
 /// All targets, with the names of their folders in `corpus/`.
@@ -55,11 +54,11 @@ pub const TARGETS: [(&str, Run); 11] = [
     ("status", status::run),
 ];
 
-/// Runs a target on the files that are named on the command line: how a crash is looked at without a fuzzing build.
+/// Runs a target on the files named on the command line, to reproduce a crash without a fuzzing build.
 ///
 /// # Panics
 ///
-/// If there is no such target, a file cannot be read, or the target finds something wrong.
+/// If there is no such target, a file cannot be read, or a check fails.
 pub fn replay_arguments(target: &str) {
     let (_, run) = TARGETS.iter().find(|(name, _)| *name == target).expect("a target of this name");
     let files: Vec<_> = std::env::args_os().skip(1).collect();

@@ -1,6 +1,6 @@
-//! The body of a LIST: any cut gives the same, and what serde_json takes for a list is one, item by item.
+//! List bodies. The result does not depend on chunking, and agrees with serde_json item by item.
 //!
-//! First byte: how the body is cut, and whether the limits are small. The rest is the body.
+//! The first byte selects the chunking and whether the limits are small. The rest is the body.
 
 use crate::bytes::{Bytes, cut};
 use crate::json::{describe, expect, is_deep, members, text};
@@ -10,11 +10,11 @@ use serde_json::value::RawValue;
 
 type Outcome = (Vec<String>, Result<ListEnd, WireError>);
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If two ways to read it differ.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let seed = data.byte();
@@ -37,7 +37,7 @@ fn read(chunks: &[&[u8]], limits: Limits) -> Outcome {
     let mut batch = RawBatch::new();
     for chunk in chunks {
         if let Err(error) = decoder.feed(chunk, &mut batch) {
-            // What it quotes depends on what had arrived.
+            // The quoted excerpt depends on the chunking.
             let error = if let WireError::NotJson { .. } = error {
                 WireError::NotJson { prefix: String::new() }
             } else {
@@ -49,11 +49,11 @@ fn read(chunks: &[&[u8]], limits: Limits) -> Outcome {
     (batch.iter().map(|item| describe(&item)).collect(), decoder.finish())
 }
 
-/// Sets the decoder's answer beside serde_json's.
+/// Compares the decoder's result with serde_json's.
 fn compare((items, end): &Outcome, body: &[u8]) {
     let Ok(body) = core::str::from_utf8(body) else { return };
     let Some(members) = members(body) else {
-        // Each item that is whole was handed on, whatever is wrong elsewhere, and has the identity that a tree has.
+        // Even if the list is invalid elsewhere, each emitted item must have the identity that serde_json finds.
         for item in items {
             let json = item.split_once("] ").map_or("", |(_, json)| json);
             if let Some(expected) = expect("Listed", json) {
@@ -80,7 +80,7 @@ fn compare((items, end): &Outcome, body: &[u8]) {
     }
 }
 
-/// Items, version and token of a list; `None` if these members make none.
+/// The expected items, version and continue token; `None` if the members are not a valid list.
 fn model<'a>(members: &[(String, &'a RawValue)]) -> Option<(Vec<&'a RawValue>, String, String)> {
     let (mut kind, mut items, mut metadata) = (String::new(), None, Value::Null);
     for (name, value) in members {

@@ -1,10 +1,11 @@
-//! The informer under a server, a driver and handlers that do anything: the harness of the reflector's own tests, with a
-//! script made of bytes.
+//! Runs the informer with an arbitrary server, driver and handlers. It uses the reflector's test harness, with the
+//! input as its script.
 //!
-//! First three bytes: the list strategy and laziness, and a seed. Then steps, each a byte and its arguments; `step` says
-//! which. What must hold: each handler is told legal chains (added → updated* → deleted), a list is committed only if one
-//! was complete, requests stay within the envelope of the backoff, there is always a request or a deadline, and a stop is
-//! the end.
+//! The first three bytes select the list strategy, laziness and a seed. Each further step is a byte and its arguments;
+//! see `step`.
+//!
+//! The invariants: each handler receives valid sequences (added → updated* → deleted), only a complete list is
+//! committed, requests respect the backoff, there is always a request or a deadline, and nothing happens after a stop.
 
 #[allow(dead_code, reason = "the reflector's tests use all of it")]
 #[path = "../../core/src/reflector/tests/harness.rs"]
@@ -19,14 +20,14 @@ use crate::time::{Duration, Time};
 use crate::wire::{Head, RequestId};
 use harness::{World, bookmark, config, end_marker, error_event, event, page, status, too_large};
 
-/// More steps find nothing new, and cost time.
+/// The most steps per input. More cost time and find nothing new.
 const STEPS: usize = 400;
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let strategies = [ListStrategy::Auto, ListStrategy::Streaming, ListStrategy::Paged];
@@ -130,7 +131,7 @@ impl Script {
         }
     }
 
-    /// What a server does with the request in flight.
+    /// Performs the server's action `which` on the request in flight.
     fn answer(&mut self, which: usize, data: &mut Bytes<'_>) {
         let world = &mut self.world;
         match which {
@@ -189,7 +190,7 @@ impl Script {
             _ => match data.below(5) {
                 0 => status(410, "Expired"),
                 1 => too_large(),
-                // One key several times: no server sends that, and a cache that lags and pages might.
+                // Duplicate keys. No real server sends them, but a lagging cache that pages might.
                 2 => {
                     let versions = [data.byte(), data.byte(), data.byte()].map(|version| version.to_string());
                     page(&version, "", &[("a", &versions[0]), (name, &versions[1]), ("a", &versions[2])])

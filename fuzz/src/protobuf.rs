@@ -18,11 +18,11 @@ const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
 type Pod = MetadataOnly<DynamicObject>;
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let (seed, body) = (data.byte(), data.rest());

@@ -16,7 +16,7 @@ use std::io::{self, Read, Write};
 
 const PASSWORD: &str = "marked-secret";
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///

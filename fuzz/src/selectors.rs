@@ -1,16 +1,15 @@
-//! Label and field selectors: what parses prints as text that parses to the same, and matching agrees with an evaluator
-//! that knows nothing of ours.
+//! Label and field selectors. Parsing and printing round-trip, and matching agrees with an independent evaluator.
 //!
-//! The text of a selector, then, each on a line of its own, labels as `name=value`.
+//! The first line is the selector. Each further line is a label, as `name=value`.
 
 use informer_core::selector::{FieldSelector, LabelSelector, LabelTest};
 use std::collections::BTreeMap;
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let Ok(text) = core::str::from_utf8(data) else { return };
     let mut lines = text.split('\n');
@@ -55,14 +54,14 @@ fn label_selector(text: &str, labels: &BTreeMap<&str, &str>) {
     });
     assert_eq!(selector.matches_labels(|name| labels.get(name).copied()), expected, "{printed:?} on {labels:?}");
 
-    // One more requirement never matches more.
+    // Adding a requirement never adds matches.
     let both = selector.clone().and(LabelSelector::exists("a").expect("a name"));
     if both.matches_labels(|name| labels.get(name).copied()) {
         assert!(expected && labels.contains_key("a"));
     }
 }
 
-/// A decimal of 64 bits with an optional sign, read by hand.
+/// Parses a signed 64-bit decimal independently of the library.
 fn integer(value: Option<&str>) -> Option<i128> {
     let value = value?;
     let (sign, digits) = match value.as_bytes() {
@@ -97,7 +96,7 @@ fn field_selector(text: &str, fields: &BTreeMap<&str, &str>) {
         printed.parse().unwrap_or_else(|error| panic!("{text:?} prints as {printed:?}: {error}"));
     assert_eq!(again, selector, "{text:?} prints as {printed:?}");
     assert_eq!((again.to_string(), selector.to_query()), (printed.clone(), printed));
-    // A field that an object does not have is an empty one, as the server has it.
+    // The server treats a missing field as empty.
     let expected = selector.requirements().all(|requirement| {
         let value = fields.get(requirement.field()).copied().unwrap_or("");
         (value == requirement.value()) == requirement.is_equality()

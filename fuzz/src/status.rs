@@ -1,20 +1,20 @@
-//! A Status, alone and as the body of a failed request: no panic, bounded texts, and serde_json agrees on code and
-//! reason.
+//! A Status, alone and as the body of an error response. No input causes a panic, strings are bounded, and serde_json
+//! agrees on the code and reason.
 //!
-//! First two bytes: the status code of the answer. The rest is the body.
+//! The first two bytes are the HTTP status code. The rest is the body.
 
 use crate::bytes::Bytes;
 use informer_core::wire::{Head, Status};
 use serde_json::Value;
 
-/// Texts are cut at 4,096 bytes, and the mark of the cut is 3 more.
+/// Strings are truncated at 4,096 bytes, and the ellipsis takes 3 more.
 const LONGEST: usize = 4096 + 3;
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let code = data.short();
@@ -36,7 +36,7 @@ pub fn run(data: &[u8]) {
         assert_eq!(answer.code, code, "the status line counts if the body is no Status");
     }
 
-    // A header is foreign text, too.
+    // Headers are untrusted input too.
     if let Ok(text) = core::str::from_utf8(body) {
         let mut head = Head::new(code);
         head.set("Retry-After", text);
@@ -75,7 +75,7 @@ fn compare(status: Option<&Status>, tree: &Value) {
     assert_eq!(status.retry_after.is_some(), whole(retry) > 0);
 }
 
-/// A whole number, also as a text; 0 if it is none.
+/// Reads an integer from a JSON number or string; 0 for anything else.
 fn whole(value: Option<&Value>) -> u64 {
     match value {
         Some(Value::Number(number)) => number.as_u64().unwrap_or(0),

@@ -1,10 +1,10 @@
-//! Builds the sides. One that cannot be built on this machine is named, with what its builder said last.
+//! Builds the programs under measurement. A failed build is reported with the last lines of its output.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-/// How much of a failed build is shown.
+/// The number of output lines that are shown for a failed build.
 const LAST_LINES: usize = 12;
 
 /// The folder `peers` of the checkout that this program was compiled in.
@@ -12,12 +12,12 @@ pub fn peers() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this package lies in peers").to_path_buf()
 }
 
-/// Why a peer is not there.
+/// A peer that could not be built.
 #[derive(Debug)]
 pub struct Unbuilt {
-    /// Which one.
+    /// The peer's name.
     pub peer: String,
-    /// What its builder said.
+    /// The end of the build's output.
     pub why: String,
 }
 
@@ -27,8 +27,8 @@ impl std::fmt::Display for Unbuilt {
     }
 }
 
-/// Builds packages of the Rust workspace `peers`, all in one call: so all sides share each dependency as it was compiled
-/// once, with the same features. Gives the folder of the programs.
+/// Builds packages of the `peers` workspace and returns the output folder. They are built in one call, so that all
+/// sides use the same build of each dependency, with the same features.
 ///
 /// # Errors
 ///
@@ -61,7 +61,7 @@ fn cargo(what: &str, workspace: &Path, profile: &str, arguments: &[&str]) -> Res
     Ok(workspace.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join(profile))
 }
 
-/// Builds a Go program: the package `of` of the module in a folder below `peers`. Gives the program.
+/// Builds the Go package `of`, from a module below `peers`, and returns the program's path.
 ///
 /// # Errors
 ///
@@ -71,7 +71,7 @@ pub fn go(peer: &str, module: &str, of: &str) -> Result<PathBuf, Unbuilt> {
     let program = folder.join("bin").join(Path::new(of).file_name().unwrap_or(peer.as_ref()));
     let mut go = Command::new("go");
     go.args(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o"]).arg(&program).arg(of);
-    // An older Go says so instead of downloading a newer one.
+    // Makes an older Go fail instead of downloading a newer one.
     go.env("GOTOOLCHAIN", "local").env("GOWORK", "off").env("CGO_ENABLED", "0").current_dir(&folder);
     run(peer, &mut go)?;
     Ok(program)

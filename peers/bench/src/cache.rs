@@ -1,10 +1,11 @@
-//! `peers/run cache`: a cache that is read, indexed, listed again and listened to.
+//! `peers/run cache`: the cost of reads, indexes, relists and event delivery.
 //!
-//! Objects are tiny (a name, a namespace, a uid, a version and two labels: [`Tiny`] says what they are like), but for
-//! the relist, whose Pods have 6.9 KB of JSON. They are read in an order that no processor foresees, but for the rows "of
-//! the same few", which miss no cache of a processor. Events are fed to every side as objects that were built before: no
-//! side decodes there, for that is what `peers/run wire` measures. Each job is a process of its own, told `JOB …`, and
-//! prints one line of [`Figures`] whose names are the ids of [`ROWS`].
+//! Objects are [`Tiny`]: a name, a namespace, a uid, a version and two labels. Only the relist uses Pods, with 6.9 KB
+//! of JSON each. Reads are scattered to defeat prefetching, except in the rows "of the same few", which stay in the CPU
+//! caches. Every side gets its events as prebuilt objects, because `peers/run wire` measures decoding.
+//!
+//! Each job is a separate process. It takes the arguments `JOB …` and prints one line of [`Figures`], whose names are
+//! the ids of [`ROWS`].
 
 use crate::build::{self, Unbuilt};
 use crate::report::{Better, Bound, Report, Row, Side};
@@ -13,33 +14,33 @@ use crate::side::Figures;
 use std::net::SocketAddr;
 use std::time::Instant;
 
-/// In this process, without a network: the core, and the runtimes' common part with threads around it.
+/// Our column without a network: the core and `informer-runtime`, driven by threads.
 const OURS: &str = "ours";
 const TOKIO: &str = "ours, tokio";
 const BLOCKING: &str = "ours, blocking";
 const KUBE: &str = "kube-runtime";
 const CLIENT_GO: &str = "client-go";
-/// What no cache can do better: a socket that is drained, a table of the standard library that is read.
+/// The lower bound for any cache: draining a socket, or reading a standard library map.
 const CONTROL: &str = "control";
 const COLUMNS: [&str; 6] = [OURS, TOKIO, BLOCKING, KUBE, CLIENT_GO, CONTROL];
 
-/// How much is measured.
+/// The size of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
-    /// Tiny objects of a store, and Pods of the relist.
+    /// The number of tiny objects in a store, and of Pods in the relist.
     pub objects: usize,
-    /// The least and the most objects of the stores that are compared.
+    /// The object counts of the small and the large store that are compared.
     pub scale: (usize, usize),
-    /// Events to 1, to 10 and to 100 handlers.
+    /// The number of events for 1, 10 and 100 handlers.
     pub events: [usize; 3],
-    /// Events beside a handler that is stalled.
+    /// The number of events while one handler is stalled.
     pub stalled: usize,
     /// How often each job runs.
     pub rounds: usize,
 }
 
 impl Size {
-    /// What the bounds are about.
+    /// The sizes that the bounds apply to.
     pub const WHOLE: Size = Size {
         objects: 100_000,
         scale: (1_000, 1_000_000),
@@ -47,19 +48,19 @@ impl Size {
         stalled: 1_000_000,
         rounds: 3,
     };
-    /// A look, in a minute or two: too small and too short for a verdict.
+    /// A run of a minute or two. Too small for a verdict.
     pub const QUICK: Size =
         Size { objects: 20_000, scale: (1_000, 100_000), events: [20_000, 10_000, 2_000], stalled: 50_000, rounds: 1 };
 }
 
-/// What the objects of all sides are like, whatever the type that holds them. The sides in Go say the same once more.
+/// The names and labels of the test objects, shared by all Rust sides. The Go sides duplicate these definitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tiny;
 
 impl Tiny {
-    /// Objects of a namespace.
+    /// The number of objects in each namespace.
     pub const IN_NAMESPACE: usize = 500;
-    /// Of 100,000 objects, those that one value of the label [`PART`](Self::PART) selects.
+    /// The number of objects, out of 100,000, that one value of the label [`PART`](Self::PART) selects.
     pub const IN_PART: usize = 8_340;
     /// Objects that one value of the label [`BLOCK`](Self::BLOCK) selects, in a store of any size.
     pub const IN_BLOCK: usize = 100;
@@ -106,7 +107,7 @@ impl Tiny {
     }
 }
 
-/// A quantity: what the sides call it, what people call it, its unit.
+/// A row's id, as the sides print it, its title and its unit.
 type Quantity = (&'static str, &'static str, &'static str);
 
 const fn quantity(id: &'static str, name: &'static str, unit: &'static str) -> Quantity {
@@ -189,9 +190,8 @@ pub const ROWS: [Quantity; 72] = [
     quantity("selector-few-growth", "label selector with 100 hits, indexed, of the same few, big beside small", "×"),
 ];
 
-/// What is compared at two sizes, and what must hold of it. What lies everywhere in a big store is in none of the processor's
-/// caches, and in a small one it is: how much that takes is shown. The bound is for what is left without that: the same few
-/// objects again and again, of a small store and of a big one.
+/// The operations that are compared at two store sizes. Scattered access misses the CPU caches only in the large store,
+/// so its growth is shown but has no bound. The bound applies to repeated access to the same few objects.
 const SCALED: [(&str, &str); 5] = [
     ("get", "get, at 1k and at 1M objects, cache misses aside"),
     ("update-0", "update without an index, at 1k and at 1M objects, cache misses aside"),
@@ -200,16 +200,16 @@ const SCALED: [(&str, &str); 5] = [
     ("selector", "label selector with 100 hits, at 1k and at 1M objects, cache misses aside"),
 ];
 
-/// The place of a row in the table.
+/// Returns the position of a row in the table.
 ///
 /// # Panics
 ///
-/// If there is none of this name: a mistake of this file.
+/// If no row has this id, which is a bug in this file.
 fn row(id: &str) -> usize {
     ROWS.iter().position(|(known, ..)| *known == id).unwrap_or_else(|| panic!("there is no row {id}"))
 }
 
-/// What we promise.
+/// The performance targets.
 fn bounds() -> Vec<Bound> {
     use Better::{AtLeast, AtMost};
     let mut bounds = Vec::new();
@@ -255,7 +255,7 @@ fn bounds() -> Vec<Bound> {
         let peers = [(KUBE, row(id)), (CLIENT_GO, row(id))];
         bounds.push(Bound::beside_least(what, (OURS, row(id)), &peers, AtMost(1.0 / 6.0)));
     }
-    // A deletion, and what came after it.
+    // A key can keep a deletion and the change that followed it.
     let (kept, others) = ((OURS, row("stalled-per-key")), (OURS, row("stalled-others")));
     bounds.push(Bound::absolute("a stalled handler: notifications for each live key", kept, AtMost(2.0)));
     bounds.push(Bound::absolute("a stalled handler: events told to another, %", others, AtLeast(100.0)));
@@ -302,19 +302,19 @@ pub fn build() -> Result<Programs, Unbuilt> {
     })
 }
 
-/// One process of a round.
+/// One process to run in each round.
 struct Job<'a> {
     column: &'static str,
     program: &'a Program,
     args: Vec<String>,
-    /// For how many Pods memory is touched before.
+    /// The number of Pods for which memory is pre-faulted.
     pods: usize,
 }
 
-/// How many informers idle.
+/// The number of idle informers.
 const IDLE: usize = 30;
 
-/// The jobs of one round, in order: what is compared runs one right after the other.
+/// The jobs of one round, ordered so that jobs that are compared run back to back.
 fn jobs<'a>(programs: &'a Programs, size: Size, server: SocketAddr) -> Vec<Job<'a>> {
     let Programs { ours, ours_heap, control, kube, kube_heap, client_go, .. } = programs;
     let n = |number: usize| number.to_string();
@@ -344,7 +344,7 @@ fn jobs<'a>(programs: &'a Programs, size: Size, server: SocketAddr) -> Vec<Job<'
         in_process(CLIENT_GO, client_go, &["events"], &events),
         in_process(OURS, ours_heap, &["stalled"], &[stalled]),
         in_process(KUBE, kube, &["stalled"], &[stalled]),
-        // A tenth says what an event costs; ten times that would not fit everywhere.
+        // A tenth of the events shows the cost per event. All of them would not fit into every machine's memory.
         in_process(CLIENT_GO, client_go, &["stalled"], &[stalled / 10]),
         at_server(TOKIO, ours, &["idle", "tokio"], IDLE, 0),
         at_server(BLOCKING, ours, &["idle", "blocking"], IDLE, 0),
@@ -359,11 +359,11 @@ fn jobs<'a>(programs: &'a Programs, size: Size, server: SocketAddr) -> Vec<Job<'
     ]
 }
 
-/// Measures.
+/// Runs every job in every round.
 ///
 /// # Errors
 ///
-/// If the server or a job fails, or a job measures what no row shows.
+/// If the server or a job fails, or a job prints a figure that has no row.
 pub fn measure(programs: &Programs, size: Size) -> Result<Report, String> {
     let served = Server::start(&programs.server.file, size.objects, 0)?;
     eprintln!("served: {} Pods, {} bytes each", size.objects, served.bytes / size.objects as u64);
@@ -399,7 +399,7 @@ fn copy_peers_to_single_rows(found: &mut [Figures; COLUMNS.len()]) {
     }
 }
 
-/// Adds what follows from a round's figures: how much more the big store takes than the small one.
+/// Adds the derived rows: the cost in the large store relative to the small one.
 fn growth(found: &mut [Figures; COLUMNS.len()]) {
     for figures in found {
         for id in SCALED.iter().flat_map(|(id, _)| [id.to_string(), format!("{id}-few")]) {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs, process};
 
-/// Dropping it stops the servers and removes their data.
+/// A running kube-apiserver and etcd. Dropping it stops them and removes their data.
 pub(crate) struct Cluster {
     pub(crate) dir: PathBuf,
     /// The output of the start script: one `name value` per line.

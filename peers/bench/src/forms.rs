@@ -107,8 +107,8 @@ impl Programs {
         self.first_sync("large", quick, columns, &[(POD, &[1.5, 2.0])])
     }
 
-    /// `limits` has the wall time, CPU time and peak RSS of some forms, as ratios to client-go. Those of whole Pods only
-    /// guard against regressions, and leave a fifth for noise.
+    /// Measures the first sync. `limits` has the wall time, CPU time and peak RSS of some forms, as ratios to
+    /// client-go. Those of whole Pods only guard against regressions, and leave a fifth for noise.
     fn first_sync(
         &self,
         shape: &str,

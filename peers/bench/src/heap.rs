@@ -1,4 +1,4 @@
-//! [`Heap`]: the bytes that a process has on its heap, as it asked for them and as the allocator takes them.
+//! [`Heap`]: the heap usage of a process, as requested and including the allocator's overhead.
 //!
 //! A program that counts installs [`Allocator`] and calls [`count`] first. Counting costs time, so programs that measure
 //! time do not count:
@@ -30,26 +30,26 @@ static TAKEN: AtomicI64 = AtomicI64::new(0);
 /// Bytes on the heap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Heap {
-    /// What was asked for.
+    /// The bytes that were requested.
     pub requested: i64,
-    /// What the GNU allocator takes for that: its usable size (`malloc_usable_size`) and its header.
+    /// The bytes that the GNU allocator uses for them: the usable size (`malloc_usable_size`) plus the header.
     pub taken: i64,
 }
 
 impl Heap {
-    /// What is there now, since [`count`].
+    /// The live allocations that were made since [`count`].
     pub fn now() -> Self {
         Heap { requested: REQUESTED.load(Ordering::Relaxed), taken: TAKEN.load(Ordering::Relaxed) }
     }
 
-    /// What has come since.
+    /// The growth since `before`.
     #[must_use]
     pub fn since(self, before: Heap) -> Self {
         Heap { requested: self.requested - before.requested, taken: self.taken - before.taken }
     }
 }
 
-/// Counts from here on. Only what was allocated since is counted when it goes.
+/// Starts counting. Freeing an earlier allocation does not change the count.
 ///
 /// # Panics
 ///
@@ -73,11 +73,11 @@ impl AllocationTracker for Counter {
     }
 }
 
-/// From this size on the GNU allocator maps pages of their own, at first.
+/// The GNU allocator's initial `mmap` threshold.
 const MAPPED: usize = 128 * 1024;
 
-/// What the GNU allocator takes for a request on 64 bits: the request and a header, in steps of 16, at least 32; or
-/// whole pages.
+/// The bytes that the 64-bit GNU allocator uses for a request: the size plus a header, rounded up to 16 and at least
+/// 32, or whole pages for a large one.
 fn taken(size: usize) -> usize {
     if size < MAPPED { (size + 8).next_multiple_of(16).max(32) } else { (size + 16).next_multiple_of(4096) }
 }

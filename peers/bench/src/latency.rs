@@ -1,7 +1,7 @@
-//! [`Latencies`]: how long each of many short things took, in fixed memory.
+//! [`Latencies`]: a fixed-size histogram of durations.
 //!
-//! Noting one touches a counter and nothing else: a list of all times would fault in a page for each thousand of them,
-//! which is what a 99.9th percentile looks at.
+//! Recording a sample only increments a counter. A list of all samples would cause a page fault about once per
+//! thousand, which would show in the 99.9th percentile.
 //!
 //! ```
 //! use informer_peers::latency::Latencies;
@@ -12,13 +12,13 @@
 //! assert!((490..=510).contains(&half), "{half} ns");
 //! ```
 
-/// Counters for each doubling: a time is known to one part in 64.
+/// Buckets per power of two, which gives a precision of 1 in 64.
 const PARTS: usize = 64;
 
-/// Doublings of 64 bits, the first six of which are exact.
+/// The number of bucket groups that cover 64 bits. Values of up to six bits share one exact group.
 const DOUBLINGS: usize = 59;
 
-/// Counts times by their size.
+/// A histogram with logarithmic buckets.
 #[derive(Clone, Debug)]
 pub struct Latencies {
     counts: Vec<u64>,
@@ -33,29 +33,29 @@ impl Default for Latencies {
 }
 
 impl Latencies {
-    /// None noted.
+    /// Creates an empty histogram.
     pub fn new() -> Self {
         Latencies { counts: vec![0; PARTS * DOUBLINGS], total: 0, longest: 0 }
     }
 
-    /// Notes one, in nanoseconds.
+    /// Records a sample, in nanoseconds.
     pub fn note(&mut self, ns: u64) {
         self.counts[place(ns)] += 1;
         self.total += 1;
         self.longest = self.longest.max(ns);
     }
 
-    /// How many were noted.
+    /// The number of samples.
     pub fn count(&self) -> u64 {
         self.total
     }
 
-    /// The longest, exactly.
+    /// The exact maximum.
     pub fn longest(&self) -> u64 {
         self.longest
     }
 
-    /// The time that this share of all is no longer than, in nanoseconds; 0 if none was noted.
+    /// The quantile `share`, in nanoseconds; 0 without samples.
     pub fn quantile(&self, share: f64) -> u64 {
         let mut left = (self.total as f64 * share).ceil() as u64;
         for (place, count) in self.counts.iter().enumerate() {
@@ -68,13 +68,13 @@ impl Latencies {
     }
 }
 
-/// The counter of a time.
+/// The bucket of a sample.
 fn place(ns: u64) -> usize {
     let shift = (u64::BITS - ns.leading_zeros()).saturating_sub(PARTS.trailing_zeros() + 1) as usize;
     shift * PARTS + (ns >> shift) as usize
 }
 
-/// The least time that a counter counts.
+/// The lower limit of a bucket.
 fn least(place: usize) -> u64 {
     let shift = (place / PARTS).saturating_sub(1);
     ((place - shift * PARTS) as u64) << shift

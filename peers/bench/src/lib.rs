@@ -1,17 +1,17 @@
-//! Us and our peers over the same bytes: what the sides of a measurement share, and what judges them.
+//! Benchmarks of this library against its peers: the runner, and the code that the measured programs share.
 //!
 //! ```text
 //! peers/run ─► builds all sides ─► rounds: served ◄─ loopback ─► a side ─► one line of JSON ─► medians ─► bounds
 //! ```
 //!
-//! A side is a program that does one job and prints one line, an [`Outcome`]. All sides do it in processes of their own,
-//! one after another, against one server whose work is not counted. [`run`](mod@run) repeats that in interleaved rounds,
-//! so that a machine which is slow for a while is slow for all, and takes medians. A [`Bound`] is a ratio between two
-//! sides of one run, or a number of bytes or of things; one of them is a time, of which users must not see more.
+//! A *side* is a program that runs one job and prints one line, an [`Outcome`]. Sides run as separate processes, one at
+//! a time, against a server whose work is not counted. [`run`](mod@run) interleaves them over several rounds and takes
+//! medians, so that a slow phase of the machine affects all of them. A [`Bound`] is a limit on the ratio of two sides
+//! of one run, or on a number of bytes or objects. One bound is an absolute time.
 //!
-//! Here is the one home of tables, bounds and files of results; [`wire`] adds what is measured over the wire, [`cache`]
-//! what a cache costs that is read, indexed and listened to, and [`queue`] the work queue and reconciles.
-//! [`operator`] and [`handover`] measure whole controllers on a real API server.
+//! Tables, bounds and result files are defined once, in this crate. [`wire`] measures lists and watches, [`cache`]
+//! reads, indexes and event delivery, and [`queue`] the work queue and reconciles. [`operator`] and [`handover`]
+//! measure whole controllers on a real API server.
 
 pub mod build;
 pub mod cache;

@@ -1,5 +1,7 @@
-//! `peers/run COMMAND [OPTION...]`: see the library. Exit: 0 every bound holds, 1 one is missed, 2 usage or a run that
-//! failed, 3 a peer cannot be built here.
+//! `peers/run COMMAND [OPTION...]`; the library describes the commands.
+//!
+//! Exit codes: 0 if every bound holds, 1 if one is missed, 2 for bad usage or a failed run, 3 if a peer cannot be
+//! built.
 
 use informer_peers::build::{Unbuilt, peers};
 use informer_peers::{Report, cache, forms, handover, operator, queue, wire};

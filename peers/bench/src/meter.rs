@@ -4,7 +4,7 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-/// Measures from its start.
+/// A stopwatch for wall time and CPU time.
 ///
 /// ```
 /// let meter = informer_peers::meter::Meter::start();
@@ -23,13 +23,12 @@ impl Meter {
         Meter { began: Instant::now(), cpu: cpu() }
     }
 
-    /// Time on the clock since the start.
+    /// The wall time since the start.
     pub fn wall(&self) -> Duration {
         self.began.elapsed()
     }
 
-    /// Time that all threads of this process have run since the start, in its code and in the kernel for it: what
-    /// `getrusage` splits into user and system time, and finer.
+    /// The user and system time of all threads since the start. It is more precise than `getrusage`.
     pub fn cpu(&self) -> Duration {
         cpu().saturating_sub(self.cpu)
     }
@@ -59,44 +58,44 @@ pub fn peak_mib_of(pid: u32) -> Option<f64> {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Memory {
-    /// The most that was ever resident, in MiB.
+    /// The peak RSS, in MiB.
     pub peak_mib: f64,
-    /// What is resident now, in MiB.
+    /// The current RSS, in MiB.
     pub settled_mib: f64,
 }
 
 impl Memory {
-    /// Reads it.
+    /// Reads the current and the peak RSS.
     ///
     /// # Panics
     ///
-    /// Where there is no `/proc/self/status`: we measure on Linux.
+    /// If there is no `/proc/self/status`, which only Linux has.
     pub fn now() -> Self {
         let status = std::fs::read_to_string("/proc/self/status").expect("measurements need Linux");
         Memory { peak_mib: field(&status, "VmHWM:"), settled_mib: field(&status, "VmRSS:") }
     }
 
-    /// Forgets the peak: from here on it is the most that was resident since now.
+    /// Resets the peak RSS to the current RSS.
     ///
     /// # Panics
     ///
-    /// Where the kernel has no such thing, or forbids it.
+    /// If the kernel does not support or allow that.
     pub fn forget_peak() {
         std::fs::write("/proc/self/clear_refs", "5").expect("Linux lets a process forget its own peak");
     }
 }
 
-/// Bytes of memory that this machine could give.
+/// The available memory of this machine, in bytes.
 ///
 /// # Panics
 ///
-/// Where there is no `/proc/meminfo`: we measure on Linux.
+/// If there is no `/proc/meminfo`, which only Linux has.
 pub fn available() -> usize {
     let status = std::fs::read_to_string("/proc/meminfo").expect("measurements need Linux");
     (field(&status, "MemAvailable:") * 1024.0 * 1024.0) as usize
 }
 
-/// A field of `/proc/self/status` or `/proc/meminfo`, which is in KiB, in MiB.
+/// Reads a field of `/proc/self/status` or `/proc/meminfo`, and converts it from KiB to MiB.
 fn field(status: &str, name: &str) -> f64 {
     let line = status.lines().find_map(|line| line.strip_prefix(name)).expect("Linux always tells");
     let kib: f64 = line.trim().trim_end_matches(" kB").parse().expect("a number of kB");
@@ -108,7 +107,7 @@ mod tests {
     use super::*;
     use std::sync::{Mutex, MutexGuard, PoisonError};
 
-    /// One process has one memory: who measures much of it does so while no other test takes or gives back as much.
+    /// Serializes the tests that allocate a lot, because RSS is measured for the whole process.
     fn alone() -> MutexGuard<'static, ()> {
         static ONE: Mutex<()> = Mutex::new(());
         ONE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -120,7 +119,7 @@ mod tests {
         let before = Memory::now();
         let held = vec![1_u8; 64 << 20];
         let during = Memory::now();
-        // Whether it is resident afterwards is the allocator's affair.
+        // The allocator decides whether it stays resident.
         drop(std::hint::black_box(held));
         let after = Memory::now();
         assert!(during.settled_mib - before.settled_mib > 60.0, "{before:?} {during:?}");

@@ -1,5 +1,4 @@
-//! What readers and writers of a measurement have in common: a mean over many calls, percentiles beside a writer that
-//! keeps a pace.
+//! Timing loops: the mean of many calls, and the latencies of reads while a writer runs at a fixed rate.
 
 use crate::latency::Latencies;
 use crate::side::Figures;
@@ -8,28 +7,29 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// Changes that a writer makes each second.
+/// The writer's changes per second.
 pub const WRITES: usize = 10_000;
 
-/// How long readers read beside a writer.
+/// How long reads are measured while the writer runs.
 pub const BUSY: Duration = Duration::from_secs(2);
 
-/// How long a writer sleeps before it makes what is due.
+/// The writer's sleep between two bursts of changes.
 const TICK: Duration = Duration::from_micros(100);
 
-/// The mean time of `calls` calls of `call`, each told its number, in nanoseconds; what they return is not optimised away.
+/// The mean time of `calls` calls of `call`, in nanoseconds. Each call gets its index, and its result is not optimised
+/// away.
 pub fn mean_ns<R>(calls: usize, mut call: impl FnMut(usize) -> R) -> f64 {
     let began = Instant::now();
     (0..calls).for_each(|number| _ = black_box(call(number)));
     began.elapsed().as_nanos() as f64 / calls as f64
 }
 
-/// Reads for [`BUSY`] on this thread with `read`, told how often it was called before, beside a thread that has `write`
-/// make [`WRITES`] changes a second, told from which number up to which. Reading the clock is part of each time.
+/// Times calls of `read` for [`BUSY`], while another thread calls `write` for [`WRITES`] changes per second. `read`
+/// gets its call's index, and `write` the range of changes to make. Each time includes reading the clock.
 ///
 /// # Panics
 ///
-/// If one of the two does.
+/// If `read` or `write` panics.
 pub fn busy<R>(mut read: impl FnMut(usize) -> R, mut write: impl FnMut(usize, usize) + Send + 'static) -> Figures {
     let stop = Arc::new(AtomicBool::new(false));
     let stopped = Arc::clone(&stop);

@@ -44,7 +44,7 @@ const ROWS: [(&str, &str, &str); 7] = [
 /// The workers of the `reconcile` job.
 pub const WORKERS: usize = 2;
 
-/// How much is measured.
+/// The size of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
     calls: usize,

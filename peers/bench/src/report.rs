@@ -1,4 +1,4 @@
-//! [`Report`]: what was measured, as a table of medians, as bounds that hold or not, and as a file.
+//! [`Report`]: the results of a run, as a table of medians, a verdict for each bound, and a JSON file.
 //!
 //! ```
 //! use informer_peers::report::{Better, Bound, Report, Row, Side};
@@ -18,25 +18,25 @@ use serde_json::{Value, json};
 use std::fmt::Write;
 use std::path::Path;
 
-/// A quantity.
+/// A measured quantity.
 #[derive(Clone, Copy, Debug)]
 pub struct Row {
-    /// What it is.
+    /// The row's title.
     pub name: &'static str,
-    /// Its unit.
+    /// The unit of its values.
     pub unit: &'static str,
 }
 
-/// One who was measured.
+/// A measured program and its results.
 #[derive(Clone, Debug)]
 pub struct Side {
-    /// Its name: the head of its column.
+    /// The column heading.
     pub name: &'static str,
-    /// For each row, what each round gave; nothing where the side does not do that.
+    /// The values by row and round; `None` where the side does not measure that row.
     pub values: Vec<Vec<Option<f64>>>,
 }
 
-/// Which ratios are good enough.
+/// The range of acceptable values.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Better {
     /// This or less.
@@ -63,26 +63,26 @@ impl std::fmt::Display for Better {
     }
 }
 
-/// What a median of a side must be: beside another median of the same run, or by itself.
+/// A limit on a side's median, either absolute or relative to other medians of the same run.
 #[derive(Clone, Debug)]
 pub struct Bound {
     what: &'static str,
-    /// The side that it binds, and a row.
+    /// The side and row that the limit applies to.
     ours: (&'static str, usize),
-    /// What that is divided by: the least of these; by nothing if there is none.
+    /// The medians whose minimum is the divisor. Empty for an absolute bound.
     by: Vec<(&'static str, usize)>,
     better: Better,
-    /// What does less than anybody whom this may bind can do.
+    /// The control, which does less work than any real implementation can.
     least: Option<(&'static str, usize)>,
 }
 
 impl Bound {
-    /// Binds the ratio of two medians, each named by side and row.
+    /// Limits the ratio of two medians, each named by side and row.
     pub fn new(what: &'static str, ours: (&'static str, usize), by: (&'static str, usize), better: Better) -> Self {
         Bound { what, ours, by: vec![by], better, least: None }
     }
 
-    /// Binds the ratio of a median and the least of others: the better of several peers, where less is better.
+    /// Limits the ratio of a median to the minimum of several others, which is the best peer if less is better.
     ///
     /// # Panics
     ///
@@ -97,14 +97,14 @@ impl Bound {
         Bound { what, ours, by: others.to_vec(), better, least: None }
     }
 
-    /// Binds a median by itself, in the unit of its row: for what is the same on every machine, such as bytes and counts,
-    /// or is promised as it stands.
+    /// Limits a median in the unit of its row. Use it for machine-independent values such as bytes and counts, and for
+    /// absolute targets.
     pub fn absolute(what: &'static str, ours: (&'static str, usize), better: Better) -> Self {
         Bound { what, ours, by: Vec::new(), better, least: None }
     }
 
-    /// The same, with what does the least work of this kind that there can be. The report says where that would miss the
-    /// bound too; it is judged no otherwise.
+    /// Adds a control that does the minimum possible work. The report notes if the control would miss the bound too,
+    /// but the verdict is the same.
     #[must_use]
     pub fn over(mut self, least: (&'static str, usize)) -> Self {
         self.least = Some(least);
@@ -121,7 +121,7 @@ pub struct Report {
     pub rows: Vec<Row>,
     /// The columns.
     pub sides: Vec<Side>,
-    /// What must hold.
+    /// The limits that the results must meet.
     pub bounds: Vec<Bound>,
 }
 
@@ -129,17 +129,16 @@ pub struct Report {
 struct Judged<'a> {
     bound: &'a Bound,
     value: Option<f64>,
-    /// What the value was set beside, by side and with its number; nothing for one that stands by itself.
+    /// The side and median that the value is divided by; `None` for an absolute bound.
     by: Option<(&'static str, Option<f64>)>,
     ratio: Option<f64>,
     holds: bool,
-    /// The ratio of what does the least, if that is not good enough either.
+    /// The control's ratio, if it misses the bound too.
     out_of_reach: Option<f64>,
 }
 
 impl Report {
-    /// The median of a side's rounds; of an even number of them, the one below the middle. `None` if a round has no
-    /// value: a side that failed once has not been measured.
+    /// The median of a side's rounds, or the lower of the two middle values. `None` if any round has no value.
     pub fn median(&self, side: &str, row: usize) -> Option<f64> {
         let values = self.sides.iter().find(|known| known.name == side)?.values.get(row)?;
         let mut values: Vec<f64> = values.iter().copied().collect::<Option<_>>()?;
@@ -147,7 +146,7 @@ impl Report {
         values.get(values.len().checked_sub(1)? / 2).copied()
     }
 
-    /// True if every bound does. One without numbers does not.
+    /// True if every bound holds. A bound without measurements does not.
     pub fn holds(&self) -> bool {
         self.judged().iter().all(|judged| judged.holds)
     }
@@ -173,7 +172,7 @@ impl Report {
         }
     }
 
-    /// The least of what a bound is set beside. One that has no number leaves none to the bound: it may have been less.
+    /// The divisor of a bound: the minimum of its reference medians. If one is missing, so is the minimum.
     fn beside(&self, bound: &Bound) -> Option<(&'static str, Option<f64>)> {
         let others = bound.by.iter().map(|(side, row)| (*side, self.median(side, *row)));
         others.min_by(|(_, a), (_, b)| match (a, b) {
@@ -221,7 +220,7 @@ impl Report {
         text
     }
 
-    /// The same for programs, with what each round gave.
+    /// The report as JSON, including each round's values.
     pub fn json(&self) -> Value {
         let sides: serde_json::Map<String, Value> = self
             .sides
@@ -261,12 +260,12 @@ impl Report {
     }
 }
 
-/// A limit as people write it: a sixth without sixteen digits.
+/// Rounds a limit such as 1/6 for display.
 fn rounded(limit: f64) -> f64 {
     (limit * 1e4).round() / 1e4
 }
 
-/// Three digits that count.
+/// Formats a value with three significant digits.
 fn shown(value: Option<f64>) -> String {
     match value {
         None => "–".into(),

@@ -10,32 +10,32 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
-/// Memory that a side takes for an object: a Pod of 6.9 KB takes 42 to 50 KB.
+/// The memory that a side needs per object: a Pod of 6.9 KB takes 42 to 50 KB.
 const MEMORY_PER_OBJECT: usize = 50 * 1024;
 
 const PAGE: usize = 4096;
 
-/// A side that is built.
+/// The executable of a side.
 #[derive(Clone, Debug)]
 pub struct Program {
     /// The name of its column.
     pub name: &'static str,
-    /// The file.
+    /// The path of the executable.
     pub file: PathBuf,
 }
 
-/// A server of prepared bytes. It ends when this is dropped, and by itself if this process dies.
+/// A running server of prepared responses. It exits when this is dropped or this process dies.
 #[derive(Debug)]
 pub struct Server {
     child: Child,
     /// Where it listens.
     pub address: SocketAddr,
-    /// Bytes of all objects together.
+    /// The total size of all objects, in bytes.
     pub bytes: u64,
 }
 
 impl Server {
-    /// Starts it, and waits until it has prepared everything.
+    /// Starts the server, and waits until it has prepared its responses.
     ///
     /// # Errors
     ///
@@ -59,7 +59,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // It may have ended already; then there is nothing to do.
+        // The server may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -69,7 +69,7 @@ impl Drop for Server {
 ///
 /// # Errors
 ///
-/// If it cannot be started, fails, or prints no outcome; with what it said.
+/// If it cannot be started, fails, or prints no outcome. The error includes its output.
 pub fn once<O: DeserializeOwned>(program: &Program, args: &[String]) -> Result<O, String> {
     once_with(program, args, &[])
 }
@@ -94,20 +94,20 @@ pub(crate) fn once_with<O: DeserializeOwned>(
     serde_json::from_str(said.trim()).map_err(|error| failed(format!("no outcome but {said:?}: {error}")))
 }
 
-/// Touches as much memory as a side will take for so many Pods, and gives it back. On a virtual machine the host takes
-/// back what lies free for some seconds, and the first who touches it again pays for that several times the price of a
-/// page: whoever happens to be first.
+/// Pre-faults and frees the memory that a side needs for this many Pods. The host of a virtual machine reclaims pages
+/// that are free for a few seconds. Touching them again is several times slower, which would penalize the first side to
+/// run.
 pub(crate) fn warm(objects: usize) {
     let mut memory = vec![0_u8; (objects * MEMORY_PER_OBJECT).min(available() / 2)];
     memory.chunks_mut(PAGE).for_each(|page| page[0] = 1);
     drop(std::hint::black_box(memory));
 }
 
-/// Runs every side in every round, each round in the order given; an outcome per side and round.
+/// Runs all sides in the given order in each round, and returns an outcome per side and round.
 ///
 /// # Errors
 ///
-/// As [`once`]: a run with a hole in it is no measurement.
+/// As [`once`]. One failure invalidates the whole run.
 pub fn rounds(programs: &[Program], rounds: usize, task: &Task) -> Result<Vec<Vec<Outcome>>, String> {
     let mut outcomes = vec![Vec::new(); programs.len()];
     for round in 1..=rounds {

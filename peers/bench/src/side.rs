@@ -1,4 +1,4 @@
-//! What a side is told, [`Task`], and what it prints, an [`Outcome`] or [`Figures`]: one line of JSON on standard output.
+//! A side's input, [`Task`], and its output: an [`Outcome`] or [`Figures`], as one line of JSON on standard output.
 
 use crate::meter::{Memory, Meter};
 use serde::{Deserialize, Serialize};
@@ -7,17 +7,17 @@ use std::io::{BufRead, BufReader, Error, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// How long a side rests after its sync, before its memory is read: what it frees behind itself is free by then.
+/// The pause between a side's sync and the reading of its memory, which lets deferred frees finish.
 pub const REST: Duration = Duration::from_millis(500);
 
 /// What a side has to do: sync all objects, rest, then take events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Task {
-    /// Where the bytes are served.
+    /// The server's address.
     pub server: SocketAddr,
-    /// How many objects there are: a sync that found fewer is no result.
+    /// The number of objects. A sync that finds fewer is invalid.
     pub objects: usize,
-    /// How many events to ask for; 0 for none.
+    /// The number of events to request; 0 for none.
     pub events: usize,
 }
 
@@ -26,7 +26,7 @@ impl Task {
     ///
     /// # Panics
     ///
-    /// If they are not there. Sides are started by `peers/run`.
+    /// If they are missing. Start sides with `peers/run`.
     pub fn from_args() -> Self {
         Task::parse(std::env::args().skip(1)).expect("usage: SIDE HOST:PORT OBJECTS EVENTS")
     }
@@ -48,7 +48,7 @@ impl Task {
         format!("http://{}", self.server)
     }
 
-    /// Asks the server to send the events on the watch that is open; returns when it has begun to.
+    /// Makes the server send the events on the open watch. Returns once it has started.
     ///
     /// # Errors
     ///
@@ -58,7 +58,7 @@ impl Task {
     }
 }
 
-/// Has the server say on the watch that is open that its version is gone (410): whoever reads it lists again.
+/// Makes the server end the open watch with 410 Gone, so that its client lists again.
 ///
 /// # Errors
 ///
@@ -75,33 +75,33 @@ fn post(server: SocketAddr, target: &str) -> Result<(), Error> {
     if line.starts_with("HTTP/1.1 200 ") { Ok(()) } else { Err(Error::other(line.trim_end().to_string())) }
 }
 
-/// What a job of `peers/run cache` found: a number for each row that it measured, by the row's name there.
+/// The results of a `peers/run cache` job, by row id.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Figures(BTreeMap<String, f64>);
 
 impl Figures {
-    /// Nothing found yet.
+    /// Creates an empty set.
     pub fn new() -> Self {
         Figures::default()
     }
 
-    /// Adds one.
+    /// Records the value of a row.
     ///
     /// # Panics
     ///
-    /// If it is there already: a job measures a thing once.
+    /// If the row already has a value.
     pub fn set(&mut self, row: impl Into<String>, value: f64) {
         let row = row.into();
         assert!(self.0.insert(row.clone(), value).is_none(), "{row} is measured twice");
     }
 
-    /// The number of a row, if it was measured.
+    /// The value of a row, if it was measured.
     pub fn get(&self, row: &str) -> Option<f64> {
         self.0.get(row).copied()
     }
 
-    /// Which rows were measured.
+    /// The ids of the measured rows.
     pub fn rows(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
@@ -126,14 +126,14 @@ impl Figures {
     }
 }
 
-/// What a side found. Absent is what it does not do.
+/// The results of a side. A field is `None` if the side does not measure it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Outcome {
     /// From the start of the client until all objects are in its cache and its handler has seen them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync: Option<Work>,
-    /// After the sync.
+    /// The memory after the sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<Memory>,
     /// From the trigger until the handler has seen the last event.
@@ -144,25 +144,25 @@ pub struct Outcome {
     pub reads: Option<Work>,
 }
 
-/// Some objects or events, all of them.
+/// The cost of processing a number of objects or events.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Work {
-    /// Time on the clock, in seconds.
+    /// Wall time, in seconds.
     pub wall_s: f64,
-    /// Processor time of the side for each, in microseconds.
+    /// CPU time per item, in microseconds.
     pub cpu_us_each: f64,
-    /// How many each second.
+    /// Items per second.
     pub per_s: f64,
 }
 
 impl Work {
-    /// What a meter says about `count` of something.
+    /// Reads `meter` after `count` items.
     pub fn of(meter: &Meter, count: usize) -> Self {
         Work::summed(meter.wall(), meter.cpu(), count)
     }
 
-    /// What was measured in parts.
+    /// Computes the cost from times that were summed over several parts.
     pub fn summed(wall: Duration, cpu: Duration, count: usize) -> Self {
         let (wall_s, cpu_us) = (wall.as_secs_f64(), cpu.as_secs_f64() * 1e6);
         Work { wall_s, cpu_us_each: cpu_us / count as f64, per_s: count as f64 / wall_s }
@@ -170,13 +170,13 @@ impl Work {
 }
 
 impl Outcome {
-    /// Rests, then reads the memory: after a sync.
+    /// Waits for [`REST`], then records the memory. Call it after a sync.
     pub fn settle(&mut self) {
         std::thread::sleep(REST);
         self.memory = Some(Memory::now());
     }
 
-    /// Prints it and ends the process at once: giving back gigabytes, object by object, is no part of a measurement.
+    /// Prints the outcome and exits without running destructors, because freeing gigabytes of objects is slow.
     ///
     /// # Panics
     ///

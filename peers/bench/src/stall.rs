@@ -1,15 +1,15 @@
-//! [`Stalls`]: a thread that reads now and then, and how long the slowest of its reads took.
+//! [`Stalls`]: measures the slowest of a thread's periodic reads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Between two reads. A thread that mostly sleeps is let run as soon as it wakes, also on a busy machine: what its reads
-/// wait for is the cache and not the processor.
+/// The sleep between two reads. A thread that mostly sleeps is scheduled as soon as it wakes, even on a busy machine,
+/// so its reads wait only for the cache.
 pub const PAUSE: Duration = Duration::from_micros(100);
 
-/// A reader.
+/// A running reader thread.
 ///
 /// ```
 /// use informer_peers::stall::Stalls;
@@ -33,7 +33,7 @@ pub struct Stalls {
 }
 
 impl Stalls {
-    /// Reads with `read`, which is told how often it was called before.
+    /// Starts a thread that calls `read` with the index of each call.
     pub fn of(mut read: impl FnMut(usize) + Send + 'static) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
@@ -53,7 +53,7 @@ impl Stalls {
         Stalls { stop, reader }
     }
 
-    /// Stops reading; how long the slowest read took.
+    /// Stops the thread, and returns the duration of its slowest read.
     ///
     /// # Panics
     ///

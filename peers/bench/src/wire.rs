@@ -11,25 +11,25 @@ const KUBE: &str = "kube-runtime";
 const CLIENT_GO: &str = "client-go, JSON";
 const BARE: &str = "serde_json alone";
 
-/// How much is measured.
+/// The size of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
     /// Pods of 6.9 KB.
     pub objects: usize,
-    /// Watch events, each of another Pod.
+    /// The number of watch events, each for a different Pod.
     pub events: usize,
     /// How often each side runs.
     pub rounds: usize,
 }
 
 impl Size {
-    /// What the bounds are about.
+    /// The sizes that the bounds apply to.
     pub const WHOLE: Size = Size { objects: 100_000, events: 20_000, rounds: 3 };
-    /// A look, in a minute: too small and too short for a verdict.
+    /// A run of about a minute. Too small for a verdict.
     pub const QUICK: Size = Size { objects: 10_000, events: 5_000, rounds: 1 };
 }
 
-/// What a row shows of a side.
+/// Extracts a row's value from a side's outcome.
 type Column = fn(&Outcome) -> Option<f64>;
 
 const ROWS: [(Row, Column); 7] = [
@@ -41,14 +41,14 @@ const ROWS: [(Row, Column); 7] = [
     (Row { name: "watch events, processor time", unit: "µs each" }, |outcome| Some(outcome.events?.cpu_us_each)),
     (Row { name: "sync, Pods", unit: "per s" }, |outcome| Some(outcome.sync?.per_s)),
 ];
-// Places in `ROWS`.
+// Positions in `ROWS`.
 const WALL: usize = 0;
 const CPU: usize = 1;
 const PEAK: usize = 2;
 const SETTLED: usize = 3;
 const EVENTS: usize = 4;
 
-/// What we promise, for each of our runtimes.
+/// The performance targets, for each of our runtimes.
 fn bounds() -> Vec<Bound> {
     let of = |ours| {
         [
@@ -62,7 +62,7 @@ fn bounds() -> Vec<Bound> {
     [TOKIO, BLOCKING].into_iter().flat_map(of).collect()
 }
 
-/// Builds all sides, and gives the server's program with them.
+/// Builds the server and all sides.
 ///
 /// # Errors
 ///
@@ -81,7 +81,7 @@ pub fn build() -> Result<(Program, Vec<Program>), Unbuilt> {
     Ok((of("the server", "served"), sides))
 }
 
-/// Measures.
+/// Runs every side in every round.
 ///
 /// # Errors
 ///

@@ -23,15 +23,15 @@ use std::time::Duration;
 
 /// How long to wait for a list.
 const PATIENCE: Duration = Duration::from_secs(600);
-/// Updates and reads of one mean.
+/// The number of updates or reads per mean.
 const CALLS: usize = 300_000;
-/// Answers of one mean: each looks at every object.
+/// The number of queries per mean. Each one scans every object.
 const SCANS: usize = 50;
-/// Keys that events go to, and beside a stalled handler.
+/// The number of keys that get events, without and with a stalled handler.
 const LIVE: [usize; 2] = [10_000, 4_000];
-/// Events that a subscriber may be behind: as much as ours keeps exactly.
+/// How many events a subscriber may lag. It equals the number that our handlers buffer before coalescing.
 const BUFFER: usize = 1_024;
-/// A writer that has not got on for so long hangs.
+/// A writer that makes no progress for this long counts as blocked.
 const HANGS: Duration = Duration::from_secs(2);
 
 fn main() {
@@ -61,7 +61,7 @@ fn in_store(objects: usize) -> Figures {
 
     let keys: Vec<ObjectRef<ConfigMap>> = Tiny::scattered(objects).map(key).collect();
     let get = |turn: usize| {
-        // Whoever gets an object looks into it.
+        // Read a field, as any real caller would.
         reader.get(&keys[turn % keys.len()]).expect("every key is there").metadata.name.as_ref().map(String::len)
     };
     mean_ns(keys.len(), get);
@@ -92,7 +92,7 @@ fn changes(live: usize, events: usize) -> Vec<Result<Event<ConfigMap>, Error>> {
     (0..events).map(|change| Ok(Event::Apply(object(change % live * Tiny::STRIDE % live, 2 + change)))).collect()
 }
 
-/// Everything on one thread, subscribers as tasks.
+/// Measures event delivery on one thread, with subscribers as tasks.
 fn events(runs: [(usize, usize); 3]) -> Figures {
     let mut figures = Figures::new();
     for (handlers, events) in runs {
@@ -118,7 +118,7 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
     figures
 }
 
-/// A subscriber that is never polled, and another one that is.
+/// Measures delivery to one subscriber while another is never polled.
 fn stalled(events: usize) -> Figures {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let (_reader, writer) = store_shared::<ConfigMap>(BUFFER);
@@ -140,7 +140,7 @@ fn stalled(events: usize) -> Figures {
     figures
 }
 
-/// Its default: pages of 500.
+/// Measures a relist with kube-runtime's default pages of 500.
 fn relist(server: SocketAddr, objects: usize) -> Figures {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     let (listed, is_listed) = channel();
@@ -151,7 +151,7 @@ fn relist(server: SocketAddr, objects: usize) -> Figures {
         let stream = reflector(writer, watcher(pods, Config::default()).default_backoff());
         pin_mut!(stream);
         while let Some(event) = stream.next().await {
-            // What fails is the watch that expires.
+            // The only expected error is the expired watch.
             if let Ok(Event::InitDone) = event {
                 listed.send(()).expect("main waits");
             }

@@ -23,7 +23,7 @@ fn main() {
     alone.extend((0..objects).map(|n| object(n, 1)));
     let object_bytes = Heap::now().since(before);
     let (reader, mut writer) = reflector::store::<ConfigMap>();
-    // The store makes a copy of each object; what is measured is the copies and what is around them.
+    // The store clones each object, so this measures the clones and the store's overhead.
     for object in alone {
         writer.apply_watcher_event(&Event::Apply(object));
     }

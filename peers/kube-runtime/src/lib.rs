@@ -1,3 +1,3 @@
-//! What the programs around kube-runtime share.
+//! Code shared by the kube-runtime programs.
 
 pub mod tiny;

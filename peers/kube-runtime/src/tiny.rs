@@ -1,4 +1,4 @@
-//! What a [`Tiny`] is here: a ConfigMap that has nothing but metadata.
+//! The [`Tiny`] object of kube-runtime's jobs: a ConfigMap with only metadata.
 
 use informer_peers::cache::Tiny;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -19,7 +19,7 @@ pub fn object(n: usize, version: usize) -> ConfigMap {
     ConfigMap { metadata, ..ConfigMap::default() }
 }
 
-/// Its key.
+/// The key of object `n`.
 pub fn key(n: usize) -> ObjectRef<ConfigMap> {
     ObjectRef::new(&Tiny::name(n)).within(&Tiny::namespace(n))
 }

@@ -1,4 +1,4 @@
-//! [`Prepared`]: everything that is served, made once.
+//! [`Prepared`]: all response bodies, built once at startup.
 
 use informer_benches::{Pod, Sample, end_of_initial_events, frames};
 use std::io;
@@ -13,16 +13,16 @@ const CHANGED: u64 = 8_000_001;
 /// What a watch frame puts before the members of an object of a list, which does not repeat its kind.
 const ADDED: &[u8] = br#"{"type":"ADDED","object":{"kind":"Pod","apiVersion":"v1","#;
 
-/// Events of a watch go over distinct objects that lie far apart, as in a cluster: this many beside each other.
+/// The distance between the objects of consecutive events, which are far apart in a real cluster too.
 const STRIDE: u64 = 7_919;
 
-/// Bodies, and where their parts lie.
+/// The serialized objects and events, with their offsets.
 pub(crate) struct Prepared {
     /// All objects with a comma between them.
     items: Vec<u8>,
-    /// Where each begins and ends in `items`.
+    /// The range of each object in `items`.
     spans: Vec<Range<usize>>,
-    /// Frames, one after another.
+    /// The concatenated watch frames.
     events: Vec<u8>,
     event_ends: Vec<usize>,
     end_of_initial: Vec<u8>,
@@ -59,13 +59,13 @@ impl Prepared {
         self.event_ends.len()
     }
 
-    /// Bytes of all objects.
+    /// The total size of all objects, in bytes.
     pub(crate) fn list_bytes(&self) -> usize {
         self.items.len()
     }
 
-    /// A page: what comes before the items, they, and what comes after. A page that is not the last has a token, which
-    /// is the number of the next object.
+    /// Returns a page as its prefix, items and suffix. Every page but the last has a continue token, which is the
+    /// number of the next object.
     pub(crate) fn list(&self, page: Range<usize>) -> (Vec<u8>, &[u8], &[u8]) {
         let (rest, all) = (self.objects() - page.end, self.objects());
         let token = match rest {

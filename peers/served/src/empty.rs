@@ -1,6 +1,6 @@
 //! [`Empty`]: a collection without objects.
 
-/// One that a path names. Its kind is made of the plural: `widgets` is of kind `Widget`.
+/// An empty collection, parsed from a path. Its kind is derived from the plural: `widgets` gives `Widget`.
 pub(crate) struct Empty<'a> {
     api_version: &'a str,
     kind: String,

@@ -1,15 +1,15 @@
-//! As much of HTTP/1.1 as is served here: requests without bodies, answers with a length or in chunks.
+//! A minimal HTTP/1.1 server: requests without bodies, and fixed-length or chunked responses.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
 
-/// The longest line of a request: its target holds a token and selectors.
+/// The maximum length of a request line, whose target has a token and selectors.
 const LINE: u64 = 16 * 1024;
 
-/// The most lines of a request's head.
+/// The maximum number of lines in a request head.
 const LINES: usize = 100;
 
-/// What is gathered before it is written: few system calls, and it stays in the processor's cache.
+/// The size of the write buffer: large enough for few system calls, and small enough for the CPU cache.
 const BUFFER: usize = 128 * 1024;
 
 /// A request; the method does not matter.
@@ -68,7 +68,7 @@ impl Peer {
         Err(io::Error::other("a request with too many headers"))
     }
 
-    /// Answers with a body of known length.
+    /// Sends a response with a body of known length.
     pub(crate) fn answer(&mut self, status: &str, content_type: &str, parts: &[&[u8]]) -> io::Result<()> {
         let length: usize = parts.iter().map(|part| part.len()).sum();
         let head = format!("HTTP/1.1 {status}\r\nContent-Type: {content_type}\r\nContent-Length: {length}\r\n\r\n");
@@ -77,7 +77,7 @@ impl Peer {
         parts.iter().try_for_each(|part| socket.write_all(part))
     }
 
-    /// Begins a body in chunks.
+    /// Starts a chunked response.
     pub(crate) fn stream(&mut self, content_type: &str) -> io::Result<Stream<'_>> {
         let head = format!("HTTP/1.1 200 OK\r\nContent-Type: {content_type}\r\nTransfer-Encoding: chunked\r\n\r\n");
         let socket = self.reader.get_mut();
@@ -86,14 +86,14 @@ impl Peer {
     }
 }
 
-/// A body in chunks.
+/// A chunked response body.
 pub(crate) struct Stream<'a> {
     socket: &'a mut TcpStream,
     buffer: Vec<u8>,
 }
 
 impl Stream<'_> {
-    /// Adds one chunk, which is written with others after it or by [`flush`](Self::flush).
+    /// Buffers one chunk. It is written when the buffer fills, or by [`flush`](Self::flush).
     pub(crate) fn chunk(&mut self, parts: &[&[u8]]) -> io::Result<()> {
         let length: usize = parts.iter().map(|part| part.len()).sum();
         write!(self.buffer, "{length:x}\r\n")?;
@@ -102,13 +102,13 @@ impl Stream<'_> {
         if self.buffer.len() >= BUFFER { self.flush() } else { Ok(()) }
     }
 
-    /// Writes what was gathered, and the chunk that ends the body.
+    /// Writes the buffer and the final chunk.
     pub(crate) fn end(mut self) -> io::Result<()> {
         self.buffer.extend_from_slice(b"0\r\n\r\n");
         self.flush()
     }
 
-    /// Writes what was gathered.
+    /// Writes the buffer.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.socket.write_all(&self.buffer)?;
         self.buffer.clear();

@@ -3,12 +3,12 @@
 //! It makes the Pods and events before it listens, so that serving them costs little more than the copy into the socket,
 //! and every client gets the same bytes. Then it prints `listening HOST:PORT`, and ends when its standard input does.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
 //! | `GET /api/v1/pods?limit=500[&continue=…]` | one page, as etcd would serve it |
 //! | the same with `resourceVersion=0` and no `continue` | all objects in one list, as a watch cache does |
 //! | `GET /api/v1/pods?watch=true&sendInitialEvents=true` | all objects as ADDED, the bookmark that ends them; then a watch |
-//! | `GET /api/v1/pods?watch=true` | a watch: silent until events are asked for |
+//! | `GET /api/v1/pods?watch=true` | a watch: idle until `POST /events` |
 //! | `POST /events?count=N` | sends the first N MODIFIED events on the newest watch, as fast as its client reads them |
 //! | `POST /expire` | ends the newest watch with 410 Expired, so that its client lists again |
 //! | the same `GET`s of `/apis/<group>/<version>/<plural>` | an empty collection, whose watches are silent |
@@ -30,21 +30,21 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// How long a trigger waits for a watch: clients open it right after their sync.
+/// How long a trigger waits for a watch. Clients open one right after their sync.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 struct Shared {
     prepared: Prepared,
-    /// The watches that are open, the newest last: each waits for what it is to send.
+    /// The open watches, newest last. Each waits for a command.
     watches: Mutex<VecDeque<Sender<Order>>>,
 }
 
-/// What a watch is asked to send.
+/// A command to an open watch.
 #[derive(Clone, Copy)]
 enum Order {
-    /// So many events.
+    /// Send this many events.
     Events(usize),
-    /// That its version is gone; then it ends.
+    /// Send 410 Gone, and end.
     Expired,
 }
 
@@ -73,12 +73,12 @@ fn main() -> ExitCode {
         for socket in listener.incoming().flatten() {
             let shared = Arc::clone(&shared);
             std::thread::spawn(move || {
-                // A client that goes away is no fault of the server.
+                // A client may disconnect at any time.
                 let _ = converse(&shared, socket);
             });
         }
     });
-    // Whoever started it holds the other end: it does not outlive them.
+    // The parent process holds the other end of the pipe, so the server exits with it.
     let _ = io::stdin().read_to_end(&mut Vec::new());
     ExitCode::SUCCESS
 }
@@ -145,7 +145,7 @@ fn watch(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
     Ok(())
 }
 
-/// A watch on which nothing happens, until its client goes away.
+/// Serves a watch without events until its client disconnects.
 fn silent(peer: &mut Peer, empty: &Empty<'_>, with_end_of_initial_events: bool) -> io::Result<()> {
     let mut body = peer.stream("application/json")?;
     if with_end_of_initial_events {
@@ -155,7 +155,7 @@ fn silent(peer: &mut Peer, empty: &Empty<'_>, with_end_of_initial_events: bool) 
     peer.request().map(|_| ())
 }
 
-/// Sets the newest watch going.
+/// Sends a command to the newest watch.
 fn trigger(shared: &Shared, order: Order) -> bool {
     let until = Instant::now() + PATIENCE;
     while Instant::now() < until {
@@ -163,7 +163,7 @@ fn trigger(shared: &Shared, order: Order) -> bool {
         if let Some(newest) = watches.back() {
             let sent = newest.send(order).is_ok();
             watches.clear();
-            // The clients of earlier ones are gone; so is this one's end of its channel, when its client is.
+            // Earlier watches belong to clients that have exited. A send fails if this watch's client has exited too.
             if sent {
                 return true;
             }

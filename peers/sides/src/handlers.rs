@@ -1,4 +1,4 @@
-//! Handlers on threads of their own, as an adapter with threads has them.
+//! Runs each handler on its own thread, as the blocking adapter does.
 
 use informer_blocking::runtime::informer::ForAdapters;
 use informer_blocking::{HandlerOptions, InformerHandle, Notification, Overflow, Registration};

@@ -1,4 +1,4 @@
-//! Informers of empty collections: how long they take to sync, and who holds them afterwards.
+//! Starts informers of empty collections, to measure their sync time and idle memory.
 
 use crate::PATIENCE;
 use informer_blocking::{DynamicObject, Resource};
@@ -6,11 +6,11 @@ use std::any::Any;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// A runtime of ours, by the name that it has in a job.
+/// Starts the informers on the adapter that `runtime` names.
 ///
 /// # Panics
 ///
-/// If it is neither.
+/// If `runtime` is neither `tokio` nor `blocking`.
 pub fn start(runtime: &str, server: SocketAddr, informers: usize) -> (Duration, Box<dyn Any>) {
     match runtime {
         "tokio" => tokio(server, informers),

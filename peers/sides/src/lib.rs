@@ -1,6 +1,6 @@
-//! Our sides of a measurement and the yardsticks beside them, which are programs, and what these share.
+//! Code shared by our benchmark programs and their controls.
 //!
-//! | of | ours | yardstick |
+//! | command | ours | control |
 //! |---|---|---|
 //! | `peers/run wire` | `ours-tokio`, `ours-blocking` | `bare` |
 //! | `peers/run cache` | `ours-cache`, `ours-heap` | `control` |
@@ -19,10 +19,10 @@ use std::time::Duration;
 /// How long a side waits for its sync, and for all of its events.
 pub const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A handler that counts updates, and what tells when it has seen `events` of them.
+/// Returns a handler that counts updates, and a way to wait until it has seen `events` of them.
 pub fn counting<T: 'static>(events: usize) -> (impl FnMut(&Notification<T>) + Send + 'static, Receiver<()>) {
     let (seen, all_seen) = channel();
-    // Whoever asked may be gone.
+    // The receiver may have been dropped.
     let handler = handlers::counting(events, move || _ = seen.send(()));
     (handler, all_seen)
 }

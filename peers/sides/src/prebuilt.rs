@@ -1,9 +1,8 @@
-//! [`Prebuilt`]: an informer that is fed objects by hand, as the peers' caches are in their jobs about events: there is
-//! nothing to decode on any side. What decoding costs is in `peers/run wire`.
+//! [`Prebuilt`]: a manually populated informer. The peers' event jobs also use prebuilt objects, so no side decodes.
+//! `peers/run wire` measures decoding.
 //!
-//! client-go takes one event after another from a channel that is never empty, kube-runtime from a stream that is always
-//! ready. What is there already can be taken together, and that is what is fed here: [`AT_ONCE`] changes in a call, as many
-//! as a driver reads of such events at once from a busy socket.
+//! client-go reads its events from a channel that is never empty, and kube-runtime from a stream that is always ready.
+//! Our equivalent is a batch of [`AT_ONCE`] changes per call, which is what a driver reads at once from a busy socket.
 
 use crate::handlers;
 use crate::tiny::{TinyObject, object};
@@ -13,20 +12,20 @@ use informer_blocking::{
 };
 use informer_peers::cache::Tiny;
 
-/// Changes of one call.
+/// The number of changes per call.
 pub const AT_ONCE: usize = 1_024;
 
-/// An informer and what feeds it.
+/// An informer and its feeder.
 pub struct Prebuilt {
     informer: InformerHandle<TinyObject>,
     feeder: Feeder<TinyObject>,
     live: usize,
-    // The informer would end with its factory.
+    // Dropping the factory would stop the informer.
     _factory: FactoryCore,
 }
 
 impl Prebuilt {
-    /// One of so many objects, which [`list`](Self::list) lists.
+    /// Creates an informer for `live` objects. [`list`](Self::list) adds them.
     pub fn new(live: usize) -> Self {
         let config = Config::from_url("http://127.0.0.1:1").expect("a URL");
         let factory = FactoryCore::new(config, FactoryOptions::default());
@@ -34,7 +33,7 @@ impl Prebuilt {
         Prebuilt { informer, feeder, live, _factory: factory }
     }
 
-    /// For indexes and reading.
+    /// The informer, for indexes and reads.
     pub fn informer(&self) -> &InformerHandle<TinyObject> {
         &self.informer
     }
@@ -58,7 +57,7 @@ impl Prebuilt {
         self.handle(overflow, handlers::counting(events, done))
     }
 
-    /// Version 1 of every object.
+    /// Feeds version 1 of every object as a list.
     pub fn list(&self) {
         let all = (0..self.live).map(|n| object(n, 1));
         self.feeder.list(all, Version::new("1")).expect("nobody is full");
@@ -75,7 +74,7 @@ impl Prebuilt {
         changes.for_each(|object| self.feeder.apply(Change::Applied(object)).expect("no handler is full"));
     }
 
-    /// The number of the object that change `change` is of: scattered, and going round.
+    /// The object that change number `change` applies to. The sequence is scattered and wraps around.
     pub fn of(&self, change: usize) -> usize {
         change % self.live * Tiny::STRIDE % self.live
     }

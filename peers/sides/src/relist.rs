@@ -1,4 +1,4 @@
-//! A list of Pods that the cache has already, over loopback: how long it takes, how much memory, and who notices.
+//! Relists Pods that are already cached, over loopback, and measures time, memory, read stalls and notifications.
 
 use crate::PATIENCE;
 use informer_blocking::core::wire::{Request, Verb};
@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
-/// Lists, and lists again.
+/// Syncs an informer, and measures its relist.
 ///
 /// # Panics
 ///
@@ -26,7 +26,7 @@ pub fn run(runtime: &str, server: SocketAddr, objects: usize) -> Figures {
     }
 }
 
-/// As one list, which is what is drained for comparison.
+/// Requests one unpaged list, which is what the control drains.
 fn spec() -> InformerSpec<Pod> {
     InformerSpec::new().strategy(ListStrategy::Paged)
 }
@@ -62,21 +62,21 @@ fn blocking(server: SocketAddr, objects: usize) -> Figures {
     measure(&pods, server, objects, &requests, &told)
 }
 
-/// When which request was sent.
+/// The time and verb of a request.
 type Sent = (Instant, Verb);
 
 fn observed() -> (FactoryOptions, Receiver<Sent>) {
     let (sent, requests) = channel();
     let observer = move |observed: &Observed<'_>| {
         if let Observed::Request(Request { verb, .. }) = observed {
-            // Whoever asked may be gone.
+            // The receiver may have been dropped.
             let _ = sent.send((Instant::now(), *verb));
         }
     };
     (FactoryOptions::observed(Arc::new(observer)), requests)
 }
 
-/// A handler that counts what it is told after its initial state.
+/// Returns a handler that counts its notifications after the initial state.
 fn counting() -> (impl FnMut(&Notification<Pod>) + Send + 'static, Arc<AtomicU64>) {
     let told = Arc::new(AtomicU64::new(0));
     let count = Arc::clone(&told);
@@ -112,7 +112,7 @@ fn measure(
     let stalls = Stalls::of(move |turn| assert!(lister.get(&keys[turn % keys.len()]).is_some(), "it stays"));
     expire(server).expect("a watch to expire");
     let began = next(Verb::List);
-    // A watch is opened when the list is in the cache.
+    // The next watch is opened once the list is in the cache.
     let ended = next(Verb::Watch);
     let longest = stalls.end();
 
@@ -121,7 +121,7 @@ fn measure(
     figures.set("relist-stall", longest.as_secs_f64() * 1e3);
     figures.set("relist-peak", Memory::now().peak_mib);
     figures.set("relist-settled", settled);
-    // What it is told comes on another thread, soon.
+    // Notifications arrive on another thread, so give them time.
     std::thread::sleep(REST);
     figures.set("relist-told", told.load(Ordering::Relaxed) as f64);
     figures

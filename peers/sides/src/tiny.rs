@@ -1,4 +1,4 @@
-//! [`TinyObject`]: what a [`Tiny`] is here: a custom resource that has nothing but metadata.
+//! [`TinyObject`]: the [`Tiny`] object of our jobs.
 
 use informer_benches::Sample;
 use informer_blocking::{Key, LossyObjectMeta, Obj, Object, Resource, Uid, Version};
@@ -50,7 +50,7 @@ pub fn object(n: usize, version: u64) -> Obj<TinyObject> {
     identified(n, version, TinyObject::sample(n as u64, version))
 }
 
-/// The same of a value that was made before.
+/// Like [`object`], for an existing value.
 pub fn identified(n: usize, version: u64, value: TinyObject) -> Obj<TinyObject> {
     Obj::new(key(n), Uid::new(&Tiny::uid(n)), Version::new(&version.to_string()), value)
 }

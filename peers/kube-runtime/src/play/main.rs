@@ -4,9 +4,10 @@
 //! kube-runtime-play --out DIR FILE...
 //! ```
 //!
-//! Many files at once, each with a server and a client of its own. A file that kube-runtime has no counterpart for is
-//! named with the reason. An outcome that differs from the recorded one in nothing but times is left alone.
-//! Exit: 0 played, 1 a file could not be read or an outcome not be written, 2 usage.
+//! Files run concurrently, each with its own server and client. A scenario that kube-runtime cannot express is reported
+//! with the reason. A recorded outcome is not rewritten if only its times differ.
+//!
+//! Exit codes: 0 on success, 1 if a file cannot be read or written, 2 for bad usage.
 
 mod player;
 mod record;
@@ -17,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Scenarios that run at the same time: they mostly wait, and times must still be those of an idle machine.
+/// The number of concurrent scenarios. They mostly wait, but too many would distort their timing.
 const AT_ONCE: usize = 24;
 
 fn main() -> ExitCode {
@@ -68,7 +69,7 @@ fn play_all(files: &[PathBuf], out: &Path) -> Result<String, String> {
         queue.push(*scenario);
     }
     let played = queue.len();
-    // The long ones first, so that the last of them does not run alone at the end.
+    // Start the long ones first, so that none of them runs alone at the end.
     queue.sort_by_key(|scenario| scenario.run_for_ms);
     let queue = Arc::new(Mutex::new(queue));
     let outcomes = Arc::new(Mutex::new(Vec::with_capacity(played)));

@@ -1,10 +1,13 @@
-//! One scenario: the scripted server on a loopback port, and a `watcher` with its defaults in front of it.
+//! Plays one scenario: the scripted server on a loopback port, read by a `watcher` with default settings.
 //!
-//! What kube-runtime has is a stream of events and a store, so that is what is translated, to its advantage where there
-//! is a choice: what an initial list holds counts as told when the list is complete (as its documentation advises its
-//! users to take it), and the version that it would resume from is asked of it when the run is over, by cutting its
-//! watch and looking at what it asks for next. What it does not tell is not made up: after a relist it names no
-//! deletion. A panic of its store ends the run, as it ends a program's task.
+//! kube-runtime offers an event stream and a store. Where their translation to an outcome is ambiguous, it favours
+//! kube-runtime:
+//!
+//! The objects of an initial list count as delivered when the list is complete, as its documentation advises. Its
+//! resume version is found after the run, by closing its watch and reading its next request.
+//!
+//! Events that it does not emit are not invented, so a relist reports no deletions. A panic in its store ends the run,
+//! as it would end a program's task.
 
 use futures_util::{Stream, StreamExt};
 use informer_conformance::loopback::Loopback;
@@ -29,20 +32,20 @@ use tower::BoxError;
 use tower::filter::FilterLayer;
 use tower::util::MapResponseLayer;
 
-/// How long to wait, after the run, for what it asks for next: longer than the first two steps of its backoff.
+/// How long to wait for the watcher's next request after the run. Longer than the first two steps of its backoff.
 const NEXT_REQUEST: Duration = Duration::from_secs(6);
 
-/// Longest text of an error, in characters: some hold all that was received.
+/// The maximum length of an error message, in characters. Some errors contain the whole response.
 const MESSAGE: usize = 200;
 
-/// What went over the wire, as far as an outcome needs it.
+/// The requests and responses that an outcome needs.
 struct Wire {
-    /// None when the run is over: no request goes out any more.
+    /// `None` after the run, when requests are no longer sent.
     server: Option<Loopback>,
     phase: Phase,
     /// The version that the last watch named, and those of the events since.
     version: String,
-    /// Requests that were made, the ones after the run included.
+    /// The number of requests, including those after the run.
     requests: u64,
 }
 
@@ -53,7 +56,7 @@ fn lock(wire: &Shared) -> MutexGuard<'_, Wire> {
 }
 
 impl Wire {
-    /// A request before it goes out.
+    /// Records a request before it is sent.
     fn request(&mut self, request: &http::Request<Body>) -> Result<(), BoxError> {
         self.requests += 1;
         let query: Vec<_> = informer_core::wire::query_pairs(request.uri().query().unwrap_or("")).collect();
@@ -75,7 +78,7 @@ impl Wire {
         Ok(server.gate(request.uri().path(), &query, &headers)?)
     }
 
-    /// The head of an answer.
+    /// Records the head of a response.
     fn head(&mut self, success: bool) {
         if success && self.phase == Phase::Opening {
             self.phase = Phase::Watching;
@@ -122,7 +125,7 @@ pub(crate) async fn play(scenario: &Scenario) -> Outcome {
 
     let mut outcome = Outcome::new(&scenario.name, Peer::KubeRs.name());
     if stop_at.is_some() || !alive {
-        // Its way to stop, and what a panic does: nobody polls it any more, and the client goes with it.
+        // kube-runtime is stopped by dropping its stream, as a panic would. That also drops the client.
         drop(stream);
         outcome.stopped_at_ms = alive.then(|| watched.at_ms());
         let end = epoch + Duration::from_millis(scenario.run_for_ms);
@@ -159,7 +162,7 @@ fn resource(scenario: &Scenario) -> ApiResource {
     }
 }
 
-/// A client with its defaults, but for the retries inside of it: they would answer in the watcher's place.
+/// Creates a default client, but without its own retries, which would hide failures from the watcher.
 fn client(url: &str, wire: &Shared) -> Client {
     let mut config = Config::new(url.parse().expect("a URL"));
     config.default_retry = false;
@@ -185,25 +188,25 @@ fn config(scenario: &Scenario) -> watcher::Config {
         page_size: u32::try_from(of.page_size).ok().filter(|size| *size > 0),
         ..watcher::Config::default()
     };
-    // It knows one timeout where a scenario has a range; beyond its default it refuses.
+    // kube-runtime has one timeout where a scenario has a range, and rejects values above its default.
     if of.min_watch_timeout_ms < 290_000 {
         config.timeout = u32::try_from(of.min_watch_timeout_ms / 1000).ok();
     }
     if of.list_strategy == ListStrategy::Paged { config } else { config.streaming_lists() }
 }
 
-/// Ends the run on the wire, and returns its requests.
+/// Stops the server, and returns the requests that it received.
 async fn over(wire: &Shared) -> Vec<informer_conformance::outcome::Request> {
     let server = lock(wire).server.take();
     let Some(server) = server else { return Vec::new() };
     let requests = server.requests();
-    // It waits for its threads.
+    // Stopping blocks until the server's threads have ended.
     let stopped = tokio::task::spawn_blocking(move || drop(server.stop())).await;
     stopped.expect("the server stops");
     requests
 }
 
-/// The version that its next watch names, if a watch that resumes is what comes next.
+/// Returns the resource version of the watcher's next request, if that resumes a watch.
 async fn next_version(
     stream: &mut (impl Stream<Item = watcher::Result<watcher::Event<DynamicObject>>> + Unpin),
     wire: &Shared,
@@ -217,18 +220,18 @@ async fn next_version(
     (wire.phase == Phase::Opening).then(|| wire.version.clone())
 }
 
-/// What was seen of the stream so far.
+/// The events and state that were observed so far.
 struct Watched {
     epoch: Instant,
     wire: Shared,
     writer: Writer<DynamicObject>,
     reader: Reader<DynamicObject>,
     resource: ApiResource,
-    /// The initial list that runs: each object once, in its last state, as the store takes them.
+    /// The initial list in progress, with the last state of each object, as the store keeps it.
     initial: Vec<DynamicObject>,
-    /// Where each key stands in it.
+    /// The position of each key in `initial`.
     places: BTreeMap<String, usize>,
-    /// True up to the end of an initial list.
+    /// True until the end of an initial list.
     in_initial: bool,
     /// True once an initial list was complete.
     complete: bool,
@@ -241,8 +244,7 @@ impl Watched {
         u64::try_from(self.epoch.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Takes what the stream gives until `end`; each object keeps the consumer for `stall`. False if it ended earlier,
-    /// in a panic.
+    /// Consumes the stream until `end`, and blocks for `stall` per object. Returns false if a panic ended it earlier.
     async fn follow(
         &mut self,
         stream: &mut (impl Stream<Item = watcher::Result<watcher::Event<DynamicObject>>> + Unpin),
@@ -257,7 +259,7 @@ impl Watched {
                 Err(error) => self.error(&error),
             }
             if self.events.len() > told && !stall.is_zero() {
-                // As a loop that handles one event after the other would.
+                // Simulates a loop that handles one event at a time.
                 let calls = u32::try_from(self.events.len() - told).unwrap_or(u32::MAX);
                 let until = Instant::now() + stall.saturating_mul(calls);
                 sleep(until.min(end).saturating_duration_since(Instant::now())).await;
@@ -266,7 +268,7 @@ impl Watched {
         true
     }
 
-    /// Takes an event, into the store first, as `reflector` does; false if the store panics.
+    /// Applies an event to the store, as `reflector` does, and then records it. Returns false if the store panics.
     fn event(&mut self, event: &watcher::Event<DynamicObject>) -> bool {
         let told: Vec<What> = match event {
             watcher::Event::Init | watcher::Event::InitApply(_) => Vec::new(),
@@ -324,14 +326,14 @@ impl Watched {
         true
     }
 
-    /// An object that is there: new, or another state of what the store has.
+    /// Builds the event for an existing object: an update if the store has it, otherwise an add.
     fn there(&self, object: &DynamicObject, cause: Cause) -> What {
         let change = self.change(object, cause);
         if change.old_resource_version.is_none() { What::Add(change) } else { What::Update(change) }
     }
 
     fn change(&self, object: &DynamicObject, cause: Cause) -> Change {
-        // Without a name nothing can be looked up: it panics.
+        // A lookup of an object without a name would panic.
         let named = object.metadata.name.as_ref();
         let old = named.and_then(|_| self.reader.get(&ObjectRef::from_obj_with(object, self.resource.clone())));
         Change {
@@ -384,7 +386,7 @@ impl Watched {
     }
 }
 
-/// What an outcome calls a failure without a status; empty if it has no name for it.
+/// The outcome's reason for a failure that has no Status; empty if there is none.
 fn kind(error: &watcher::Error) -> &'static str {
     let mut next: Option<&(dyn Error + 'static)> = Some(error);
     while let Some(error) = next {
@@ -407,7 +409,7 @@ fn kind(error: &watcher::Error) -> &'static str {
     ""
 }
 
-/// An error and its causes.
+/// Formats an error with its causes.
 fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
@@ -429,7 +431,7 @@ fn key(object: &DynamicObject) -> String {
     }
 }
 
-/// What the store holds, and those of its indexes that the scenario names: kube-runtime has none, they are computed.
+/// Records the store's contents and the scenario's indexes. kube-runtime has no indexes, so they are computed here.
 fn fill(store: &mut Store, scenario: &Scenario, reader: &Reader<DynamicObject>) {
     let mut spaces: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for object in reader.state() {

@@ -1,4 +1,4 @@
-//! Outcomes as files: one request, event or error a line, and rewritten only if more than times has changed.
+//! Writes outcomes to files, with one request, event or error per line.
 
 use informer_conformance::outcome::Outcome;
 use serde_json::{Map, Value};
@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::{fs, io};
 
-/// Writes `outcome` into `folder`, unless one of the same shape is there: what differs between two recordings of one
-/// behaviour is jitter, and would be noise in the history. Says whether it wrote.
+/// Writes `outcome` into `folder`, unless the existing file differs only by jitter, which would be noise in the
+/// history. Returns true if it wrote.
 pub(crate) fn record(folder: &Path, outcome: &Outcome) -> io::Result<bool> {
     let new: Value = serde_json::from_str(&outcome.to_json())?;
     let file = folder.join(format!("{}.json", outcome.name));
@@ -20,7 +20,7 @@ pub(crate) fn record(folder: &Path, outcome: &Outcome) -> io::Result<bool> {
     Ok(true)
 }
 
-/// What an outcome tells beside times and the order between keys.
+/// Normalizes an outcome by removing times and the order between different keys.
 fn shape(mut outcome: Value) -> Value {
     timeless(&mut outcome);
     if let Some(Value::Object(handlers)) = outcome.get_mut("handlers") {
@@ -47,7 +47,7 @@ fn timeless(value: &mut Value) {
     }
 }
 
-/// The text of an outcome, as the recorded ones of other peers are laid out.
+/// Formats an outcome in the same layout as those of the other peers.
 fn format(outcome: &Value) -> String {
     let empty = Map::new();
     let members = outcome.as_object().unwrap_or(&empty);
@@ -67,7 +67,7 @@ fn format(outcome: &Value) -> String {
     format!("{{\n{}\n}}\n", parts.join(",\n"))
 }
 
-/// An array with an element a line, anything else on one line.
+/// Formats an array with one element per line, and any other value on one line.
 fn lines(value: &Value) -> String {
     match value {
         Value::Array(elements) if !elements.is_empty() => {

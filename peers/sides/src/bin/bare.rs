@@ -1,7 +1,7 @@
-//! The bare codec: `serde_json::from_slice` into Pods, one after another, all of them kept, as a cache keeps them.
+//! The cost of decoding alone: `serde_json::from_slice` into Pods, all of which are kept, as in a cache.
 //!
-//! It reads the same bytes from the same server, page by page, into a buffer that it uses again. Only the decoding is
-//! measured: neither the reading nor finding where items begin and end, which is done before by serde_json too.
+//! It reads the same pages from the same server into a reused buffer. Reading them and splitting them into items, also
+//! with serde_json, is not measured.
 
 use informer_peers::meter::{Memory, Meter};
 use informer_peers::side::{Outcome, Task, Work};
@@ -11,7 +11,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// Items that are read before they are decoded.
+/// The number of items that are read before they are decoded.
 const PAGE: usize = 500;
 
 #[derive(serde::Deserialize)]

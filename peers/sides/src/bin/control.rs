@@ -1,6 +1,7 @@
-//! What no cache can do better, for `peers/run cache`: `control store OBJECTS` and `control scale SMALL BIG` read and change
-//! a table of the standard library in the order in which caches are read and changed, without a lock; `control drain SERVER
-//! OBJECTS` reads a list from a socket and drops it.
+//! The control column of `peers/run cache`: a lower bound for any cache.
+//!
+//! `control store OBJECTS` and `control scale SMALL BIG` read and update a standard library map without a lock, in the
+//! same order as the caches. `control drain SERVER OBJECTS` reads a list from a socket and discards it.
 
 use informer_peers::cache::Tiny;
 use informer_peers::pace::{busy, mean_ns};
@@ -11,18 +12,18 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Instant;
 
-/// Updates and reads of one mean.
+/// The number of updates or reads per mean.
 const CALLS: usize = 300_000;
 
-/// In the place of an object: about as large, and it says whose it is and which labels it has, as every object does.
+/// A stand-in for an object, of about the same size and with a key and labels.
 struct Body {
     key: [u8; KEY],
     rest: [u64; 34],
-    /// The values of two labels, one behind the other, in memory of their own.
+    /// The concatenated values of two labels, in a separate allocation.
     labels: Box<str>,
 }
 
-/// Bytes of a key.
+/// The length of a key, in bytes.
 const KEY: usize = 25;
 
 type Item = Arc<Body>;
@@ -54,7 +55,7 @@ type Table = HashMap<Box<[u8]>, Held>;
 
 struct Held {
     item: Item,
-    /// In the place of two indexes: which values it has.
+    /// A stand-in for two indexes: the object's value in each.
     values: [u32; 2],
 }
 
@@ -64,8 +65,8 @@ fn table(size: usize) -> Table {
     (0..size).map(|n| (key(n).into_bytes().into(), held(n))).collect()
 }
 
-/// Puts other items under their keys, in this order, and looks at what is there then. What it takes out goes in again a
-/// round later, as from the caches.
+/// Returns a function that replaces the items `numbers` in order, and calls `look` on each. A replaced item is inserted
+/// again in the next round, as in the caches' jobs.
 fn replacer<R>(numbers: &[usize], look: impl Fn(&Held) -> R) -> impl FnMut(&mut Table, usize) -> R {
     let mut waiting: Vec<Item> = numbers.iter().map(|n| item(*n)).collect();
     move |table, turn| {
@@ -90,7 +91,7 @@ fn store(objects: usize) -> Figures {
     let mut replace = replacer(&numbers, |_| ());
     mean_ns(2 * objects, |turn| replace(&mut table, turn));
     figures.set("update-0", mean_ns(calls, |turn| replace(&mut table, turn)));
-    // No index can do without a look at the labels of what comes, and at the values that it knows.
+    // Any index must at least read the new object's labels and compare them with the known values.
     let parts: Vec<String> = (0..=100_000 / Tiny::IN_PART).map(|part| format!("part-{part}")).collect();
     let blocks: Vec<String> = (0..=objects / Tiny::IN_BLOCK).map(|block| Tiny::block(block * Tiny::IN_BLOCK)).collect();
     let mut indexed = replacer(&numbers, |held| {
@@ -104,7 +105,7 @@ fn store(objects: usize) -> Figures {
     figures.set("get", mean_ns(3 * CALLS, get));
     let keys: Vec<String> = numbers.iter().map(|n| key(*n)).collect();
     figures.set("get-bare", mean_ns(3 * CALLS, |turn| table[keys[turn % keys.len()].as_bytes()].item.rest[20]));
-    // Beside a thread that wakes up as often as a writer does, and writes nothing: nobody waits for anybody.
+    // The other thread wakes as often as a writer but writes nothing, so there is no contention.
     let quiet = busy(getter(&table, &numbers), |_, _| ());
     for id in ["get-busy-half", "get-busy", "get-busy-longest"] {
         figures.set(id, quiet.get(id).expect("it was measured"));
@@ -128,7 +129,7 @@ fn scale(small: usize, big: usize) -> Figures {
     figures
 }
 
-/// The whole list, into a buffer that is used again.
+/// Reads the whole list into a reused buffer.
 fn drain(server: SocketAddr, objects: usize) -> Figures {
     let mut reader = BufReader::new(TcpStream::connect(server).expect("the server"));
     let began = Instant::now();

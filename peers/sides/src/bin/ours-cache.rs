@@ -20,19 +20,19 @@ use std::hint::black_box;
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 
-/// Updates and reads of one mean.
+/// The number of updates or reads per mean.
 const CALLS: usize = 300_000;
-/// Objects that are put into a store by one call, where that is measured.
+/// The number of objects per call in batched updates.
 const TOGETHER: usize = 64;
-/// Answers of hundreds of objects of one mean.
+/// The number of queries per mean, for results of hundreds of objects.
 const LISTS: usize = 3_000;
-/// Answers of thousands of objects of one mean.
+/// The number of queries per mean, for results of thousands of objects.
 const LONG_LISTS: usize = 200;
-/// Objects that are read or changed in turn in a store that has more.
+/// The most objects of a store that are read or updated in turn.
 const SOME: usize = 100_000;
-/// Objects that are read or changed again and again, so that nothing of what that takes leaves the processor's caches.
+/// A number of objects that is small enough to stay in the CPU caches.
 const FEW: usize = 8;
-/// Keys that events go to.
+/// The number of keys that get events.
 const LIVE: usize = 10_000;
 
 fn main() {
@@ -106,17 +106,17 @@ fn store(objects: usize) -> Figures {
     figures
 }
 
-/// How many there are, each looked up as in a list of pointers.
+/// Counts the objects by visiting each one, as in a list of pointers.
 fn walked(objects: &Objects<TinyObject>) -> usize {
     objects.iter().map(black_box).count()
 }
 
-/// Looks into an object, as whoever gets one does.
+/// Reads a field of an object, as any real caller would.
 fn read(object: &TinyObject) -> usize {
     object.metadata().name.len()
 }
 
-/// The first version of every object, and the second one of some in a scattered order: the same objects for every store.
+/// The test objects, shared by all stores: the first version of each, and the second version of a scattered subset.
 struct Versions {
     first: Vec<Obj<TinyObject>>,
     second: Vec<Option<Obj<TinyObject>>>,
@@ -143,7 +143,7 @@ impl Versions {
         store
     }
 
-    /// The same as [`updates`](Self::updates) of so many of the objects, [`TOGETHER`] at a time.
+    /// Like [`updates`](Self::updates), in batches of [`TOGETHER`].
     fn updates_together(&mut self, indexes: usize, some: usize) -> f64 {
         let store = RwLock::new(self.filled(indexes));
         let waiting = &mut self.second[..some];
@@ -158,9 +158,9 @@ impl Versions {
         mean_ns(2 * CALLS.div_ceil(2 * some), update) / some as f64
     }
 
-    /// Updates of a store, to the second version and back, again and again: nanoseconds each, for as many of the objects as
-    /// each of `some` says. What an update takes out goes in again a round later: a garbage collector counts no references,
-    /// and they are no work of the store.
+    /// Measures nanoseconds per update, for each object count in `some`. Updates alternate between the two versions. A
+    /// replaced object is reused in the next round, because reference counting is not the store's work, and a
+    /// garbage-collected peer does none.
     fn updates<const N: usize>(&mut self, indexes: usize, some: [usize; N]) -> [f64; N] {
         let store = RwLock::new(self.filled(indexes));
         let waiting = &mut self.second;
@@ -177,8 +177,7 @@ impl Versions {
     }
 }
 
-/// The same reads and updates in a small store and in a big one: of what lies everywhere in it, and of the same few again and
-/// again.
+/// Measures the same reads and updates in a small and a large store, both scattered and on the same few objects.
 fn scale(small: usize, big: usize) -> Figures {
     let mut figures = Figures::new();
     for (name, size) in [("small", small), ("big", big)] {
@@ -204,7 +203,7 @@ fn scale(small: usize, big: usize) -> Figures {
         };
         note("get", [keys.len(), FEW].map(get));
 
-        // Of a group of neighbours; of one group there are more objects than of the few.
+        // Each query selects one group of neighbours. Even one group has more objects than `FEW`.
         let lists = |each: usize, groups: &[(String, LabelSelector)]| {
             let read = |some: usize| {
                 let read = |turn: usize| {
@@ -236,8 +235,8 @@ fn scattered_names(size: usize, each: usize, name: fn(usize) -> String) -> impl 
     Tiny::scattered(size / each).map(move |group| name(group * each))
 }
 
-/// Processor time for each event, from its feeding to the return of the last handler's call and the end of the object that it
-/// replaced; nothing is merged.
+/// Measures CPU time per event, from feeding it until the last handler has returned and the replaced object is dropped.
+/// No events are coalesced.
 fn events(runs: [(usize, usize); 3]) -> Figures {
     let mut figures = Figures::new();
     for ((handlers, events), single) in runs.into_iter().flat_map(|run| [(run, false), (run, true)]) {

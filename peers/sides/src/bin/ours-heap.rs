@@ -1,4 +1,4 @@
-//! Our cache, in jobs of `peers/run cache` that count the bytes of the heap, which takes time that is not measured:
+//! Our cache, in jobs of `peers/run cache` that count heap bytes. Counting is slow, so they do not measure time:
 //!
 //! ```text
 //! ours-heap overhead OBJECTS | stalled EVENTS | idle tokio|blocking SERVER INFORMERS
@@ -21,7 +21,7 @@ use std::sync::mpsc::channel;
 #[global_allocator]
 static COUNTED: Allocator<System> = Allocator::system();
 
-/// Keys that events go to beside a stalled handler.
+/// The number of keys that get events while a handler is stalled.
 const LIVE: usize = 4_000;
 
 fn main() {
@@ -40,8 +40,8 @@ fn main() {
     figures.print_and_exit()
 }
 
-/// What a store holds beside its objects as they are and the text of their keys: their identity, the table of keys,
-/// indexes, counts of references.
+/// Measures a store's memory beyond its objects and key strings: identities, the key table, indexes and reference
+/// counts.
 fn overhead(objects: usize) -> Figures {
     let mut figures = Figures::new();
     let keys: usize = (0..objects).map(|n| key(n).as_str().len()).sum();
@@ -68,12 +68,12 @@ fn overhead(objects: usize) -> Figures {
     figures
 }
 
-/// A handler that does not return while events come as fast as another one takes them.
+/// Measures memory while one handler is stalled and events arrive as fast as another handler consumes them.
 fn stalled(events: usize) -> Figures {
     let fed = Prebuilt::new(LIVE);
     let (wake, asleep) = channel::<()>();
     let sleeper = fed.handle(Overflow::default(), move |notification| {
-        // It follows its initial state, and sleeps in its first change for as long as the process lives.
+        // The handler consumes its initial state, and then blocks forever in its first change.
         if !matches!(notification, Notification::Added { .. }) {
             let _ = asleep.recv();
         }
@@ -98,7 +98,7 @@ fn stalled(events: usize) -> Figures {
             std::thread::yield_now();
         }
     }
-    // What was merged for it would be missing; then this is the time to say so.
+    // Coalesced events would never arrive, so do not wait long if there are any.
     let _ = all_told.recv_timeout(if other.stats().merged == 0 { PATIENCE } else { REST });
     let kept = Heap::now().since(before);
     let mut figures = Figures::new();
@@ -116,7 +116,7 @@ fn idle_heap(runtime: &str, server: SocketAddr, informers: usize) -> Figures {
         std::thread::sleep(REST);
         (Heap::now().since(before).requested, held)
     };
-    // The runtime, the client and its tables are no part of an informer: they are in both.
+    // The runtime and the client are in both measurements, so the difference excludes them.
     let (with_one, one) = start(1);
     let (with_more, more) = start(1 + informers);
     drop((one, more));

@@ -50,6 +50,7 @@ pub(crate) enum Wake {
     Failed(io::Error),
 }
 
+/// Formats events and writes them to standard output, from any thread.
 pub(crate) struct Output {
     form: Form,
     details: Details,
@@ -69,6 +70,7 @@ impl Output {
         }
     }
 
+    /// Prints one notification that `handler` has received.
     pub(crate) fn event(&self, handler: &str, notification: &Notification<DynamicObject>) {
         let (kind, object, initial, known) = match notification {
             Notification::Added { object, initial, .. } => ("add", object, *initial, true),

@@ -80,6 +80,7 @@ fn kubeconfig(url: &str) -> String {
     )
 }
 
+/// Serves until SIGINT or SIGTERM, and returns the exit code.
 pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     let mut server = new_cluster(Config { seed: options.seed, ..Config::default() });
     if options.garbage_collect {

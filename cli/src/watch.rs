@@ -264,6 +264,7 @@ impl Running {
     }
 }
 
+/// Watches until a signal arrives or standard output closes, and returns the exit code.
 pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     let (wake, woken) = mpsc::channel();
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGUSR1])?;

@@ -19,6 +19,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
     real_time::run::<Blocking>(scenario)
 }
 
+/// The scenario's informer and factory on the blocking adapter.
 struct Blocking {
     informer: Informer<DynamicObject>,
     factory: Factory,

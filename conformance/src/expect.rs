@@ -114,6 +114,7 @@ pub enum HandlerExpect {
     PerKey(BTreeMap<String, Vec<EventMatcher>>),
 }
 
+/// The JSON form of the expected events of one handler, before validation.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct HandlerForm {
@@ -157,10 +158,10 @@ pub struct EventMatcher {
     /// When the handler call started, in ms.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<Bounds>,
-    /// Its type.
+    /// The event's type.
     #[serde(rename = "type", deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub kind: Option<EventType>,
-    /// Its key.
+    /// The object's key.
     #[serde(deserialize_with = "nullable", skip_serializing_if = "Option::is_none")]
     pub key: Nullable<String>,
     /// Uid of the delivered object.
@@ -194,13 +195,13 @@ pub struct ErrorMatcher {
     /// The kind of request that failed.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub phase: Option<ErrorPhase>,
-    /// Its code.
+    /// The error's code.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub code: Option<u16>,
-    /// Its reason.
+    /// The error's reason.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Its complete message.
+    /// The error's complete message.
     #[serde(deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
@@ -234,9 +235,9 @@ pub struct StoreExpect {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ClientGo {
-    /// Its recorded outcome also meets the expectations.
+    /// client-go's recorded outcome also meets the expectations.
     Same,
-    /// Its recorded outcome differs, because of the named deliberate deviations.
+    /// client-go's recorded outcome differs, because of the named deliberate deviations.
     Differs(String),
 }
 
@@ -422,6 +423,7 @@ fn compare_sequence(place: &str, want: &[EventMatcher], got: &[&Event], grace_ms
     }
 }
 
+/// Describes each field in which an event differs from its matcher.
 fn event_differences(want: &EventMatcher, got: &Event, grace_ms: u64) -> Vec<String> {
     let mut mismatches = Vec::new();
     if let Some(at_ms) = want.at_ms.filter(|at_ms| !at_ms.widened(grace_ms).allow(got.at_ms)) {

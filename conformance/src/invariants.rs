@@ -163,6 +163,7 @@ fn collection(scenario: &Scenario) -> String {
     }
 }
 
+/// Adds a violation to `out` for each invalid combination of query parameters.
 fn check_query(request: &Request, out: &mut Vec<String>) {
     let value = |name: &str| request.query.get(name).map_or("", String::as_str);
     let has = |name: &str| !value(name).is_empty();

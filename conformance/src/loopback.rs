@@ -58,6 +58,7 @@ pub struct Loopback {
     acceptor: Option<JoinHandle<()>>,
 }
 
+/// The state that the listener shares with the threads of its connections.
 #[derive(Debug)]
 struct Shared {
     /// Time 0 for recorded requests.
@@ -191,6 +192,7 @@ impl Drop for Loopback {
     }
 }
 
+/// Accepts connections until the server stops, and serves each on its own thread.
 fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
     for stream in listener.incoming() {
         let mut state = shared.state();
@@ -224,11 +226,11 @@ fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
 /// What happens to a connection after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AfterResponse {
-    /// It stays open for another request.
+    /// The connection stays open for another request.
     Reuse,
-    /// It is closed.
+    /// The connection is closed.
     Close,
-    /// It is reset.
+    /// The connection is reset.
     Reset,
 }
 
@@ -313,6 +315,7 @@ enum Framing {
     None,
 }
 
+/// Writes a scripted response with its delays, counted from `arrived`.
 fn send_response(
     shared: &Shared,
     mut stream: &TcpStream,

@@ -132,11 +132,11 @@ pub struct Request {
     pub at_ms: u64,
     /// List or watch.
     pub verb: Verb,
-    /// Its path, without the query.
+    /// The request's path, without the query.
     pub path: String,
-    /// Its query, decoded.
+    /// The request's query, decoded.
     pub query: BTreeMap<String, String>,
-    /// Its `accept`, `accept-encoding` and `authorization` headers, as sent.
+    /// The request's `accept`, `accept-encoding` and `authorization` headers, as sent.
     #[serde(default)]
     pub headers: BTreeMap<String, String>,
     /// The number of its connection, counted from 1; 0 if the connection was refused.

@@ -29,7 +29,7 @@ use std::path::Path;
 pub struct QueueScenario {
     /// Always `queue`.
     pub kind: Kind,
-    /// Its name, which is also the name of its file.
+    /// The scenario's name, which is also the name of its file.
     pub name: String,
     /// The rules that it tests, and a description.
     #[serde(default)]
@@ -118,7 +118,7 @@ pub enum Op {
     Add {
         /// The key.
         key: String,
-        /// Its priority, if given.
+        /// The key's priority, if given.
         priority: Option<i32>,
     },
     /// Adds a key after a delay.
@@ -127,14 +127,14 @@ pub enum Op {
         key: String,
         /// The delay, in ms.
         delay_ms: u64,
-        /// Its priority, if given.
+        /// The key's priority, if given.
         priority: Option<i32>,
     },
     /// Adds a key after the rate limiter's delay.
     AddRateLimited {
         /// The key.
         key: String,
-        /// Its priority, if given.
+        /// The key's priority, if given.
         priority: Option<i32>,
     },
     /// Resets the backoff of a key.
@@ -155,6 +155,7 @@ pub enum Op {
     ShutDownWithDrain,
 }
 
+/// The JSON form of an operation, before validation.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct OpForm {

@@ -86,6 +86,7 @@ fn config(scenario: &QueueScenario) -> Result<QueueConfig, FormError> {
     Ok(QueueConfig::new(scenario.seed).limiter(limiter))
 }
 
+/// The state of a queue scenario while it plays.
 struct Run {
     queue: WorkQueue<String>,
     /// Workers waiting for a key, in FIFO order.

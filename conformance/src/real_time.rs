@@ -55,6 +55,7 @@ struct Observations {
     finished: bool,
 }
 
+/// Records what handlers and observers receive, with timestamps.
 #[derive(Clone)]
 struct Recorder {
     epoch: Instant,
@@ -99,6 +100,7 @@ impl Recorder {
     }
 }
 
+/// A scheduled action of the scenario.
 enum Step<'a> {
     Add(&'a HandlerSpec),
     Remove(&'a str),

@@ -93,7 +93,7 @@ fn check_file_name(file: &Path, name: &str) -> Result<(), FormError> {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Scenario {
-    /// Its name, which is also the name of its file.
+    /// The scenario's name, which is also the name of its file.
     pub name: String,
     /// The rules that it tests, and a description.
     #[serde(default)]
@@ -225,7 +225,7 @@ pub struct InformerSpec {
     pub page_size: u64,
     /// Default resync period of its handlers, in ms. 0 disables resync.
     pub resync_ms: u64,
-    /// Its indexes.
+    /// The informer's indexes.
     pub indexes: Vec<IndexName>,
     /// Minimum `timeoutSeconds` of a watch, in ms. The maximum is twice that.
     pub min_watch_timeout_ms: u64,
@@ -275,7 +275,7 @@ pub enum IndexName {
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct HandlerSpec {
-    /// Its name in the outcome.
+    /// The handler's name in the outcome.
     pub name: String,
     /// When it is added, in ms.
     #[serde(default)]
@@ -283,7 +283,7 @@ pub struct HandlerSpec {
     /// When its removal is requested, in ms.
     #[serde(default)]
     pub remove_at_ms: Option<u64>,
-    /// Its resync period in ms; 0 disables resync. The default is the informer's ([`Scenario::resync_ms`]).
+    /// The handler's resync period in ms; 0 disables resync. The default is the informer's ([`Scenario::resync_ms`]).
     #[serde(default, deserialize_with = "present")]
     pub resync_ms: Option<u64>,
     /// How long each of its calls takes, in ms.
@@ -359,6 +359,7 @@ pub enum Action {
     SetToken(String),
 }
 
+/// The JSON form of a command, before validation.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct CommandForm {
@@ -399,7 +400,7 @@ impl TryFrom<CommandForm> for Command {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verb {
-    /// Without `watch`.
+    /// A request without the `watch` parameter.
     List,
     /// With `watch=1` or `watch=true`.
     Watch,
@@ -511,6 +512,7 @@ pub enum EndKind {
     Hang,
 }
 
+/// The JSON form of a reply, before validation.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct ReplyForm {
@@ -589,6 +591,7 @@ fn headers<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<Vec<(String
     de.deserialize_map(Visitor).map(Some)
 }
 
+/// The JSON form of a body chunk, before validation.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct PartForm {

@@ -35,6 +35,7 @@ pub struct Script {
     unexpected: Option<String>,
 }
 
+/// A rule of the script: which requests it matches, how many more, and its response.
 #[derive(Clone, Debug)]
 struct Entry {
     when: When,

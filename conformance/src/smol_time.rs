@@ -18,6 +18,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
     real_time::run::<Smol>(scenario)
 }
 
+/// The scenario's informer and factory on smol, with their executor.
 struct Smol {
     informer: Informer<DynamicObject>,
     factory: Factory,

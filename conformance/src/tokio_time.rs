@@ -20,6 +20,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
     real_time::run::<Tokio>(scenario)
 }
 
+/// The scenario's informer and factory on tokio, with their runtime.
 struct Tokio {
     // Fields drop in this order, so the factory's tasks end before their runtime.
     informer: Informer<DynamicObject>,

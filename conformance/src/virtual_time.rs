@@ -69,6 +69,7 @@ pub fn run_with(scenario: &Scenario, queue: QueueKind) -> Outcome {
     world.into_outcome()
 }
 
+/// The whole simulation: the clock, the scripted server, the informer and its handlers.
 struct World<'a> {
     scenario: &'a Scenario,
     now: Time,
@@ -89,6 +90,7 @@ struct World<'a> {
     outcome: Outcome,
 }
 
+/// A scheduled step of the simulation.
 enum Step {
     SetToken(String),
     Pause,
@@ -116,6 +118,7 @@ struct Network {
     paused: Option<RequestId>,
 }
 
+/// A request in flight, and the connection that carries it.
 struct Exchange {
     response: Response,
     connection: u64,

@@ -56,6 +56,7 @@ pub enum Decision {
     Fail,
 }
 
+/// Whether there is a credential, when to refresh it, and when it expires.
 #[derive(Clone, Copy, Debug, Default)]
 enum Validity {
     #[default]

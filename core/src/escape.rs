@@ -44,6 +44,7 @@ impl Escaped<()> {
     }
 }
 
+/// Implements `Display` with a closure.
 struct FromFn<F>(F);
 
 impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> fmt::Display for FromFn<F> {
@@ -52,6 +53,7 @@ impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> fmt::Display for FromFn<F> {
     }
 }
 
+/// A writer that escapes the text that passes through it.
 struct Escaper<'a>(&'a mut dyn Write);
 
 impl Write for Escaper<'_> {

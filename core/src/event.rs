@@ -58,8 +58,9 @@ pub enum Notification<T> {
         old: Obj<T>,
         /// How the informer learned of the change.
         cause: Cause,
-        /// False if the delete event was missed: a list no longer contained the object, or contained another uid under
-        /// its key. This is client-go's `DeletedFinalStateUnknown`.
+        /// Whether `object` is the state in which it was deleted. False if the delete event was missed: a list no
+        /// longer contained the object, or contained another uid under its key. This is client-go's
+        /// `DeletedFinalStateUnknown`.
         final_state_known: bool,
     },
 }

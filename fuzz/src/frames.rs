@@ -34,6 +34,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
+/// Parses the chunks. Returns a description of each frame, and the error or whether the body may end here.
 fn read(chunks: &[&[u8]], limits: Limits) -> Outcome {
     let mut decoder = FrameDecoder::new(limits);
     let mut seen = Vec::new();
@@ -81,6 +82,7 @@ fn compare(seen: &[String], body: &str) {
     }
 }
 
+/// The expected description of a frame.
 enum Expected {
     Is(String),
     /// serde_json cannot parse the object into a `Value`, so only the end of the description is known.

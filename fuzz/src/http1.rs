@@ -28,6 +28,7 @@ struct Answer {
     end: End,
 }
 
+/// The state of a response after the last byte.
 #[derive(PartialEq, Eq, Debug)]
 enum End {
     /// The response is complete. True if the connection can be reused.
@@ -61,6 +62,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
+/// Parses a response with our client, reading it in these pieces.
 fn read(pieces: &[&[u8]], then: Then) -> Answer {
     let config = Config::from_url("http://a").expect("a URL");
     let nodes = Resource::cluster("", "v1", "nodes", "Node");
@@ -145,6 +147,7 @@ struct Whole {
     kept: bool,
 }
 
+/// The reference parser. `ends` is true if the connection closes after `bytes`.
 fn naive(bytes: &[u8], ends: bool) -> Option<Whole> {
     let mut rest = bytes;
     let (minor, status, headers) = loop {

@@ -69,6 +69,7 @@ pub fn run(data: &[u8]) {
     assert_eq!((world.phase(), world.current, world.deadline), (Phase::Stopped, None, None));
 }
 
+/// The informer under test, and what the invariants need to know about the steps so far.
 struct Script {
     world: World,
     /// The body in flight is gzip.
@@ -79,6 +80,7 @@ struct Script {
 }
 
 impl Script {
+    /// Performs the step that the next bytes of `data` select.
     fn step(&mut self, data: &mut Bytes<'_>) {
         let world = &mut self.world;
         match data.below(20) {
@@ -169,6 +171,7 @@ impl Script {
         }
     }
 
+    /// Generates a watch frame, list page or error body.
     fn text(&self, which: usize, data: &mut Bytes<'_>) -> String {
         let name = ["a", "b", "c", "d", "e/f"][data.below(5)];
         let version = data.byte().to_string();

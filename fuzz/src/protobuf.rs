@@ -36,6 +36,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
+/// Runs an informer on one response in these chunks, and returns the metadata of the objects that it caches.
 fn cached(strategy: ListStrategy, chunks: &[&[u8]]) -> BTreeMap<String, Metadata> {
     let (codec, mut config) = (Codec::<Pod>::new(PODS).without_managed_fields(), InformerConfig::new(PODS));
     (config.accept, config.reflector.strategy) = (codec.accept(), strategy);

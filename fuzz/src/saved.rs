@@ -25,6 +25,7 @@ pub fn run(data: &[u8]) {
     check(&lines, |lines| Saved::read_as("", "", lines.iter().copied(), |json| Ok(json.to_owned())), String::clone);
 }
 
+/// Checks one way of reading `lines`. `json` serializes an object again.
 fn check<T>(lines: &[&str], read: impl Fn(&[&str]) -> Result<Saved<T>, SavedError>, json: fn(&T) -> String) {
     let saved = match read(lines) {
         Ok(saved) => saved,

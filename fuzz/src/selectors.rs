@@ -19,6 +19,7 @@ pub fn run(data: &[u8]) {
     field_selector(selector, &labels);
 }
 
+/// Checks `text` as a label selector, and matches it against `labels`.
 fn label_selector(text: &str, labels: &BTreeMap<&str, &str>) {
     let selector: LabelSelector = match text.parse() {
         Ok(selector) => selector,

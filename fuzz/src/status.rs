@@ -45,6 +45,7 @@ pub fn run(data: &[u8]) {
     }
 }
 
+/// Compares our parsed Status with serde_json's `tree` of the same bytes.
 fn compare(status: Option<&Status>, tree: &Value) {
     let Some(object) = tree.as_object() else {
         assert_eq!(status, None, "it is no object");

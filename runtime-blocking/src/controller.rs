@@ -232,6 +232,7 @@ pub struct RunningController {
     workers: Workers,
 }
 
+/// The handles of a running controller: its core, the wait group of its threads, and its factory.
 #[derive(Clone)]
 struct Workers {
     core: Arc<ControllerCore>,

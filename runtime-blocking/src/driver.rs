@@ -11,6 +11,7 @@ use informer_runtime::informer::driver::{Drive, GATHER, IoAction, IoEvent};
 use informer_runtime::sync::Arc;
 use std::collections::{BTreeMap, HashMap};
 
+/// The state of the driver thread: a factory's running informers and their open requests.
 pub(crate) struct Driver {
     inner: Arc<Inner>,
     /// Ids are never reused, so a late event for a stopped informer is ignored.
@@ -20,6 +21,7 @@ pub(crate) struct Driver {
     links: HashMap<RequestKey, Arc<Link>>,
 }
 
+/// A started informer and its next deadline.
 struct Running {
     drive: Box<dyn Drive>,
     deadline: Option<Deadline>,
@@ -55,6 +57,7 @@ impl Driver {
         }
     }
 
+    /// Ticks every informer, and then handles the messages that are in the inbox.
     fn round(&mut self) {
         for informer_id in self.informer_ids() {
             self.step(informer_id, IoEvent::Tick);

@@ -69,6 +69,7 @@ pub struct Factory {
     _owner: Arc<Owner>,
 }
 
+/// Shared by the clones of a factory. Dropping it requests a stop.
 struct Owner(Arc<Inner>);
 
 impl Drop for Owner {

@@ -52,6 +52,7 @@ pub(crate) fn cost(chunk: &Vec<u8>) -> usize {
     chunk.capacity() + size_of::<Message>()
 }
 
+/// The state of the thread that runs one request of an informer.
 struct Reader {
     inner: Arc<Inner>,
     link: Arc<Link>,
@@ -71,6 +72,7 @@ impl Reader {
         self.push(Event::End(end));
     }
 
+    /// Sends the request, or passes it to a custom source, and forwards the response to the driver.
     fn exchange(&self, request: &Request, source: Option<Source>) -> Result<(), Fault> {
         let transport = &self.inner.client.transport;
         self.inner.core.ask_gate(request).map_err(|error| Fault::refused(&error).because(error))?;

@@ -15,6 +15,7 @@ trait Stream: AsyncRead + AsyncWrite + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Send> Stream for S {}
 
+/// A TCP, Unix or TLS stream on smol.
 pub(crate) struct SmolSocket(Pin<Box<dyn Stream>>);
 
 impl Socket for SmolSocket {
@@ -31,6 +32,7 @@ impl Socket for SmolSocket {
     }
 }
 
+/// Opens connections with smol's sockets.
 pub(crate) struct SmolNetwork;
 
 impl Network for SmolNetwork {

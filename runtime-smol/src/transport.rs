@@ -15,6 +15,7 @@ use std::time::Duration;
 
 type Connection = Http1Connection<SmolSocket>;
 
+/// The route to one server, and the idle connections to it.
 pub(crate) struct Connector {
     route: Arc<Route>,
     idle: Pool<Connection>,

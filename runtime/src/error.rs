@@ -68,9 +68,9 @@ pub enum Error {
     Offline(String),
     /// A manually populated informer rejected its input.
     NotFed {
-        /// Its resource, as in `lights.example.com`.
+        /// The informer's resource, as in `lights.example.com`.
         informer: String,
-        /// Why.
+        /// The reason for the rejection.
         why: Refusal,
     },
     /// The API server returned an error response.
@@ -102,15 +102,15 @@ pub enum Error {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Lagging {
-    /// What it reads.
+    /// The resource and scope that the informer reads.
     pub subject: String,
     /// True if it reads no server, but is [fed](crate::informer::manual).
     pub fed: bool,
-    /// False if the factory has not been started since the informer was requested.
+    /// Whether the factory has been started since the informer was requested.
     pub started: bool,
     /// True if its driver panicked or its async runtime shut down. Its cache is no longer updated.
     pub dead: bool,
-    /// What failed last.
+    /// The last failure.
     pub failure: Option<Failure>,
     /// The handlers that apply backpressure.
     pub(crate) blocked_by: Vec<String>,

@@ -62,7 +62,7 @@ pub struct FactoryCore {
     /// False while a manager holds the controllers until the caches have caught up.
     pub(crate) fresh: Arc<AtomicBool>,
     pub(crate) needs_fresh_caches: bool,
-    /// Its manager continues as a standby after losing a Lease.
+    /// The factory's manager continues as a standby after losing a Lease.
     pub(crate) rejoins: bool,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
@@ -279,8 +279,8 @@ impl FactoryCore {
         self.registry.statuses().iter().filter_map(|status| status.lagging(dead(status))).collect()
     }
 
-    /// Returns `None` if all informers have synced, and otherwise the generation of [`changed`](Self::changed) to wait
-    /// past.
+    /// Checks whether all informers have synced. Returns `None` if so, and otherwise the generation of
+    /// [`changed`](Self::changed) to wait past.
     ///
     /// # Errors
     ///

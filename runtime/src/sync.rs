@@ -218,6 +218,7 @@ pub struct Signal {
     threads: Condvar,
 }
 
+/// A signal's generation and its waiters.
 #[derive(Default)]
 struct State {
     generation: u64,

@@ -94,7 +94,7 @@ impl Probe {
         namespaces.wanted().into_iter().map(in_namespace).collect()
     }
 
-    /// False if the object belongs to another shard.
+    /// Whether the object belongs to this cache's shard. True for a cache without shards.
     pub fn is_in_shard(&self, key: &Key, uid: &str) -> bool {
         self.cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), Some(uid))) != Some(false)
     }

@@ -46,6 +46,7 @@ use std::time::{Duration, Instant};
 #[doc(alias = "RateLimitingInterface", alias = "DelayingQueue")]
 pub struct WorkQueue<K>(Arc<Shared<K>>);
 
+/// The state that the clones of a queue share.
 struct Shared<K> {
     state: Mutex<State<K>>,
     changed: Arc<Signal>,
@@ -53,6 +54,7 @@ struct Shared<K> {
     limiter: RateLimiter<K>,
 }
 
+/// The core's queue and its waiters, behind the lock.
 struct State<K> {
     queue: queue::WorkQueue<K>,
     /// A caller may be waiting on the signal.

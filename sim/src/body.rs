@@ -148,7 +148,7 @@ pub(crate) struct WatchBody {
 /// How a watch ends after its pending events have been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WatchEnd {
-    /// Without an error: on timeout, on shutdown, or when the resource is removed.
+    /// An end without an error: on timeout, on shutdown, or when the resource is removed.
     Clean,
     /// With a 410 ERROR event.
     Expired,
@@ -273,11 +273,12 @@ impl WatchBody {
     }
 }
 
+/// The kind of a BOOKMARK event.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Bookmark {
     /// Reports only the current version.
     Progress,
-    /// Also marks the end of the initial events, with an annotation.
+    /// Reports the version and, with an annotation, the end of the initial events.
     InitialEventsEnd,
 }
 

@@ -22,6 +22,7 @@ pub(crate) struct Definition {
     pub(crate) warnings: Vec<String>,
 }
 
+/// One version of a custom resource.
 #[derive(Debug)]
 pub(crate) struct Version {
     pub(crate) resource: Resource,

@@ -21,7 +21,7 @@ pub struct Fault {
     name: Option<String>,
     background: bool,
     skip: u64,
-    /// `None` for ever.
+    /// How many more requests the rule affects; `None` for no limit.
     remaining: Option<u64>,
     has_fired: bool,
 }
@@ -149,7 +149,7 @@ pub struct Rules(Vec<Fault>);
 pub struct Subject<'a> {
     /// The HTTP method.
     pub method: &'a str,
-    /// Only the group and the plural are read.
+    /// The request's resource. Only its group and plural are read.
     pub resource: &'a Resource,
     /// Empty for the object itself.
     pub subresource: &'a str,

@@ -59,6 +59,7 @@ impl Fields {
     }
 }
 
+/// Words a selector error as the real server does.
 fn label_selector_message(error: &SelectorError) -> String {
     let (found, expected) = match error.problem() {
         SelectorProblem::Unexpected { found, expected } => (found, *expected),

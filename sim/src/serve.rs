@@ -66,6 +66,7 @@ struct Shared {
     epoch: Instant,
 }
 
+/// The server and its open connections, behind one lock.
 struct State {
     server: Server,
     calls: HashMap<CallId, Arc<Connection>>,

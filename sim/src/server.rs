@@ -95,6 +95,7 @@ pub struct Server {
     call_warnings: Vec<String>,
 }
 
+/// A request whose response is not complete.
 #[derive(Debug)]
 struct Call {
     work: Work,
@@ -103,6 +104,7 @@ struct Call {
     queued: bool,
 }
 
+/// What an open call still has to do.
 #[derive(Debug)]
 enum Work {
     List(ListBody),
@@ -376,6 +378,7 @@ impl Server {
         timers.map(|(at, why)| Some(Deadline { at, why })).fold(None, Deadline::sooner)
     }
 
+    /// Runs the timers that are due: those of watches, delayed requests, and waits for a version.
     fn fire(&mut self, now: Time) {
         let mut due = Vec::new();
         for (&id, call) in &mut self.calls {
@@ -449,6 +452,7 @@ impl Server {
         self.respond(id, &request, response);
     }
 
+    /// Queues the outputs for a response, and keeps the call open if there is more to send.
     fn respond(&mut self, id: CallId, request: &HttpRequest, response: Result<Answer, Status>) {
         const JSON: &str = "application/json";
         let head = |status, kind: &str, extra_headers: Vec<(&'static str, String)>| {
@@ -535,6 +539,7 @@ impl Server {
         self.append(other, key, converted);
     }
 
+    /// Commits a write or removal to the table `at`, and notifies that table's watches.
     fn append(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         let new = new.map(Arc::new);
         debug_assert!(new.as_ref().is_none_or(|object| object.version() == self.version && object.key() == key));

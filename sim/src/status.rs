@@ -15,6 +15,7 @@ pub struct Status {
     resume: Option<String>,
 }
 
+/// The `details` of a Status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Details {
@@ -41,6 +42,7 @@ pub(crate) struct Cause {
     field: Cow<'static, str>,
 }
 
+/// The JSON form of a Status.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Wire<'a> {
@@ -73,7 +75,7 @@ impl Cause {
         Cause::new("FieldValueForbidden", field, format!("Forbidden: {why}"))
     }
 
-    /// `value` must be formatted as JSON.
+    /// The cause for a value that is not one of the supported ones. `value` must be formatted as JSON.
     pub(crate) fn unsupported(field: impl Into<Cow<'static, str>>, value: impl fmt::Display, supported: &str) -> Self {
         let message = format!("Unsupported value: {value}: supported values: {supported}");
         Cause::new("FieldValueNotSupported", field, message)
@@ -208,7 +210,7 @@ impl Status {
         Status::new(404, "NotFound", format!("{of} not found")).with(of.details())
     }
 
-    /// `is_terminating` is true if the existing object is marked for deletion.
+    /// The 409 for a name that is taken. `is_terminating` is true if the existing object is marked for deletion.
     pub(crate) fn exists(of: &Named, is_terminating: bool) -> Self {
         let prefix = if is_terminating { "object is being deleted: " } else { "" };
         Status::new(409, "AlreadyExists", format!("{prefix}{of} already exists")).with(of.details())

@@ -190,6 +190,7 @@ pub(crate) fn merge(target: &str, patch: &str) -> Result<String, MergeError> {
     Ok(out)
 }
 
+/// Appends the result of merging `patch` into `target` to `out`. `depth` is the current nesting.
 fn merge_into(out: &mut String, target: &str, patch: &str, depth: usize) -> Result<(), MergeError> {
     let is_object = |text: &str| text.trim_start().starts_with('{');
     if depth >= MAX_DEPTH {

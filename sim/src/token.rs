@@ -7,13 +7,15 @@ use serde::{Deserialize, Serialize};
 /// The position and version at which a list continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Token {
-    /// `None` (-1 on the wire) means the latest version. The replacement for an expired token uses it.
+    /// The version of the list. `None` (-1 on the wire) means the latest, which the replacement for an expired token
+    /// uses.
     pub(crate) version: Option<u64>,
     /// The key to continue from, relative to the listed namespace or cluster. It is the last key sent plus a NUL, which
     /// is the smallest key after that one.
     pub(crate) start: String,
 }
 
+/// The JSON inside a token.
 #[derive(Serialize, Deserialize)]
 struct Wire<'a> {
     #[serde(default)]

@@ -15,23 +15,23 @@ use crate::text::push_strings;
 use informer_core::object::Resource;
 use serde::Deserialize;
 
-/// The most that keys and values of all annotations of an object may have together.
+/// The maximum total size of an object's annotation keys and values.
 const ANNOTATIONS_MAX: usize = 256 * 1024;
 
-/// Finalizers of Kubernetes itself. The first two are those of its garbage collector.
+/// The built-in finalizers. The first two belong to the garbage collector, and the third to namespaces.
 pub(crate) const ORPHAN: &str = "orphan";
 pub(crate) const FOREGROUND: &str = "foregroundDeletion";
 const OF_NAMESPACES: &str = "kubernetes";
 
-/// Which of the rules count for a resource.
+/// The metadata rules of one resource.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     name: NameRule,
-    /// The type looks at the whole of its metadata, also when it is updated.
+    /// The type's own validation checks all of the metadata again on an update.
     own_check: bool,
-    /// An update must say which version it is of.
+    /// An update must have a `resourceVersion`.
     pub(crate) needs_version: bool,
-    /// A finalizer has a prefix, or is one of Kubernetes itself.
+    /// A finalizer must have a domain prefix or be built in.
     qualified_finalizers: bool,
 }
 
@@ -58,7 +58,7 @@ impl Rules {
             ("", "namespaces" | "services") => NameRule::Label,
             _ => NameRule::Subdomain,
         };
-        // These use the checks that all share, where others have those of the core group.
+        // These groups use only the generic validation. The others add the stricter rules of the core group.
         let shared = custom
             || matches!(group, "coordination.k8s.io" | "rbac.authorization.k8s.io" | "apiextensions.k8s.io")
             || matches!(group, "admissionregistration.k8s.io" | "apiregistration.k8s.io" | "node.k8s.io");
@@ -71,7 +71,7 @@ impl Rules {
         Rules { name, own_check, needs_version, qualified_finalizers: !shared }
     }
 
-    /// What is wrong with a new object.
+    /// Validates the metadata of a new object.
     pub(crate) fn of_new(&self, draft: &Draft<'_>) -> Vec<Cause> {
         let mut causes = Vec::new();
         if !draft.generate_name.is_empty() {
@@ -84,7 +84,7 @@ impl Rules {
         }
         let refusals = if draft.name.is_empty() { Vec::new() } else { self.name.refusals(&draft.name) };
         causes.extend(refusals.into_iter().map(|why| Cause::invalid("metadata.name", quoted(&draft.name), why)));
-        // Of what has none it is empty.
+        // A cluster-scoped object has an empty namespace.
         let refusals = if draft.namespace.is_empty() { Vec::new() } else { NameRule::Label.refusals(&draft.namespace) };
         causes.extend(
             refusals.into_iter().map(|why| Cause::invalid("metadata.namespace", quoted(&draft.namespace), why)),
@@ -94,12 +94,12 @@ impl Rules {
         causes
     }
 
-    /// What is wrong with an update; `status` says that it is one of the status alone.
+    /// Validates the metadata of an update. `status` is true for a write to the status subresource.
     pub(crate) fn of_update(&self, draft: &Draft<'_>, before: &Draft<'_>, status: bool) -> Vec<Cause> {
         let mut causes = Vec::new();
         self.whole(draft, Some(before), &mut causes);
         self.changed(draft, before, &mut causes);
-        // Once more by the type.
+        // The type's own validation repeats the generic checks.
         self.changed(draft, before, &mut causes);
         self.finalizers_are_qualified(draft, &mut causes);
         if self.own_check && !status {
@@ -109,7 +109,7 @@ impl Rules {
         causes
     }
 
-    /// What is checked of any state.
+    /// Checks the rules that apply to every state of an object: labels, annotations, owners and finalizers.
     fn whole(&self, draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut Vec<Cause>) {
         labels_and_owners(draft, before, causes);
         for name in &draft.finalizers {
@@ -124,7 +124,7 @@ impl Rules {
         }
     }
 
-    /// What is checked of the change, and, once more, of what it leads to.
+    /// Checks the rules for a change, and then the labels, annotations and owners again.
     fn changed(&self, draft: &Draft<'_>, before: &Draft<'_>, causes: &mut Vec<Cause>) {
         const IMMUTABLE: &str = "field is immutable";
         if before.is_dying() {
@@ -169,7 +169,7 @@ impl Rules {
     }
 }
 
-/// What stands as it stood was found good before.
+/// Checks labels, annotations and owner references. Those that equal `before` were validated earlier, and are skipped.
 fn labels_and_owners(draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut Vec<Cause>) {
     let is_news = |name: &str| before.is_none_or(|before| before.meta(name) != draft.meta(name));
     if is_news("labels") {
@@ -183,7 +183,7 @@ fn labels_and_owners(draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut
         let mut bytes = 0;
         for (key, value) in draft.pairs("annotations") {
             bytes += key.len() + value.len();
-            // The rule of labels, but letters may be large.
+            // Annotation keys follow the rule for label keys, but may have upper-case letters.
             let wrong = key_refusals(&key.to_lowercase()).into_iter();
             causes.extend(wrong.map(|why| Cause::invalid("metadata.annotations", quoted(&key), why)));
         }
@@ -196,7 +196,7 @@ fn labels_and_owners(draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut
     }
 }
 
-/// References that name nobody keep their object for ever, or have it collected at once.
+/// Checks owner references. An incomplete one would keep its object forever, or have it collected at once.
 fn owners(text: &str, causes: &mut Vec<Cause>) {
     let all: Vec<OwnerReference> = serde_json::from_str(text).unwrap_or_default();
     let mut controller: Option<String> = None;

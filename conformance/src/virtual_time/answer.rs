@@ -21,12 +21,14 @@ pub(super) enum Arrival {
     End(End),
 }
 
+/// A scripted response that is being delivered.
 pub(super) struct Response {
     stage: Stage,
     /// True if the connection can be reused after the response ends.
     reusable: bool,
 }
 
+/// What the client observes next.
 enum Stage {
     Refused,
     /// The connection is accepted. Without a timeline, no response follows.

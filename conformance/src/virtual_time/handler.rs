@@ -12,6 +12,7 @@ use informer_core::listener::{Delivery, Notification, Ring};
 use informer_core::store::Snapshot;
 use informer_core::time::{Duration, Time};
 
+/// A simulated handler, its buffer, and the events that it has received.
 pub(super) struct Handler<'a> {
     spec: &'a HandlerSpec,
     ring: Ring<DynamicObject>,
@@ -21,12 +22,13 @@ pub(super) struct Handler<'a> {
     events: Vec<Event>,
 }
 
+/// The lifecycle of a handler.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     /// Not attached yet, or stopped. Receives no events.
     Idle,
     Attached,
-    /// Its removal waits for the running call.
+    /// The handler's removal waits for the running call.
     Leaving,
     Removed,
 }

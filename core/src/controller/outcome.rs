@@ -137,21 +137,21 @@ impl fmt::Debug for ReconcileError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {
-    /// It succeeded. The backoff is reset.
+    /// The reconcile succeeded. The backoff is reset.
     Done,
-    /// It succeeded and runs again after this delay. The backoff is reset.
+    /// The reconcile succeeded and runs again after this delay. The backoff is reset.
     RequeueAfter(Duration),
-    /// It failed, and is retried with backoff.
+    /// The reconcile failed, and is retried with backoff.
     Retry(String),
-    /// It failed, and is not retried. The backoff is reset.
+    /// The reconcile failed, and is not retried. The backoff is reset.
     GiveUp(String),
-    /// It panicked, and is retried with backoff.
+    /// The reconcile panicked, and is retried with backoff.
     Panicked(String),
     /// The item was dropped without being acknowledged, and is retried with backoff.
     Unanswered,
-    /// It was cancelled when this timeout expired, and is retried with backoff.
+    /// The reconcile was cancelled when this timeout expired, and is retried with backoff.
     CutShort(Duration),
-    /// It failed, and is retried with backoff, but no sooner than after this delay.
+    /// The reconcile failed, and is retried with backoff, but no sooner than after this delay.
     RetryAfter(String, Duration),
 }
 

@@ -81,6 +81,7 @@ pub(super) struct RunTracker {
     reported: u64,
 }
 
+/// A running reconcile and its start time.
 #[derive(Debug)]
 struct Started {
     key: Key,

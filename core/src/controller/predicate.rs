@@ -88,7 +88,7 @@ impl Vote {
 ///
 /// A closure is a predicate; wrap it in [`when`] to combine it with others.
 pub trait Predicate<T>: Send + Sync + 'static {
-    /// False if the notification should be ignored.
+    /// Whether the notification should trigger a reconcile.
     fn passes(&self, event: &Notification<T>) -> bool;
 
     /// Like [`passes`](Self::passes), but may abstain. Combinators call this.
@@ -220,6 +220,7 @@ pub fn labels_match(selector: LabelSelector) -> When<LabelsMatch> {
 #[derive(Clone, Copy, Debug)]
 pub struct MetadataChanged(Field);
 
+/// The part of the metadata that a predicate compares.
 #[derive(Clone, Copy, Debug)]
 enum Field {
     Labels,

@@ -22,6 +22,7 @@ pub struct DecodeJob {
     hash_seed: u64,
 }
 
+/// The count and size of the items that were skipped because the store has them.
 #[derive(Clone, Copy, Debug, Default)]
 struct Unchanged {
     items: usize,
@@ -46,6 +47,7 @@ pub(crate) enum Trust {
     Nothing,
 }
 
+/// Whether the store has an item's key, and whether in the same state.
 #[derive(Clone, Copy)]
 enum Known {
     No,
@@ -197,6 +199,7 @@ impl DecodeJob {
     }
 }
 
+/// Decodes item `at` of the job's batch. An item that cannot be decoded becomes `Item::Bad`.
 fn decode_item<T>(
     job: &DecodeJob,
     at: usize,

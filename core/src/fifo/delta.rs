@@ -220,6 +220,7 @@ pub struct DeltaFifo<T> {
     closed: bool,
 }
 
+/// The key that has been popped and is being processed.
 struct InFlight<T> {
     key: Key,
     newest: Delta<T>,

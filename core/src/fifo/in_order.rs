@@ -38,6 +38,7 @@ use alloc::vec::Vec;
 /// The largest buffer capacity that is retained between commits. An event produces at most two notifications.
 const MAX_SPARE_CAPACITY: usize = 2 * COMMIT_EVENTS;
 
+/// One queued change.
 enum Delta<T> {
     Event(Item<T>),
     /// Events that arrived together, at most one commit's worth.

@@ -23,7 +23,7 @@ pub(super) enum FinalState {
 
 /// A change to one object that can be coalesced with the next one.
 pub(super) trait Coalesce: Sized {
-    /// Returns `None` unless this change is a deletion.
+    /// For a deletion, whether its final state is known. `None` for any other change.
     fn deletion(&self) -> Option<FinalState>;
 
     /// Coalesces this change with `next`, where neither is a deletion. Returns the change to keep and the one to
@@ -34,12 +34,14 @@ pub(super) trait Coalesce: Sized {
 /// Changes that coalescing removed.
 pub(super) type Discarded<D> = SmallVec<[D; 2]>;
 
+/// The queued changes of one key, oldest first.
 pub(super) struct KeyDeltas<D> {
     pub(super) list: Vec<D>,
     /// The key belongs to the first list. Only `DeltaFifo` uses this.
     pub(super) initial: bool,
 }
 
+/// The queued changes of all keys, and the order in which the keys are popped.
 pub(super) struct KeyedDeltas<D> {
     by_key: BTreeMap<Key, KeyDeltas<D>>,
     order: VecDeque<Key>,

@@ -16,6 +16,7 @@ use crate::object::{Key, Obj, Version};
 use crate::store::{COMMIT_EVENTS, Change, Commit, Gone, Item, Staged, VersionUpdate};
 use alloc::vec::{self, Vec};
 
+/// The events that wait to be committed, grouped by key, and a list if one is pending.
 pub(crate) struct PerKeyQueue<T> {
     queued: KeyedDeltas<Item<T>>,
     /// The remaining changes of the key that is being popped.

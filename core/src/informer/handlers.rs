@@ -5,14 +5,15 @@ use super::io::{HandlerId, Notice, Output};
 use crate::reflector::Phase;
 use crate::time::{Duration, Time};
 
+/// What the state machine knows of one handler.
 pub(super) struct Handler {
     pub(super) id: HandlerId,
     pub(super) resync: Option<Duration>,
     pub(super) next_resync: Option<Time>,
-    /// Its ring began with the preloaded state.
+    /// The handler's ring began with the preloaded state.
     pub(super) begun: bool,
     pub(super) attached: bool,
-    /// Its ring is full, which blocks the informer.
+    /// The handler's ring is full, which blocks the informer.
     pub(super) full: bool,
 }
 

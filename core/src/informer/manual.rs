@@ -290,6 +290,7 @@ fn probe_changes<T>(items: &mut [Item<T>], store: &Store<T>) {
     }
 }
 
+/// A manually supplied list or batch of changes, converted for the delta queue.
 pub(crate) enum FedWork<T> {
     List(Staged<T>, Version),
     Changes(Vec<Item<T>>),

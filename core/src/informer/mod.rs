@@ -112,6 +112,7 @@ pub const DECODE_BYTES: usize = 256 * 1024;
 /// The attempt number of a manually fed list. The reflector's attempts start at 1.
 const NO_ATTEMPT: u64 = 0;
 
+/// Input that waits, in order, to be decoded or queued for a commit.
 enum Work<T> {
     Fed(Fed<T>),
     Decode(Ticket, RawBatch),
@@ -121,6 +122,7 @@ enum Work<T> {
     CaughtUp(u64),
 }
 
+/// The job that the driver is doing for this informer. There is at most one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Busy {
     No,
@@ -425,6 +427,7 @@ impl<T> Informer<T> {
         assert_eq!(waiting + decoding, self.waiting_bytes, "waiting_bytes counts every undecoded byte once");
     }
 
+    /// Turns one effect of the reflector into outputs or queued work.
     fn effect(&mut self, effect: Effect) {
         match effect {
             Effect::Send(request) => {
@@ -653,6 +656,7 @@ impl<T> Informer<T> {
         }
     }
 
+    /// Finishes a commit: reports its quarantined objects and, for a list, tells the reflector that it was applied.
     fn committed(&mut self, now: Time, receipt: Receipt<T>) {
         let Busy::Committing(list) = self.busy else {
             panic!("Input::Committed without an outstanding Output::Commit")

@@ -198,6 +198,7 @@ impl core::error::Error for Conflict {}
 /// The type of the cached objects is part of the key: one collection that is read as two types is two informers.
 pub struct Registry<V>(BTreeMap<(Scope, TypeId), Entry<V>>);
 
+/// A shared informer, and the options that it was created with.
 struct Entry<V> {
     options: Fingerprint,
     handle: V,

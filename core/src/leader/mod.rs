@@ -65,6 +65,7 @@ pub struct Election {
     write_failed: bool,
 }
 
+/// This candidate's state in the election.
 #[derive(Clone, Copy, Debug)]
 enum Role {
     Standby,
@@ -73,12 +74,14 @@ enum Role {
     Ended(End),
 }
 
+/// The next request and when it is due, or the request in flight.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Due(Action, Time),
     Sent(Action, Time),
 }
 
+/// A request about the Lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
     Read,

@@ -18,6 +18,7 @@
 use super::Notification;
 use super::entry::Entry;
 
+/// The result of coalescing a new change with a key's last buffered one.
 pub(super) enum Joined<T> {
     /// One entry replaces the earlier one.
     One(Entry<T>),

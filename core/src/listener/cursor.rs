@@ -20,6 +20,7 @@ pub struct Walk<T> {
     owned: Option<Notification<T>>,
 }
 
+/// Where a cursor's notifications come from.
 enum Source<T> {
     Batch(Batch<T>),
     /// A batch under [`Recreated::Flagged`]. It is a separate variant so that other handlers skip the check for

@@ -5,6 +5,7 @@ use crate::event::Notification;
 use crate::object::{Key, KeyRef};
 use crate::store::Snapshot;
 
+/// Undelivered notifications, or a marker, in a handler's ring.
 pub(super) enum Entry<T> {
     /// The undelivered part of a batch, starting at `at`.
     Batch {

@@ -19,7 +19,7 @@ use std::vec::Vec;
 struct CursorHandler {
     ring: Ring<u64>,
     walk: Option<Walk<u64>>,
-    /// `None` if nothing is borrowed.
+    /// The shared position; `None` if nothing is borrowed.
     place: Option<usize>,
 }
 

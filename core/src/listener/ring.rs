@@ -224,6 +224,7 @@ impl<T> Ring<T> {
         }
     }
 
+    /// Takes the next delivery from the front, and removes the entries that are used up.
     fn pop_next(&mut self) -> Option<Delivery<T>> {
         loop {
             match self.entries.front_mut()? {
@@ -495,6 +496,7 @@ impl<T> Ring<T> {
         self.merging = Some(last);
     }
 
+    /// Coalesces a notification with the last buffered change of its key, or appends it if there is none.
     fn merge(&mut self, notification: Notification<T>) {
         let key = notification.key();
         let hash = self.hasher.hash_one(key);

@@ -26,6 +26,7 @@ pub(super) const MIN_OBJECTS_PER_CHUNK: usize = 4;
 /// result for long, use [`into_vec`](Self::into_vec), which keeps only the matching objects.
 pub struct Objects<T>(pub(super) Found<T>);
 
+/// How a result holds its objects: as separate handles, as shared chunks, or as a whole snapshot.
 pub(super) enum Found<T> {
     Handles(Vec<Obj<T>>),
     Part(Part<T>),
@@ -143,6 +144,7 @@ pub struct Iter<'a, T> {
     remaining: usize,
 }
 
+/// The position of an iterator, for each form of `Found`.
 enum Cursor<'a, T> {
     Handles(slice::Iter<'a, Obj<T>>),
     Part(PartIter<'a, T>),

@@ -61,6 +61,7 @@ pub struct Overlay<T> {
     evicted: Vec<Obj<T>>,
 }
 
+/// An own write that the cache may not have yet.
 struct Entry<T> {
     version: Version,
     /// The store's rollback count when the entry was made.
@@ -68,6 +69,7 @@ struct Entry<T> {
     write: Write<T>,
 }
 
+/// What a write did to its key.
 enum Write<T> {
     Put(Obj<T>),
     Deleted(Uid),
@@ -105,7 +107,7 @@ pub enum OverlayError {
     Incomparable {
         /// The key of the written object.
         key: Key,
-        /// Its version.
+        /// The write's version.
         version: Version,
     },
     /// [`MAX_ENTRIES`] writes are already waiting for the cache.

@@ -54,6 +54,7 @@ struct Clause<'a, 's> {
     condition: Condition<'s>,
 }
 
+/// One condition of a query.
 #[derive(Clone, Copy)]
 enum Condition<'s> {
     Namespace(&'s str),
@@ -217,6 +218,8 @@ impl<'a, 's, T> Selection<'a, 's, T> {
         self.detach_at_most(HANDLES_AT_ONCE)
     }
 
+    /// Collects the candidates, so that the query can be finished without the store's lock. Up to `handles` candidates are
+    /// filtered here. More are returned as shared chunks, and filtered later.
     fn detach_at_most(self, handles: usize) -> Detached<'s, T> {
         let mut candidates = self.candidates();
         let Selection { store, origin, clauses, mut object_tests } = self;

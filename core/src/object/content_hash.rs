@@ -41,7 +41,7 @@ impl ContentHash {
         ContentHash(NonZeroU64::new(hasher.digest()).unwrap_or(NonZeroU64::MIN))
     }
 
-    /// The same hash for JSON that was not scanned. `api_version` applies if the JSON has none.
+    /// Computes the content hash of JSON that was not scanned. `api_version` applies if the JSON has none.
     pub(crate) fn of_json(json: &str, api_version: &str) -> Option<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]

@@ -43,6 +43,7 @@ pub struct DynamicObject {
     json: Box<str>,
 }
 
+/// The fields that are parsed from every object's JSON.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Header {

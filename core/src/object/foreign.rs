@@ -36,6 +36,7 @@ pub struct Foreign<K> {
     value: Arc<K>,
 }
 
+/// The fields that are parsed from the JSON beside the user's type.
 #[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Header {

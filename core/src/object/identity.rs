@@ -96,7 +96,7 @@ impl<'a> KeyRef<'a> {
 }
 
 impl<S: AsRef<str>> Key<S> {
-    /// The same key, borrowed.
+    /// Borrows this key.
     pub fn borrowed(&self) -> KeyRef<'_> {
         Key(self.0.as_ref())
     }
@@ -210,10 +210,11 @@ pub struct Uid<S = Box<str>>(UidRepr<S>);
 /// A borrowed [`Uid`].
 pub type UidRef<'a> = Uid<&'a str>;
 
+/// A uid as the 16 bytes of a UUID, or else as a string.
 #[derive(Clone, Copy, Hash)]
 enum UidRepr<S> {
     Uuid([u8; 16]),
-    /// Never a canonical UUID, so that each uid has one representation.
+    /// Any other uid. Never a canonical UUID, so that each uid has one representation.
     Text(S),
 }
 
@@ -251,7 +252,7 @@ impl<'a> UidRef<'a> {
 }
 
 impl<S: AsRef<str>> Uid<S> {
-    /// The same uid, borrowed.
+    /// Borrows this uid.
     pub fn borrowed(&self) -> UidRef<'_> {
         Uid(match &self.0 {
             UidRepr::Uuid(bytes) => UidRepr::Uuid(*bytes),
@@ -283,7 +284,7 @@ impl<S: AsRef<str>> Uid<S> {
     }
 }
 
-/// Only the canonical form (lower case, hyphens in place), so that printing gives back the same bytes.
+/// Parses a UUID in canonical form only (lower case, hyphens in place), so that printing gives back the same bytes.
 fn parse_uuid(text: &str) -> Option<[u8; 16]> {
     // A table, because a branch on random digits is mispredicted half of the time.
     const DIGITS: [u8; 256] = {
@@ -406,7 +407,7 @@ impl Version<String> {
 }
 
 impl<S: AsRef<str>> Version<S> {
-    /// The same version, borrowed.
+    /// Borrows this version.
     pub fn borrowed(&self) -> VersionRef<'_> {
         Version(self.0.as_ref())
     }

@@ -13,6 +13,7 @@ use serde_json::Value;
 /// Longer paths are cut off.
 const MAX_DEPTH: usize = 32;
 
+/// The deserializer's position in a document, as a count for each level of nesting.
 #[derive(Default)]
 pub(super) struct Path {
     /// For each enclosing object or array, how many of its values have been started.
@@ -48,14 +49,16 @@ impl Path {
     }
 }
 
+/// A position in a document, as a readable path and the value there.
 #[derive(Default)]
 pub(super) struct Place {
     /// As in `spec.ports[1].addr`. It is empty for the whole document.
     pub(super) path: String,
-    /// Null if it is malformed.
+    /// The value at `path`; null if it is malformed.
     pub(super) value: Value,
 }
 
+/// A visitor that follows the counts of a [`Path`] through a document to fill in a [`Place`].
 struct Follow<'a> {
     counts: &'a [Cell<usize>],
     place: &'a mut Place,

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde::de::value::{BorrowedStrDeserializer, StrDeserializer};
 use serde::de::{DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor};
 
+/// The JSON that is being deserialized, and the current position in it.
 pub(super) struct Document<'de> {
     pub(super) json: &'de str,
     pub(super) path: Path,

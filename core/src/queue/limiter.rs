@@ -27,7 +27,7 @@ impl Limiter {
         Limiter { base, cap, bucket: None }
     }
 
-    /// The same limiter with a bucket.
+    /// Adds a token bucket to this limiter.
     #[must_use]
     pub const fn with_bucket(mut self, bucket: Bucket) -> Self {
         self.bucket = Some(bucket);

@@ -164,6 +164,7 @@ pub struct WorkQueue<K> {
     phase: Phase,
 }
 
+/// Whether the queue is open or shutting down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Open,
@@ -171,6 +172,7 @@ enum Phase {
     Draining,
 }
 
+/// The state of one tracked key.
 struct Entry<K> {
     key: K,
     /// Kept so that neither growth of the table nor removal reads the key again.

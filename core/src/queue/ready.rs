@@ -24,7 +24,7 @@ const PROMOTED: u32 = u32::MAX;
 #[derive(Default)]
 pub(super) struct Ready {
     normal: VecDeque<u32>,
-    /// Never starts with [`PROMOTED`].
+    /// The keys of low priority. Never starts with [`PROMOTED`].
     low: VecDeque<u32>,
     /// The position of the front of `low`. Positions wrap around.
     low_front: u32,

@@ -33,6 +33,7 @@ impl Timer {
     }
 }
 
+/// The timers of the delayed keys, earliest first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timers {
     heap: Vec<Timer>,

@@ -23,6 +23,7 @@ use serde::Deserialize;
 /// Bounds the requests of one proof. Large groups have about five versions.
 const MAX_VERSIONS: usize = 64;
 
+/// A check in progress of whether a resource is installed.
 pub(super) struct Proof {
     /// The current request is last.
     steps: Vec<Step>,
@@ -40,6 +41,7 @@ pub(super) enum Sentinel {
     Version,
 }
 
+/// One request of a [`Proof`].
 enum Step {
     Groups,
     Version {
@@ -51,6 +53,7 @@ enum Step {
     Poll,
 }
 
+/// What the responses so far show.
 pub(super) enum Finding {
     /// Send the next request.
     Continue,
@@ -215,7 +218,7 @@ fn listed_versions(body: &[u8], resource: &Resource) -> Option<Vec<String>> {
     Some(versions.map(|one| one.version).collect())
 }
 
-/// `None` if `body` is not an `APIResourceList`.
+/// Parses the resources of a discovery document. `None` if `body` is not an `APIResourceList`.
 fn listed_resources(body: &[u8]) -> Option<Vec<Entry>> {
     Some(parse(body, "APIResourceList")?.resources.unwrap_or_default())
 }

@@ -27,6 +27,7 @@ pub(super) enum Delay {
     None,
 }
 
+/// The next retry delays, and the recent failures that decide when they are reset.
 #[derive(Clone, Debug)]
 pub(super) struct Backoff {
     step: Duration,
@@ -82,6 +83,7 @@ impl Backoff {
         Delay::Refused
     }
 
+    /// Returns the jittered delay before the next attempt, and advances the backoff.
     pub(super) fn next(&mut self, delay: Delay, tuning: &Tuning, rng: &mut Rng) -> Duration {
         let draw = |step: &mut Duration, cap: Duration, rng: &mut Rng| {
             let base = (*step).min(cap);

@@ -37,6 +37,7 @@ const BUDGET_REFILL: Duration = Duration::from_secs(20);
 /// How often a round repeats a probe or short watch whose failure may be permanent, before it lists.
 const MAX_RETRIES: u32 = 2;
 
+/// The requested and confirmed rounds of catching up, and the budget for the lists that they need.
 #[derive(Default)]
 pub(super) struct CatchUp {
     requested: u64,
@@ -55,6 +56,7 @@ pub(super) struct CatchUp {
     retries: u32,
 }
 
+/// The progress of the current round.
 #[derive(Default)]
 enum Step {
     #[default]

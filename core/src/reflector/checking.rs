@@ -38,6 +38,7 @@ pub(super) struct Presence {
     pub(super) is_passive: bool,
 }
 
+/// What is known while an optional resource is not installed.
 pub(super) struct Absence {
     /// The time of the first proof.
     pub(super) since: Time,
@@ -72,6 +73,7 @@ impl Presence {
     }
 }
 
+/// A proof in progress, and the response to its current request.
 pub(super) struct Checking {
     pub(super) exchange: Exchange,
     proof: Proof,
@@ -131,6 +133,7 @@ impl Reflector {
         false
     }
 
+    /// Handles the end of a response: continues the proof, or acts on its finding.
     pub(super) fn checking_end(&mut self, now: Time, checking: Checking, end: &End) {
         let Checking { exchange, mut proof, text, .. } = checking;
         let failure = exchange.failure();

@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 /// How much of an error response's body is kept. A `Status` is far smaller.
 const ERROR_BODY: usize = 64 * 1024;
 
+/// One request in flight, and the times that its timeouts count from.
 pub(super) struct Exchange {
     pub(super) id: RequestId,
     pub(super) sent_at: Time,
@@ -32,6 +33,7 @@ pub(super) struct Exchange {
     unix: Option<Duration>,
 }
 
+/// How far the response has come.
 enum Stage {
     Connecting,
     AwaitingHead,

@@ -172,6 +172,7 @@ pub(super) struct Repeats {
     watch: Option<LastFailure>,
 }
 
+/// The previous failure, kept to count repeats.
 struct LastFailure {
     code: u16,
     reason: String,

@@ -25,6 +25,7 @@ use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
 
+/// A paged list in progress.
 pub(super) struct Listing {
     /// The page in flight; `None` when the list is finished and waits for its commit.
     pub(super) exchange: Option<Exchange>,
@@ -181,6 +182,7 @@ impl Reflector {
         }
     }
 
+    /// Handles the end of a page's response, whether it succeeded or not.
     pub(super) fn listing_end(&mut self, now: Time, mut listing: Listing, end: &End) {
         let failure = listing.exchange.as_ref().and_then(Exchange::failure);
         if let Some((status, retry_after)) = failure {

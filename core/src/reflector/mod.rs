@@ -149,6 +149,7 @@ pub(crate) enum Effect {
 }
 
 // There is one per informer. A box would save a kilobyte, but cost an allocation on every transition.
+/// The reflector's state. The module documentation has the transitions.
 #[allow(clippy::large_enum_variant)]
 enum State {
     Idle,

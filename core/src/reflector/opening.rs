@@ -20,6 +20,7 @@ use crate::wire::{Head, Status, Verb};
 use alloc::string::ToString;
 use alloc::vec;
 
+/// A watch request that has no response headers yet.
 pub(super) struct Opening {
     pub(super) exchange: Exchange,
 }

@@ -28,6 +28,7 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
 
+/// A request for the server's newest version, and the parser of its response.
 pub(super) struct Probing {
     pub(super) exchange: Exchange,
     reader: Option<PageReader>,

@@ -7,11 +7,13 @@ use smallvec::SmallVec;
 /// thousandfold, so one read of 64 KiB may hold 64 MiB.
 pub(super) const MAX_BYTES_PER_FEED: usize = 256 * 1024;
 
+/// The decompressor and the frame parser of one watch body.
 pub(super) struct StreamReader {
     body: Body,
     frames: WatchParser,
 }
 
+/// A parsed part of a watch body.
 pub(super) enum Piece {
     Events(RawBatch),
     Control(Control),

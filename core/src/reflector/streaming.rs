@@ -27,6 +27,7 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
 
+/// A streaming list that has not reached its end marker.
 pub(super) struct Streaming {
     pub(super) exchange: Exchange,
     attempt: u64,
@@ -78,6 +79,7 @@ impl Reflector {
         }
     }
 
+    /// Sends the request for a streaming list.
     pub(super) fn begin_stream(&mut self, now: Time) {
         let freshness = self.memory.freshness();
         let version = match &freshness {
@@ -137,6 +139,7 @@ impl Reflector {
         more
     }
 
+    /// Handles the parsed frames of a streaming list. Those after the end marker go to the watch.
     fn streaming_pieces(&mut self, now: Time, mut streaming: Streaming, mut pieces: impl Iterator<Item = Piece>) {
         while let Some(piece) = pieces.next() {
             match piece {
@@ -221,6 +224,7 @@ impl Reflector {
         Some(Watching::new(exchange, attempt, reader).after_list(listed_for))
     }
 
+    /// Handles a streaming list whose response has ended before the end marker.
     pub(super) fn streaming_end(&mut self, now: Time, streaming: Streaming, end: &End) {
         if let Some((status, retry_after)) = streaming.exchange.failure() {
             self.streaming_rejected(now, &streaming, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
@@ -274,6 +278,7 @@ impl Reflector {
         }
     }
 
+    /// Handles an error response to a streaming list, by retrying it or falling back to a paged list.
     fn streaming_rejected(&mut self, now: Time, streaming: &Streaming, status: &Status, delay: Delay) {
         if self.may_be_absent(status) {
             self.discard();

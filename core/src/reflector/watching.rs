@@ -24,6 +24,7 @@ use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Control, RawBatch};
 use alloc::format;
 
+/// An open watch, and what it has received so far.
 pub(super) struct Watching {
     pub(super) exchange: Exchange,
     pub(super) attempt: u64,
@@ -60,6 +61,7 @@ impl Reflector {
         more
     }
 
+    /// Handles the parsed frames of a watch, and aborts it at the first fault.
     pub(super) fn watching_pieces(&mut self, now: Time, mut watching: Watching, pieces: impl Iterator<Item = Piece>) {
         for piece in pieces {
             match piece {

@@ -153,9 +153,9 @@ impl Error for SelectorError {}
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LabelPart {
-    /// Its key.
+    /// The requirement's key.
     Key,
-    /// Its value.
+    /// The requirement's value.
     Value,
     /// The number to compare its value with.
     Number,

@@ -223,6 +223,7 @@ fn term_len(text: &str) -> usize {
     text.len()
 }
 
+/// Parses one term of the form `field=value`, `field==value` or `field!=value`, and unescapes its value.
 fn requirement(term: Term<'_>) -> Result<FieldRequirement, SelectorError> {
     let Term { text, from, end } = term;
     let part = &text[from..end];

@@ -373,6 +373,7 @@ impl FromStr for LabelSelector {
     }
 }
 
+/// A recursive-descent parser for label selectors.
 struct Parser<'a> {
     text: &'a str,
     lexer: Lexer<'a>,
@@ -394,6 +395,7 @@ impl Parser<'_> {
         SelectorError::new(SELECTOR, self.text, requirement, token.at, problem)
     }
 
+    /// Parses one requirement, such as `!a`, `a=b` or `a in (b, c)`.
     fn requirement(&mut self) -> Result<Requirement, SelectorError> {
         let mut token = self.lexer.next();
         self.from = token.at;

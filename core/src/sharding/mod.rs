@@ -35,6 +35,7 @@ pub struct Assignment {
     assigned: BTreeSet<u16>,
 }
 
+/// The last listed state of a Lease.
 #[derive(Debug)]
 struct SeenLease {
     record: Record,

@@ -36,12 +36,13 @@ pub(crate) enum VersionUpdate {
     Keep,
 }
 
+/// The content of a commit.
 pub(crate) enum Change<T> {
     /// Events of a watch.
     Events(Vec<Item<T>>),
     /// A complete list.
     Replace(Staged<T>),
-    /// Only the version moves (a bookmark).
+    /// A bookmark, which changes only the version.
     Nothing,
 }
 
@@ -239,6 +240,7 @@ impl<T> Store<T> {
         done
     }
 
+    /// Applies one watch event to the store, and records its notifications in `done`.
     fn apply(&mut self, item: Item<T>, done: &mut Committed<T>) {
         match item {
             // Only a list is probed for unchanged objects.

@@ -506,6 +506,8 @@ impl<T> Store<T> {
         found.ok_or_else(|| IndexError::Unknown(String::from(name)))
     }
 
+    /// Stores an object in the slot `known`, or in a new one, and updates the indexes. Returns the object that it
+    /// replaced.
     fn put(&mut self, known: Option<Slot>, mut fresh: Fresh<T>) -> Option<Obj<T>> {
         if fresh.generation != self.indexers.generation {
             // An index was added or removed while the object was being decoded.

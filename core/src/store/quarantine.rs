@@ -190,9 +190,9 @@ const REASON_BYTES: usize = 1024;
 /// `Display` prints one line for a log: `web/a at version 7 cannot be used: …`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BadItem {
-    /// Its key, if the metadata could be read that far.
+    /// The item's key, if the metadata could be read that far.
     pub key: Option<Key>,
-    /// Its version; empty if it has none.
+    /// The item's version; empty if it has none.
     pub version: Version,
     /// What is wrong with it; at most 1 KiB.
     pub reason: String,

@@ -9,6 +9,7 @@ use crate::object::Obj;
 use alloc::vec::Vec;
 use triomphe::{Arc, UniqueArc};
 
+/// A fixed number of slots, which are shared with snapshots and copied together.
 struct Chunk<T>([Option<Obj<T>>; CHUNK]);
 
 impl<T> Clone for Chunk<T> {
@@ -221,6 +222,7 @@ pub(crate) struct Part<T> {
     len: usize,
 }
 
+/// A chunk that a [`Part`] shares with the store.
 struct SharedChunk<T> {
     chunk: Arc<Chunk<T>>,
     /// Which objects of the chunk belong to the part.
@@ -299,6 +301,7 @@ pub(crate) struct PartIter<'a, T> {
     shared: core::slice::Iter<'a, SharedChunk<T>>,
 }
 
+/// The unvisited objects of a part in one chunk.
 enum PartOfChunk<'a, T> {
     /// All 64 slots are in use, and belong to the part.
     Whole(core::slice::Iter<'a, Option<Obj<T>>>),

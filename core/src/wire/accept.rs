@@ -22,7 +22,7 @@ impl Accept {
         self.protobuf
     }
 
-    /// Only the JSON parser can enforce a depth limit below the default.
+    /// Turns protobuf off if `limits` has a depth below the default, which only the JSON parser can enforce.
     pub(crate) fn within(self, limits: Limits) -> Self {
         Accept { protobuf: self.protobuf && limits.depth >= DEPTH, ..self }
     }
@@ -67,6 +67,7 @@ pub(crate) struct Parser<J, P> {
     metadata_only: bool,
 }
 
+/// A value for one of the two wire formats, such as its parser.
 enum Format<J, P> {
     Json(J),
     Protobuf(P),

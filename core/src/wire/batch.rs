@@ -36,11 +36,11 @@ const MAX_COPIED: usize = 256 << 10;
 pub enum ItemKind {
     /// As an item of a list.
     Listed,
-    /// It was created or started to match the watch's selectors.
+    /// The object was created or started to match the watch's selectors.
     Added,
-    /// It changed.
+    /// The object changed.
     Modified,
-    /// It was deleted or stopped matching. The JSON is its last state.
+    /// The object was deleted or stopped matching. The JSON is its last state.
     Deleted,
 }
 
@@ -55,13 +55,14 @@ pub struct RawBatch {
     pub(crate) metadata_only: bool,
 }
 
+/// The position of one item in the batch's buffer, and what the parser found in it.
 #[derive(Clone)]
 struct Entry {
     start: usize,
     length: u32,
     kind: ItemKind,
     too_deep: bool,
-    /// Never set in a batch that a user can see.
+    /// The item is protobuf. Never set in a batch that a user can see.
     protobuf: bool,
     /// The identity fields, relative to `start`. A string with escapes is stored unescaped after the JSON.
     spans: [Span; OF_ITEM.end],
@@ -297,7 +298,7 @@ pub struct RawItem<'a> {
     pub api_version: &'a str,
     /// The object's `kind`. The items of a typed list have none.
     pub object_kind: &'a str,
-    /// It is nested deeper than [`Limits::depth`](super::Limits::depth) allows.
+    /// The object is nested deeper than [`Limits::depth`](super::Limits::depth) allows.
     pub too_deep: bool,
 }
 

@@ -54,7 +54,7 @@ pub enum WireError {
     Status(Status),
     /// An API object that is not a list.
     NotAList {
-        /// Its kind; empty if it has none.
+        /// The body's kind; empty if it has none.
         kind: String,
     },
     /// A `content-encoding` that was not requested.

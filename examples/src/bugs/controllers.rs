@@ -12,6 +12,7 @@ type Result<T = (), E = ReconcileError> = std::result::Result<T, E>;
 
 const FINALIZER: &str = "example.com/cleanup";
 
+/// The custom resource that all of the controllers reconcile.
 #[derive(Deserialize)]
 pub(super) struct Database {
     #[serde(default)]
@@ -33,6 +34,7 @@ impl Object for Database {
     }
 }
 
+/// The clients and state of a controller. `fixed` selects the version without the bug.
 pub(super) struct Operator {
     fixed: bool,
     databases: Api<Database>,
@@ -157,6 +159,7 @@ impl Operator {
     }
 }
 
+/// The client for one kind of child.
 struct Children(Api<DynamicObject>);
 
 impl Children {

@@ -48,6 +48,7 @@ fn main() {
     figures.print_and_exit()
 }
 
+/// Measures updates, reads and queries of kube-runtime's store.
 fn in_store(objects: usize) -> Figures {
     let mut figures = Figures::new();
     let (reader, mut writer) = store::<ConfigMap>();

@@ -88,6 +88,7 @@ fn counting() -> (impl FnMut(&Notification<Pod>) + Send + 'static, Arc<AtomicU64
     (handler, told)
 }
 
+/// Expires the watch of a synced informer, and measures the relist that follows.
 fn measure(
     pods: &InformerHandle<Pod>,
     server: SocketAddr,

@@ -60,6 +60,7 @@ impl Write for &Handle {
     }
 }
 
+/// A socket, with the deadline and the cancellation that end its reads and writes.
 pub(crate) struct Socket {
     handle: Handle,
     deadline: Option<Instant>,

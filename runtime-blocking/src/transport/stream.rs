@@ -7,6 +7,7 @@ use super::socket::Socket;
 use rustls::ClientConnection;
 use std::io::{self, ErrorKind, Read, Write};
 
+/// A plain socket, or a TLS session over another stream.
 pub(super) enum Stream {
     Plain(Socket),
     Tls(Box<ClientConnection>, Box<Stream>),
@@ -20,7 +21,8 @@ impl Stream {
         }
     }
 
-    /// False if the peer has closed the stream or sent unsolicited data, which is then lost.
+    /// Whether an idle stream can be reused. False if the peer has closed it or sent unsolicited data, which is then
+    /// lost.
     pub(super) fn is_quiet(&mut self) -> bool {
         let read = self.socket().set_nonblocking(true).and_then(|()| self.read(&mut [0]));
         self.socket().set_nonblocking(false).is_ok() && read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)

@@ -209,6 +209,8 @@ impl StreamSlot {
         self.guard.of()
     }
 
+    /// Sends a request on this stream and waits for the response head. The error says whether the server may have read
+    /// it.
     pub(super) async fn send(self, outgoing: &Outgoing) -> Result<ResponseParts, Lost> {
         let StreamSlot { sender, guard } = self;
         let mut head = outgoing.head.clone();

@@ -42,6 +42,7 @@ pub(crate) struct ResponseParts {
     body: Body,
 }
 
+/// A response body in either HTTP version.
 pub(crate) enum Body {
     Http1(Http1Connection<TokioSocket>),
     Http2(http2::Body),

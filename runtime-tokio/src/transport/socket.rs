@@ -22,6 +22,7 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
+/// A TCP, Unix or TLS stream on tokio.
 pub(crate) struct TokioSocket(pub(super) Box<dyn Stream>);
 
 impl Socket for TokioSocket {
@@ -45,6 +46,7 @@ impl Socket for TokioSocket {
     }
 }
 
+/// Opens connections with tokio's sockets.
 pub(super) struct TokioNetwork;
 
 impl Network for TokioNetwork {

@@ -19,7 +19,7 @@ pub(super) fn encode(body: &(impl Serialize + ?Sized)) -> serde_json::Result<Vec
 pub(super) struct Fields(BTreeMap<String, Box<RawValue>>);
 
 impl Fields {
-    /// `None` if `json` is not an object.
+    /// Parses a request body. `None` if `json` is not an object.
     pub(super) fn parse(json: &[u8]) -> Option<Self> {
         serde_json::from_slice(json).ok().map(Fields)
     }

@@ -31,6 +31,7 @@ pub struct Event {
     pub(super) regarding: Regarding,
 }
 
+/// The object that an Event is about.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Regarding {

@@ -34,6 +34,7 @@ pub struct EventQueue {
     state: Mutex<State>,
 }
 
+/// The queue's state behind its lock.
 #[derive(Default)]
 struct State {
     series: HashMap<Arc<Event>, Series>,
@@ -49,6 +50,7 @@ struct State {
 
 type Slot = (Instant, u64);
 
+/// The occurrences of one event, and the progress of writing them.
 struct Series {
     seen: Occurrences,
     last_seen: Instant,

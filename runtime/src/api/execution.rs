@@ -69,9 +69,9 @@ struct InFlight {
 
 /// Whether a call belongs to a plan.
 enum Mode {
-    /// Its request is unchanged so far. It has the plan of the current reconcile, if that has one.
+    /// The request is unchanged so far. Holds the plan of the current reconcile, if that has one.
     Unchanged(Option<PlanEntry>),
-    /// Its request was replaced. It has the write, unless the plan does not list it.
+    /// The request was replaced with a dry run. Holds the write, unless the plan does not list it.
     DryRun(Option<Box<PlannedWrite>>),
 }
 

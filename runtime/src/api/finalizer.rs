@@ -32,6 +32,7 @@ pub struct FinalizerEdit<'a, T> {
     added: Option<Obj<T>>,
 }
 
+/// What the edit does with the finalizer.
 #[derive(Clone, Copy, PartialEq)]
 enum Goal {
     Add,
@@ -39,6 +40,7 @@ enum Goal {
     Remove,
 }
 
+/// The next request of an edit.
 #[derive(Clone, Copy, PartialEq)]
 enum Next {
     Patch,

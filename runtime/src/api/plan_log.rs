@@ -13,11 +13,12 @@ impl PlanLog {
         Arc::new(PlanLog(Mutex::new(Some(Planner::default()))))
     }
 
-    /// Returns `None` once the plan is finished.
+    /// Calls `access` with the planner. Returns `None` once the plan is finished.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut Planner) -> R) -> Option<R> {
         self.0.lock().as_mut().map(access)
     }
 
+    /// Ends the plan and returns it. Later records are ignored, and a second call returns an empty plan.
     pub(crate) fn finish(&self) -> Plan {
         self.0.lock().take().unwrap_or_default().finish()
     }
@@ -54,7 +55,10 @@ impl PlanEntry {
     }
 }
 
-/// Shared by a client and all of its clones. It is never turned off, because work that a plan has started can outlive it.
+/// The switch that turns a client's writes into the dry runs of a plan.
+///
+/// A client shares it with all of its clones. It is never turned off, because work that a plan has started can outlive
+/// it.
 #[derive(Default)]
 pub struct PlanSwitch {
     is_on: AtomicBool,

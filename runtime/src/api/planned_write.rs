@@ -17,6 +17,7 @@ pub(super) struct PlannedWrite {
     before: Option<Value>,
 }
 
+/// The progress of a planned write.
 #[derive(PartialEq, Eq)]
 enum Stage {
     Reading,

@@ -34,11 +34,11 @@ pub struct RequestReport {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Written {
-    /// Its resource.
+    /// The object's resource.
     pub resource: Resource,
-    /// Its key, with the name that the server generated if it did.
+    /// The object's key, with the name that the server generated if it did.
     pub key: Key,
-    /// Its uid, if the response has one.
+    /// The object's uid, if the response has one.
     pub uid: Option<Uid>,
     /// The `resourceVersion` in the response. Always set unless `is_delete`. For a delete, it may be the version from
     /// before the request.
@@ -48,10 +48,11 @@ pub struct Written {
     pub is_delete: bool,
     /// True if the response shows that the object no longer exists.
     pub is_gone: bool,
-    /// `None` if the response is not the object itself.
+    /// The object's labels; `None` if the response is not the object itself.
     pub(crate) labels: Option<StringMap>,
 }
 
+/// The fields of a write's response that identify the written object.
 #[derive(Deserialize)]
 struct Body {
     #[serde(default)]
@@ -61,7 +62,8 @@ struct Body {
     details: serde_json::Value,
 }
 
-/// It has no flattened `LossyObjectMeta`, because serde would then build a tree of every response's `managedFields`.
+/// The metadata of a write's response. It has no flattened `LossyObjectMeta`, because serde would then build a tree of
+/// every response's `managedFields`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Metadata {

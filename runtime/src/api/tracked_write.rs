@@ -18,11 +18,11 @@ pub struct WriteTarget {
 
 /// The outcome of a write.
 pub enum WriteOutcome {
-    /// It was not sent, or was rejected.
+    /// The write was not sent, or was rejected.
     NotApplied,
-    /// It succeeded, and wrote this object if the response names one.
+    /// The write succeeded, and wrote this object if the response names one.
     Applied(Option<Box<Written>>),
-    /// It may have been applied, or may still be.
+    /// The write may have been applied, or may still be.
     Unknown,
 }
 
@@ -40,7 +40,8 @@ pub(super) struct TrackedWrite {
 }
 
 impl TrackedWrite {
-    /// Returns `None`, without consuming `callbacks`, if the request changes no collection.
+    /// Reports the start of a write. Returns `None`, without consuming `callbacks`, if the request changes no
+    /// collection.
     pub(super) fn start(
         request: &ApiRequest,
         server: &Arc<str>,
@@ -119,7 +120,7 @@ pub(super) struct TargetPath<'a> {
 }
 
 impl<'a> TargetPath<'a> {
-    /// Returns `None` if the target is not in a collection.
+    /// Splits a request target into its segments. Returns `None` if it is not in a collection.
     pub(super) fn parse(target: &'a str) -> Option<Self> {
         let segments: Vec<_> = target.split('?').next()?.split('/').filter(|segment| !segment.is_empty()).collect();
         let (group, version, rest) = match segments.as_slice() {

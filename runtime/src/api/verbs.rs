@@ -22,7 +22,7 @@ type Built<R> = Result<Operation<R>, Error>;
 #[doc(hidden)]
 pub struct Verbs {
     pub resource: Resource,
-    /// Empty if none is set.
+    /// The field manager; empty if none is set.
     pub field_manager: String,
     pub field_validation: Option<FieldValidation>,
     pub force: bool,

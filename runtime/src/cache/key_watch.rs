@@ -18,6 +18,7 @@ pub(crate) enum KeyState<T> {
     Undecodable { uid: String, error: String },
 }
 
+/// The states of one key that a waiter has not examined yet.
 pub(crate) struct KeyWatch<T> {
     /// True while the cache has a complete list for the key, so that its absence means a deletion.
     is_synced: Box<dyn Fn() -> bool + Send + Sync>,

@@ -120,6 +120,7 @@ impl<T> fmt::Debug for MutationCheck<T> {
     }
 }
 
+/// A cached object, and its hash when it was stored.
 struct Tracked<T> {
     object: Obj<T>,
     hash: u64,

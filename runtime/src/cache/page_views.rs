@@ -23,6 +23,7 @@ pub(crate) struct Views<T> {
     entries: Mutex<Vec<Entry<T>>>,
 }
 
+/// A sorted snapshot, and the query and store revision that it was made for.
 struct Entry<T> {
     namespace: String,
     selector: LabelSelector,

@@ -206,6 +206,7 @@ impl<T> SharedStore<T> {
         self.store.read()
     }
 
+    /// Applies a commit atomically for readers. User code, such as index functions, runs before the store is locked.
     pub(crate) fn commit(&self, mut commit: Commit<T>) -> Committed<T> {
         let _writer = self.lock_writer("a change is committed");
         // Compare the listed objects with the cached ones, outside the store's lock.

@@ -59,7 +59,7 @@ impl Scheme {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Endpoint {
     scheme: Scheme,
-    /// Without brackets, lower case; `localhost` for a socket.
+    /// The host in lower case, without brackets; `localhost` for a socket.
     host: String,
     port: u16,
     /// Empty, or a path with a leading slash and no trailing one.

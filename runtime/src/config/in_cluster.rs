@@ -6,6 +6,7 @@ use crate::error::{ConfigError, ConfigErrorKind};
 /// Where the kubelet mounts token, CA and namespace.
 pub(crate) const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
+/// Builds the configuration of a Pod from its environment and its mounted service account.
 pub(crate) fn config(env: &Environment) -> Result<Config, ConfigError> {
     let (Some(host), Some(port)) = (&env.service_host, &env.service_port) else {
         let message = "this is not a Pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not both set; \

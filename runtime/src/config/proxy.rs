@@ -8,6 +8,7 @@ use std::net::IpAddr;
 
 const SOCKS_PORT: u16 = 1080;
 
+/// How the proxy for a server is chosen.
 #[derive(Clone, Debug)]
 pub(crate) enum ProxySetting {
     FromEnvironment,
@@ -18,7 +19,7 @@ pub(crate) enum ProxySetting {
 /// A proxy. `Display` and `Debug` omit the user and password.
 #[derive(Clone)]
 pub(crate) struct Proxy {
-    /// Its scheme is https if the connection to the proxy uses TLS.
+    /// The proxy's address. Its scheme is https if the connection to the proxy uses TLS.
     pub(crate) endpoint: Endpoint,
     /// SOCKS5 instead of HTTP.
     pub(crate) socks: bool,

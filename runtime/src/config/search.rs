@@ -31,6 +31,8 @@ impl Environment {
     }
 }
 
+/// Loads the files of `$KUBECONFIG`, or else `~/.kube/config`. If they are missing or blank, a Pod uses its service
+/// account.
 pub(super) fn load(env: &Environment, context: Option<&str>) -> Result<Config, ConfigError> {
     let candidates: Vec<PathBuf> = match &env.kubeconfig {
         Some(list) => std::env::split_paths(list).filter(|path| !path.as_os_str().is_empty()).collect(),

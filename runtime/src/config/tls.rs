@@ -55,7 +55,8 @@ impl fmt::Debug for TlsSettings {
     }
 }
 
-/// Keeps the settings unwind safe, which the trait objects in a provider are not. We never mutate a provider.
+/// A rustls crypto provider that is marked as unwind safe, so that the settings stay so. That holds because it is never
+/// mutated.
 #[derive(Clone)]
 pub(crate) struct Provider(pub(crate) Arc<CryptoProvider>);
 

@@ -23,6 +23,7 @@ pub(crate) struct Warnings {
     secret: Option<Arc<Value>>,
 }
 
+/// The warning handler, and the hashes of the warnings that it has received.
 #[derive(Default)]
 struct Shared {
     handler: AssertUnwindSafe<Option<Handler>>,

@@ -59,6 +59,7 @@ impl ControllerCore {
         self.add_source(informer, |sink| source::secondary(informer, sink, Vec::new(), mapper))
     }
 
+    /// Adds an informer as a source of a running controller. `attach` registers the handler that enqueues its keys.
     fn add_source<U: Object>(
         self: &Arc<Self>,
         informer: &InformerHandle<U>,

@@ -9,6 +9,7 @@ use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::time::{Duration, Time};
 
+/// A wait for all caches of a factory to confirm one round of catching up.
 pub(crate) struct Barrier {
     round: Round,
     since: Time,

@@ -8,6 +8,7 @@ use informer_core::__private::{Admission, Caches, HoldReason};
 use informer_core::Key;
 use std::collections::BTreeSet;
 
+/// The caches of a controller's sources, and the namespaces that they watch.
 pub(super) struct SourceCaches {
     /// The primary cache comes first. Empty once the controller has stopped.
     pub(super) all: Vec<Arc<dyn AnyCache>>,

@@ -12,6 +12,7 @@ const MAX_KEYS: usize = 1_000;
 /// An error may quote a whole response.
 const MAX_MESSAGE_CHARS: usize = 1_000;
 
+/// The last failed reconcile of a key.
 pub(super) struct Failure {
     pub(super) trigger: u16,
     pub(super) attempts: u32,
@@ -21,6 +22,7 @@ pub(super) struct Failure {
     at: Time,
 }
 
+/// The last failure of each failing key.
 #[derive(Default)]
 pub(super) struct Failures(BTreeMap<Key, Failure>);
 

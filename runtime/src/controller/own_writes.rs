@@ -8,6 +8,7 @@ use informer_core::__private::Evidence;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
 
+/// A write that one cache is expected to show, and the ways to recognise its arrival.
 pub(super) struct ExpectedWrite {
     cache: Weak<dyn AnyCache>,
     /// Has an empty name if the write was not to one known object.
@@ -19,7 +20,7 @@ pub(super) struct ExpectedWrite {
 }
 
 impl ExpectedWrite {
-    /// Returns `None` if the write cannot affect this cache.
+    /// Describes how a write will show in `cache`. Returns `None` if it cannot affect that cache.
     pub(super) fn new(
         cache: &Arc<dyn AnyCache>,
         target: &WriteTarget,

@@ -15,7 +15,7 @@ use informer_core::{Key, Object};
 use std::collections::BTreeSet;
 
 impl ControllerCore {
-    /// False if a plan must not call the reconciler for this run.
+    /// Whether to call the reconciler for `key`. Always true outside a plan.
     pub(super) fn may_reconcile<T: Object>(&self, primary: &InformerHandle<T>, key: &Key) -> bool {
         if self.plan.get().is_none() {
             return true;

@@ -10,11 +10,11 @@ use informer_core::controller::Verdict;
 /// How a controller learns of the changes of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subscription {
-    /// It has no source of the resource.
+    /// The controller has no source of the resource.
     None,
-    /// It only has `Controller::reads`.
+    /// The controller only has `Controller::reads`.
     TrackedReads,
-    /// It is the primary resource, or has `owns`, `manages` or `watches`.
+    /// The resource is the primary one, or the controller has `owns`, `manages` or `watches` for it.
     Source,
 }
 

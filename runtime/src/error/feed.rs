@@ -9,7 +9,7 @@ pub enum Refusal {
     /// A handler's [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
     /// [`wait_room`](crate::informer::manual::Feeder::wait_room) and `room` wait until it has room.
     Full {
-        /// Its name.
+        /// The handler's name.
         handler: String,
     },
     /// Changes were fed before the first list.

@@ -5,8 +5,9 @@ use informer_core::__private::may_be_applied;
 
 /// The category of an [`Error`], for a `match`. A later release may move some errors to a new, more specific kind.
 ///
-/// An API call whose error is neither [`OutcomeUnknown`](Self::OutcomeUnknown) nor
-/// [`ResponseUndecodable`](Self::ResponseUndecodable) was not applied by its last attempt.
+/// If an API call fails with [`OutcomeUnknown`](Self::OutcomeUnknown), it may have been applied, and with
+/// [`ResponseUndecodable`](Self::ResponseUndecodable) it was. Any other kind means that its last attempt was not
+/// applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
@@ -28,8 +29,8 @@ pub enum ErrorKind {
     TooManyRequests,
     /// Any other error response below 500, and a 500 for a malformed apply or an unreachable admission webhook.
     Rejected,
-    /// The request may or may not have taken effect: it timed out, its connection broke, or it got a 5xx that
-    /// does not rule that out.
+    /// The request may or may not have taken effect: it timed out, its connection broke, it got a 5xx that does not
+    /// rule that out, or a 2xx whose body is not JSON, such as a proxy's login page.
     OutcomeUnknown,
     /// The request succeeded, but its response does not fit the expected type.
     ResponseUndecodable,

@@ -338,7 +338,7 @@ impl<T> Shared<T> {
 /// after a backoff.
 #[must_use = "an item that is dropped unacknowledged counts as a failure and is retried"]
 pub struct Item<T> {
-    /// `None` once the item is acknowledged.
+    /// The core's item; `None` once it is acknowledged.
     given: Option<Given<T>>,
     watched: bool,
     shared: Arc<Shared<T>>,

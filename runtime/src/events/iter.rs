@@ -37,7 +37,7 @@ impl<T: Send + Sync + 'static> Events<T> {
         Events { feed: Feed::new(informer, options, Some(filter)), event: PhantomData }
     }
 
-    /// Also yields [`Delivery::Synced`] once, after the initial state, even if that is empty.
+    /// Makes the iterator also yield [`Delivery::Synced`] once, after the initial state, even if that is empty.
     pub fn with_synced(self) -> Events<T, Delivery<T>> {
         Events { feed: self.feed, event: PhantomData }
     }

@@ -68,7 +68,7 @@ impl<T, E> EventStream<T, E> {
 }
 
 impl<T> EventStream<T> {
-    /// Also yields [`Delivery::Synced`] once, after the initial state, even if that is empty.
+    /// Makes the stream also yield [`Delivery::Synced`] once, after the initial state, even if that is empty.
     pub fn with_synced(self) -> EventStream<T, Delivery<T>> {
         EventStream::from_feed(self.feed)
     }

@@ -133,6 +133,7 @@ where
     factory.spawn(Some(pool.lives.enter()), move || core.is_stopped(), work(Arc::clone(pool)));
 }
 
+/// The loop of one worker task: reconciles keys until the controller stops or retires the worker.
 async fn work<T, F, Fut>(pool: Arc<Pool<T, F>>)
 where
     T: Object,

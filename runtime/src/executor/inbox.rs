@@ -21,6 +21,7 @@ pub(super) enum Event {
     End(RequestId, End),
 }
 
+/// The events that wait for the driver, and the wakers of both ends.
 #[derive(Default)]
 struct Channel {
     queue: VecDeque<Event>,
@@ -101,6 +102,7 @@ impl Inbox {
     }
 }
 
+/// The driver's commands to one request's task.
 #[derive(Default)]
 struct Control {
     paused: bool,

@@ -8,6 +8,7 @@ use std::time::Instant;
 /// Idle connections. The pool has a timer task only while it holds some.
 pub struct Pool<C>(Arc<Shared<C>>);
 
+/// The state that a pool shares with its timer task.
 struct Shared<C> {
     executor: &'static dyn Executor,
     idle: Idle<C>,

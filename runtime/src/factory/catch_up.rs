@@ -18,7 +18,8 @@ impl<'a> FactoryCatchUp<'a> {
         Ok(FactoryCatchUp { factory, round: Round::now() })
     }
 
-    /// Returns `None` when done, and otherwise the generation of the factory's `changed` signal to wait past.
+    /// Checks whether every cache has caught up. Returns `None` if so, and otherwise the generation of the factory's
+    /// `changed` signal to wait past.
     pub fn poll(&self, timed_out: bool) -> Result<Option<u64>, Error> {
         let seen = self.factory.changed().generation();
         let behind: Vec<_> =

@@ -8,6 +8,7 @@ use std::ops::Deref;
 /// One counted reference to an informer; see [`Leased`].
 pub struct Lease(Arc<dyn Leasable + Send + Sync>);
 
+/// The reference count of an informer, without its object type.
 pub(super) trait Leasable {
     fn add(self: Arc<Self>);
     fn release(self: Arc<Self>);

@@ -38,17 +38,19 @@ pub(crate) struct InformerRegistry {
     consistent_first_lists: bool,
 }
 
+/// A factory's informers, and the drivers that wait for a start.
 #[derive(Default)]
 struct Members {
     informers: Registry<Member>,
     unstarted: Vec<Unstarted>,
 }
 
+/// One registered informer and its users.
 struct Member {
     handle: Box<dyn Any + Send>,
     cache: Arc<dyn AnyCache>,
     status: Arc<Status>,
-    /// It was requested without a lease, so it stays until it is stopped explicitly.
+    /// The informer was requested without a lease, so it stays until it is stopped explicitly.
     pinned: bool,
     leases: usize,
 }
@@ -62,6 +64,7 @@ pub(crate) enum Hold {
     Leased,
 }
 
+/// The driver of an informer that waits for the factory's next start.
 struct Unstarted {
     status: Arc<Status>,
     drive: Box<dyn Drive>,
@@ -126,6 +129,7 @@ impl InformerRegistry {
         })
     }
 
+    /// Returns the shared informer for `spec`, and creates it if there is none. `drive` wraps the driver of a new one.
     fn get_or_create<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         mut spec: InformerSpec<T>,

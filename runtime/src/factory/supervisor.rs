@@ -3,6 +3,7 @@
 use super::FactoryCore;
 use informer_core::time::Time;
 
+/// What the test kit needs to know about a factory's manager.
 pub(crate) trait Supervisor: Send + Sync {
     /// Why a controller of this replica cannot run yet. A shard counts as another replica's only if a list that was sent
     /// after `since` says so.

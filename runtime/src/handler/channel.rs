@@ -38,6 +38,7 @@ pub(crate) enum Report {
 
 type ReportFn = dyn Fn(Report) + Send + Sync;
 
+/// A handler's ring, and the state that shares its lock.
 pub(super) struct Buffer<T> {
     pub(super) ring: Ring<T>,
     /// The handler found the ring empty, and waits for the signal or is about to.
@@ -79,6 +80,7 @@ pub(crate) enum Pushed {
     Overflowed,
 }
 
+/// A handler's identity and status flags, which do not depend on the object type.
 pub(super) struct Shared {
     pub(super) id: HandlerId,
     pub(super) name: String,

@@ -125,6 +125,7 @@ impl<T> Deliveries<T> {
         self.channel.shared.closed.load(Ordering::Acquire)
     }
 
+    /// Takes the next run of notifications from the ring, or parks the handler if the ring is empty.
     fn take_turn(&mut self) -> Found {
         let mut buffer = self.channel.buffer.lock();
         // Under the lock, so that nothing is taken once `close` has returned.

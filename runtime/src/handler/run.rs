@@ -14,7 +14,7 @@ pub trait HandlerLoop: Send {
     /// What to wait on after [`Step::Empty`].
     fn signal(&self) -> &Signal;
 
-    /// False if a step never blocks, so that an async adapter can run it on a task.
+    /// Whether a step may block. If not, an async adapter can run it on a task.
     fn may_block(&self) -> bool {
         true
     }

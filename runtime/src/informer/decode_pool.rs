@@ -68,6 +68,7 @@ pub(crate) struct DecodePool {
     offered: Condvar,
 }
 
+/// The batches on offer, and the threads of the pool.
 #[derive(Default)]
 struct State {
     batches: Vec<Offered>,
@@ -240,6 +241,7 @@ impl Drop for ThreadExit<'_> {
     }
 }
 
+/// A batch that several threads decode together, each claiming a part at a time.
 struct SharedJob<T> {
     job: DecodeJob,
     codec: Quiet<Codec<T>>,
@@ -255,6 +257,7 @@ struct SharedJob<T> {
     changed: Condvar,
 }
 
+/// The decoded parts of a shared batch.
 struct Parts<T> {
     decoded: usize,
     parts: Vec<DecodedPart<T>>,

@@ -156,6 +156,7 @@ struct DelayedCommit<T> {
     hashed: usize,
 }
 
+/// Runs one informer: feeds its state machine, decodes, commits to the store and fills the handlers' buffers.
 pub(crate) struct InformerDriver<T> {
     machine: Machine<T>,
     codec: Quiet<Codec<T>>,
@@ -241,6 +242,8 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
+    /// Passes the requests of the informer's handles to the state machine: namespaces, catching up, and mailbox
+    /// commands.
     fn apply_commands(&mut self, now: Time) {
         self.machine.update_namespaces(now);
         let round = self.inner.status.freshness.requested.load(Ordering::SeqCst);
@@ -311,6 +314,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             && self.inner.store.inspect(|store| store.is_empty())
     }
 
+    /// Publishes a notice of the state machine to the informer's status, its tracing span and the observer.
     #[allow(clippy::wildcard_enum_match_arm)] // by default, a notice only goes to observers
     fn notice(&self, notice: &Notice) {
         let status = &self.inner.status;

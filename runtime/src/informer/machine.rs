@@ -8,6 +8,7 @@ use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, O
 use informer_core::reflector::{Health, Phase};
 use informer_core::time::Time;
 
+/// A state machine with one watch, or with one watch per namespace.
 #[allow(clippy::large_enum_variant)] // nearly every informer is `Single`
 pub(super) enum Machine<T> {
     Single(Informer<T>),

@@ -126,6 +126,7 @@ pub(crate) struct NamespaceSet {
     shared: Arc<Shared>,
 }
 
+/// The namespaces and their listeners, behind the set's lock.
 #[derive(Default)]
 struct State {
     entries: BTreeMap<String, Entry>,
@@ -136,7 +137,8 @@ struct State {
     rounds: BTreeMap<String, u64>,
 }
 
-/// Only the driver deletes an entry, when it removes the namespace. So a new entry always gets a new list.
+/// The state of one namespace. Only the driver deletes an entry, when it removes the namespace, so a new entry always
+/// gets a new list.
 #[derive(Default)]
 struct Entry {
     wanted: bool,

@@ -22,6 +22,7 @@ pub struct Progress {
 
 pub(crate) type Reply = Arc<OnceLock<Progress>>;
 
+/// The pending request of a test for the driver's progress.
 #[derive(Default)]
 pub(crate) struct Probes {
     /// Spares the driver the lock outside tests.

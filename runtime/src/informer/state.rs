@@ -28,7 +28,7 @@ pub(crate) enum Command<T> {
     Refresh,
 }
 
-/// The registry that an informer belongs to.
+/// The registry that an informer belongs to, as seen from the informer.
 pub(crate) trait Owner<T>: Send + Sync {
     /// Removes the informer from the registry and stops it.
     fn stop(&self, inner: &Arc<Inner<T>>);
@@ -40,13 +40,17 @@ pub(crate) trait Owner<T>: Send + Sync {
     fn is_stopping(&self) -> bool;
 }
 
+/// One informer, as its handles and its driver share it.
+///
+/// The cached objects are in [`SharedStore`], and the flags and health that do not depend on `T` in [`Status`].
+/// [`Shared`] belongs to the factory, and is the same for all of its informers.
 pub(crate) struct Inner<T> {
     pub(crate) resource: Resource,
     pub(crate) store: Arc<SharedStore<T>>,
     pub(crate) status: Arc<Status>,
     pub(crate) mailbox: Mutex<Vec<Command<T>>>,
     pub(crate) resync: Duration,
-    /// Its key in the registry.
+    /// The informer's key in the registry.
     pub(crate) scope: Scope,
     /// The part of the scope that is cached, if not all of it.
     pub(crate) shard: Option<Shard>,

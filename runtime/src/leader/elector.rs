@@ -35,6 +35,7 @@ pub struct Elector {
     changed: Arc<Signal>,
 }
 
+/// The election's state machine, and the progress of its requests.
 struct State {
     election: Election,
     lease: Lease,
@@ -53,6 +54,7 @@ struct CallError {
     is_write: bool,
 }
 
+/// The kind of a request about the Lease.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CallKind {
     Read,
@@ -278,6 +280,7 @@ impl Elector {
         self.state.lock().error.as_ref().map(|error| error.message.clone())
     }
 
+    /// Passes an input to the election, and reports a resulting change of leadership.
     pub(crate) fn handle(&self, input: Input<'_>) {
         let is_tick = input == Input::Tick;
         let mut state = self.state.lock();

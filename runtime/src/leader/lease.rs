@@ -32,6 +32,7 @@ pub(crate) struct Lease {
     spec: Spec,
 }
 
+/// The `spec` of a Lease.
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Spec {

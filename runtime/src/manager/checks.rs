@@ -22,11 +22,13 @@ thread_local! {
 
 type Function = Box<dyn Fn() -> Result<(), BoxError> + Send + Sync>;
 
+/// The checks of one probe.
 pub(super) struct Checks {
     probe: &'static str,
     checks: Mutex<Vec<Arc<Check>>>,
 }
 
+/// One named check function.
 struct Check {
     name: String,
     probe: &'static str,
@@ -36,6 +38,7 @@ struct Check {
     ended: Signal,
 }
 
+/// The running call of a check, and the result of the last one.
 #[derive(Default)]
 struct State {
     /// The deadline of the call in flight.

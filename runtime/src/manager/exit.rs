@@ -64,7 +64,7 @@ pub enum ManagerError {
     TaskFailed {
         /// The name of the task.
         task: String,
-        /// Its error, or the message of its panic.
+        /// The task's error, or the message of its panic.
         cause: Box<dyn std::error::Error + Send + Sync>,
     },
     /// Tasks were still running after the shutdown timeout, and were cancelled. If one of them was a leader task, the

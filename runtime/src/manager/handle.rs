@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 #[derive(Clone)]
 pub struct ManagerHandle(pub(super) Arc<Shared>);
 
+/// The state that a manager shares with its handles.
 pub(super) struct Shared {
     pub(super) factory: Box<dyn ManagedFactory>,
     /// The factories of the shards that run in this replica.

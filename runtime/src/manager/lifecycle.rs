@@ -59,6 +59,7 @@ pub struct ManagerCore {
     _server: Option<super::http::Server>,
 }
 
+/// The phases of a manager, in order.
 #[derive(Clone, Copy)]
 enum Phase {
     New,

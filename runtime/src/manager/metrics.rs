@@ -40,6 +40,7 @@ impl ManagerHandle {
     }
 }
 
+/// Reads a manager's current state at each scrape.
 #[derive(Debug)]
 struct Scrape(ManagerHandle);
 

@@ -22,6 +22,7 @@ pub struct ManagerOptions {
     pub(super) http: HttpOptions,
 }
 
+/// The settings of the manager's HTTP endpoints.
 #[cfg(feature = "http-server")]
 #[derive(Debug, Default)]
 pub(super) struct HttpOptions {

@@ -17,6 +17,7 @@ const BUCKETS: [f64; 18] =
 
 type Histograms<Value, const LABELS: usize> = Family<[(&'static str, Value); LABELS], Histogram>;
 
+/// The histograms and counters of a manager.
 pub(super) struct Recorder {
     pub(super) reconcile_time: Histograms<Arc<str>, 1>,
     pub(super) queue_duration: Histograms<Arc<str>, 2>,

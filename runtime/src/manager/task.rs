@@ -38,6 +38,7 @@ pub enum RunWhen {
     Leader,
 }
 
+/// The lifecycle of a task.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
     NotStarted,
@@ -93,7 +94,8 @@ impl Task {
         self.factory.lock().take()
     }
 
-    /// The same task for the next term, with its body. The contexts of this one stay cancelled.
+    /// Creates this task again for the next term, and returns it with its body. The contexts of this one stay
+    /// cancelled.
     pub(super) fn successor(&self) -> Option<(Task, TaskBody)> {
         let factory = self.take_factory()?;
         let body = factory();

@@ -17,6 +17,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the next phase waits for the future of a cancelled task to be dropped. A thread may never end.
 const CANCEL_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// All tasks of a manager, and the bodies of those that have not started.
 #[derive(Default)]
 pub(super) struct Tasks {
     all: Mutex<Vec<Arc<Task>>>,

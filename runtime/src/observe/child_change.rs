@@ -23,9 +23,9 @@ pub struct ChildChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ChildAction {
-    /// It was pruned, or deleted for a parent that is being deleted.
+    /// The child was pruned, or deleted for a parent that is being deleted.
     Deleted,
-    /// It was deleted in order to be created again.
+    /// The child was deleted in order to be created again.
     Recreated,
     /// An existing object became this parent's child.
     Adopted,

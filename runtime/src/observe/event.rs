@@ -41,7 +41,7 @@ pub enum Observed<'a> {
     },
     /// A handler panicked, and the notification was skipped.
     HandlerPanic {
-        /// Its name.
+        /// The handler's name.
         handler: &'a str,
         /// The notification that it was processing.
         call: HandlerCall<'a>,
@@ -79,7 +79,7 @@ pub enum Observed<'a> {
         subject: &'a str,
         /// The object.
         key: KeyRef<'a>,
-        /// Its version, which is that of its first content.
+        /// The object's version, which is that of its first content.
         version: VersionRef<'a>,
     },
     /// An informer stopped reading because of backpressure from handlers with `Overflow::Pause` or from controller
@@ -97,7 +97,7 @@ pub enum Observed<'a> {
     },
     /// A handler fell behind under `Overflow::Disconnect` and was removed.
     HandlerDisconnected {
-        /// Its name.
+        /// The handler's name.
         handler: &'a str,
     },
     /// A setting has no effect: one from [the environment](crate::Config::ignored), reported when the factory is
@@ -203,7 +203,7 @@ pub enum Observed<'a> {
     WorkersBusy {
         /// The controller's name.
         controller: &'a str,
-        /// Its limit.
+        /// The controller's limit of workers.
         workers: usize,
         /// The keys that wait for a worker.
         waiting: usize,
@@ -384,7 +384,7 @@ impl Observed<'_> {
 pub enum Awaited {
     /// The factory has not been started. Async controllers need that even if their informer is manually populated.
     Start,
-    /// Its informer is not synced.
+    /// The source's informer is not synced.
     Informer(Lagging),
     /// This informer has synced, but a predicate or mapper is still processing its initial state.
     Delivery(String),

@@ -13,7 +13,7 @@ const MAX_TEXT_CHARS: usize = 1_000;
 pub struct PanicSite {
     /// The resource of the key, as in `deployments.apps`.
     pub resource: String,
-    /// `None` for a handler's `on_synced`.
+    /// The key that was being processed; `None` for a handler's `on_synced`.
     pub key: Option<Key>,
     /// The name of the handler; `None` for a reconciler. Predicates and mappers run in a controller's handlers.
     pub handler: Option<String>,

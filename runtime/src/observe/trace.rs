@@ -32,13 +32,13 @@ pub struct Reconciled {
     pub key: Key,
     /// Counts the factory's reconciles from 1.
     pub serial: u64,
-    /// Its result.
+    /// The reconcile's result.
     pub verdict: Verdict,
-    /// Its lookups by key in any cache, tracked or not.
+    /// The reconcile's lookups by key in any cache, tracked or not.
     pub lookups: Vec<CacheLookup>,
     /// The children that it applied or skipped.
     pub children: Vec<StatedChild>,
-    /// It called `prune_children`.
+    /// The reconcile called `prune_children`.
     pub has_pruned: bool,
     /// `may_roll_out` returned false.
     pub awaits_rollout: bool,
@@ -60,18 +60,20 @@ pub struct CacheLookup {
 pub struct StatedChild {
     /// As in `deployments.apps`.
     pub resource: String,
-    /// Its key.
+    /// The child's key.
     pub key: Key,
-    /// It is meant to keep earlier values: it was skipped, is create-only, runs once or has released fields.
+    /// The child is meant to keep earlier values: it was skipped, is create-only, runs once or has released fields.
     pub keeps_values: bool,
 }
 
+/// A factory's record of reconciles.
 #[derive(Default)]
 pub(crate) struct Trace {
     is_enabled: AtomicBool,
     log: Mutex<Log>,
 }
 
+/// The number of reconciles, and the last one of each controller and key.
 #[derive(Default)]
 struct Log {
     count: u64,

@@ -37,6 +37,7 @@ pub(crate) struct ShardStatus {
     pub(crate) error: Option<String>,
 }
 
+/// The shards of one controller in this replica, and the member Lease that announces the replica.
 pub(crate) struct ShardGroup {
     host: Box<dyn ShardHost>,
     poller: Arc<LeasePoller>,
@@ -199,6 +200,7 @@ impl ShardGroup {
         self.slots.values_mut().find_map(|slot| slot.supervise(now, limits))
     }
 
+    /// Describes the state of each shard, for the status page.
     pub(crate) fn statuses(&self) -> impl Iterator<Item = ShardStatus> {
         let group_error = self.poller.list_error.lock().clone().or_else(|| self.member.as_ref()?.last_error());
         self.shards.iter().map(move |shard| {

@@ -9,7 +9,7 @@ use informer_core::selector::Shard;
 
 /// An adapter's factory.
 pub trait ManagedFactory: Send + Sync {
-    /// Its informers and controllers.
+    /// The factory's informers and controllers.
     fn core(&self) -> &FactoryCore;
     /// `Factory::start`. By default, the factory must have been started already.
     fn start(&self) {}

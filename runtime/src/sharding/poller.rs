@@ -38,8 +38,9 @@ pub struct LeasePoller {
     changed: Arc<Signal>,
 }
 
+/// When to list next, and the member Leases of departed replicas that are still to be deleted.
 struct Schedule {
-    /// `None` after a stop.
+    /// When the next list is due; `None` after a stop.
     next_list: Option<Time>,
     departed: Vec<Key>,
 }

@@ -43,6 +43,7 @@ pub(crate) struct SyncLimits {
     pub(crate) holds_controllers: bool,
 }
 
+/// One shard's election, and the factory that runs the shard while its Lease is held.
 pub(super) struct Slot {
     pub(super) shard: Shard,
     pub(super) elector: Arc<Elector>,
@@ -55,6 +56,7 @@ pub(super) struct Slot {
     rejoins: bool,
 }
 
+/// The lifecycle of a shard in this replica.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     Campaigning,

@@ -33,6 +33,7 @@ use std::fmt;
 /// A factory's queued work `W`, or the executor `R` once it has started.
 pub struct Launch<R, W>(Mutex<State<R, W>>);
 
+/// Whether work is queued, handed to the runner, or refused.
 enum State<R, W> {
     Waiting(Vec<W>),
     Running(R),

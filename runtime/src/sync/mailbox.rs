@@ -38,6 +38,7 @@ struct State<T> {
     driver: Driver,
 }
 
+/// The lifecycle of the thread that reads the inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Driver {
     None,

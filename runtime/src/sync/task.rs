@@ -79,6 +79,7 @@ impl Signal {
 #[derive(Debug, Default)]
 pub struct Place(Option<u64>);
 
+/// A future that is ready once the signal's generation differs from `seen`.
 struct Past<'a> {
     signal: &'a Signal,
     seen: u64,

@@ -48,6 +48,7 @@ pub struct Turn {
 /// The last result of a query that several callers share.
 pub struct Answered<T>(Arc<Mutex<Option<QueryResult<T>>>>);
 
+/// The result of a call, and when that call started.
 struct QueryResult<T> {
     started: Instant,
     value: T,

@@ -27,7 +27,7 @@ pub struct Fault {
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
     /// The failure reason, if the network is not the cause.
     pub(super) reason: Option<&'static str>,
-    /// It was converted from an error that [was not sent](Error::is_not_sent).
+    /// The fault was converted from an error that [was not sent](Error::is_not_sent).
     pub(super) is_not_sent: bool,
 }
 

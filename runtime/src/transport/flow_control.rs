@@ -42,6 +42,7 @@ pub struct Link<S> {
     changed: Condvar,
 }
 
+/// The state that the driver and the reading thread share.
 struct State<S> {
     reader: Reader<S>,
     untaken: usize,

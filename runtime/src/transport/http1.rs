@@ -109,6 +109,7 @@ pub struct Exchange {
     warnings: Option<Warnings>,
 }
 
+/// The progress of the connection's current request.
 #[derive(Debug)]
 enum Stage {
     /// Ready for a request.

@@ -73,6 +73,7 @@ fn refresh_and_save(config: &Config, oidc: &Oidc, state: &mut OidcState) -> Resu
     Ok(())
 }
 
+/// Exchanges the refresh token for new tokens at the issuer's token endpoint.
 fn refresh(config: &Config, oidc: &Oidc, tokens: &OidcTokens) -> Result<OidcTokens, ConfigError> {
     let token = tokens.refresh.as_ref().ok_or_else(|| credential_error("there is no refresh-token; log in again"))?;
     let endpoint = token_endpoint(config, oidc)?;

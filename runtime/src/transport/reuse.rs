@@ -18,6 +18,7 @@ pub struct Attempts<'a> {
     allowed: Allowed,
 }
 
+/// The connections that the next attempt may use.
 #[derive(Debug, PartialEq, Eq)]
 enum Allowed {
     Any,

@@ -30,6 +30,7 @@ pub struct Route {
     certificate: AtomicU64,
 }
 
+/// The TLS settings and the expected name of a server or proxy.
 #[derive(Debug)]
 struct TlsPeer {
     source: TlsSource,

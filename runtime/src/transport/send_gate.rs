@@ -5,9 +5,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Returns false while writes must not be sent.
+/// A check before each write is sent. It returns false while writes are forbidden.
 pub type WriteFence = Arc<dyn Fn() -> bool + Send + Sync>;
 
+/// The write fences of one request, and whether the request has passed them.
 pub(crate) struct SendGate {
     fences: Vec<WriteFence>,
     passed: AtomicBool,

@@ -35,6 +35,7 @@ pub struct Step<'a> {
     pub receive: &'a mut [u8],
 }
 
+/// The next message, or part of one, that the proxy should send.
 #[derive(Clone, Copy)]
 enum Expects {
     Nothing,

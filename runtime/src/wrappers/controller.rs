@@ -225,7 +225,8 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Also reconciles keys whose object cannot be decoded. By default they wait until it decodes or is deleted.
+                /// Makes the controller also reconcile keys whose object cannot be decoded. By default they wait until
+                /// it decodes or is deleted.
                 ///
                 /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
                 /// old version for such an object. Every change to it triggers a reconcile, unless `labels_match` rejects it.

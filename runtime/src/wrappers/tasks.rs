@@ -7,7 +7,7 @@ macro_rules! __manager_tasks {
     (async) => {
         $crate::__manager_tasks! {
             @define async await;
-            /// It is spawned on the runtime and must not block. Cancelling it drops its future.
+            /// The task is spawned on the runtime and must not block. Cancelling it drops its future.
             ///
             /// ```no_run
             #[doc = $crate::doc_use!("Manager, RunWhen")]
@@ -59,7 +59,7 @@ macro_rules! __manager_tasks {
     (blocking) => {
         $crate::__manager_tasks! {
             @define;
-            /// It runs on its own thread, which cannot be interrupted: cancelling it only refuses its writes.
+            /// The task runs on its own thread, which cannot be interrupted: cancelling it only refuses its writes.
             ///
             /// ```no_run
             #[doc = $crate::doc_use!("Manager, RunWhen")]

@@ -57,6 +57,7 @@ pub(crate) fn prune(crd: &mut Value) -> Misfits {
 }
 
 impl Misfits {
+    /// Checks `value` and its members against the Go type `kind`, and records the first mismatch.
     fn visit(&mut self, value: &mut Value, kind: &str, path: &str) {
         let (expected, fits) = match kind {
             _ if value.is_null() => return,

@@ -113,6 +113,7 @@ fn other_names(names: &Value, causes: &mut Vec<Cause>) {
     }
 }
 
+/// Validates the versions of a CRD. A part that all versions share is reported once, under its shared name.
 fn versions(all: &[Value], causes: &mut Vec<Cause>) {
     let has_status = |version: &Value| version["subresources"]["status"].is_object();
     for (at, version) in all.iter().enumerate() {

@@ -119,6 +119,7 @@ fn pod(new: Value, old: Value) -> Vec<Cause> {
     Vec::from_iter((new != old).then(|| Cause::forbidden("spec", why)))
 }
 
+/// Returns the forbidden changes in an update of a PersistentVolumeClaim.
 fn claim(new: Value, old: Value) -> Vec<Cause> {
     let is_bound = old["status"]["phase"] == "Bound";
     let size = |claim: &Value| claim["spec"]["resources"]["requests"]["storage"].as_f64();

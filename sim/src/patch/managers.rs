@@ -16,6 +16,7 @@ pub(crate) struct Manager {
     pub(crate) subresource: String,
 }
 
+/// The fields that one manager owns.
 #[derive(Clone, Debug, Default)]
 struct Entry {
     fields: FieldSet,
@@ -30,6 +31,7 @@ impl Entry {
     }
 }
 
+/// The parsed `managedFields` of an object.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Managers(BTreeMap<Manager, Entry>);
 

@@ -46,6 +46,7 @@ const DEFAULTS: &[(&str, &str, &str)] = &[
     ("core.Secret", "type", r#""Opaque""#),
 ];
 
+/// A built-in Go struct, with its schema once that has been needed.
 #[derive(Debug)]
 pub(crate) struct Struct {
     pub(crate) name: &'static str,
@@ -54,6 +55,7 @@ pub(crate) struct Struct {
     schema: OnceLock<Value>,
 }
 
+/// One field of a built-in struct. `number` is its protobuf field number.
 #[derive(Debug)]
 pub(crate) struct Field {
     pub(crate) number: u64,
@@ -130,6 +132,7 @@ pub(super) fn expand(kind: &str) -> Value {
     }
 }
 
+/// Adds the schema of each field of a struct to `properties`, including the fields of embedded structs.
 fn add_fields(of: &Struct, properties: &mut Value) {
     for field in &of.fields {
         if field.name == "-" {

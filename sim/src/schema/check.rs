@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
-/// Adds what is wrong with `value` to `causes`. As on a real server, a part that equals its `old` value is accepted.
+/// Adds the violations of `schema` in `value` to `causes`. As on a real server, a part that equals its `old` value is
+/// accepted.
 pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
     if !schema.0.is_object() || old == Some(value) || (value.is_null() && schema.flag("nullable")) {
         return;

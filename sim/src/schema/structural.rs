@@ -40,7 +40,7 @@ const NOT_NESTED: [&str; 13] = [
     RULES,
 ];
 
-/// What is wrong with the schema of one version. `status` says whether the version has the status subresource.
+/// Validates the schema of one version. `status` is true if the version has the status subresource.
 pub(crate) fn validate(root: &Value, path: &str, status: bool) -> Vec<Cause> {
     let root = Node { schema: Schema(root), path: path.to_owned() };
     let nodes = root.with_descendants();
@@ -184,6 +184,7 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Checks this node against the rules for structural schemas, such as that it has a type.
     fn check_structure(&self, is_root: bool, causes: &mut Vec<Cause>) {
         let kind = self.schema.text("type");
         if kind == "array" && self.schema.0["items"].is_null() {
@@ -271,6 +272,7 @@ impl<'a> Node<'a> {
         check(default, None, self.schema, &self.at("default"), causes);
     }
 
+    /// Reports the keywords of this node that a CRD does not support, or whose value it does not allow.
     fn check_keywords(&self, causes: &mut Vec<Cause>) {
         let unsupported = UNSUPPORTED.split(' ').filter(|keyword| self.has(keyword));
         causes.extend(unsupported.map(|keyword| self.forbidden(keyword, &format!("{keyword} is not supported"))));

@@ -17,12 +17,14 @@ use std::time::{Duration, Instant};
 /// A client that reads none of its pending data for this long is disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A client's socket, and the bytes that wait to be written to it.
 pub(super) struct Connection {
     stream: TcpStream,
     out: Mutex<Out>,
     changed: Condvar,
 }
 
+/// The output buffer of a connection, and the state of its current response.
 #[derive(Default)]
 struct Out {
     bytes: Vec<u8>,
@@ -192,6 +194,7 @@ impl Connection {
     }
 }
 
+/// The writer thread: sends the buffered output, and resumes a paused response when the buffer has drained.
 fn write(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     let mut batch = Vec::new();
     loop {
@@ -233,6 +236,7 @@ fn write(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     }
 }
 
+/// The reader thread: passes requests to the server, each after the previous response is complete.
 fn read(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     let mut reader = RequestReader::new(&connection.stream, MAX_BODY);
     let mut call = None;

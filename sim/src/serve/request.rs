@@ -75,11 +75,13 @@ impl<R: Read> RequestReader<R> {
     }
 }
 
+/// The result of parsing the bytes received so far.
 enum Parsed {
     Partial { wants_continue: bool },
     Complete { received: Received, used: usize },
 }
 
+/// Parses one request from the front of `buffer`.
 fn parse(buffer: &[u8], max_body: usize) -> Result<Parsed, InvalidRequest> {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut head = httparse::Request::new(&mut headers);

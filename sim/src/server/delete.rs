@@ -44,6 +44,7 @@ pub(super) struct DeleteOptions {
     dry_run: bool,
 }
 
+/// The propagation policy of a delete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dependents {
     /// Dependents are deleted first. A finalizer keeps the owner until then.
@@ -91,6 +92,7 @@ impl DeleteOptions {
         DeleteOptions { dependents: Some(dependents), ..DeleteOptions::default() }
     }
 
+    /// Parses and validates the options of a delete, from its body or else from its query.
     fn parse(request: &HttpRequest) -> Result<Self, Status> {
         let wire = if request.body.is_empty() {
             WireOptions::from_query(&request.query)?

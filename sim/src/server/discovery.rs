@@ -72,6 +72,7 @@ fn preference(version: &str) -> impl Ord + use<> {
     (Reverse(rank), version.to_owned())
 }
 
+/// Builds the `APIResourceList` of one group and version.
 fn resource_list(api_version: &str, tables: &[&Table]) -> Value {
     let mut resources = Vec::new();
     for table in tables {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 /// A table and a key in it.
 type Place = (usize, Key);
 
+/// The garbage collector's index of owner references, and its work queue.
 #[derive(Debug, Default)]
 pub(super) struct Collector {
     /// The dependents of each owner's uid.

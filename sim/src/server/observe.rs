@@ -29,14 +29,15 @@ pub struct Write {
     pub author: Author,
     /// The object's resource.
     pub resource: Resource,
-    /// `None` for a create.
+    /// The object before the write; `None` for a create.
     pub old: Option<Arc<StoredObject>>,
-    /// `None` for a removal.
+    /// The object after the write; `None` for a removal.
     pub new: Option<Arc<StoredObject>>,
 }
 
 type Observer = Box<dyn FnMut(&mut Server, Write) + Send + Sync>;
 
+/// The write callback, and the author to report to it.
 #[derive(Default)]
 pub(super) struct Observation {
     author: Author,

@@ -133,6 +133,7 @@ pub(super) fn patched(old: &str, request: &HttpRequest, schema: Schema<'_>) -> R
     Ok(object.to_string())
 }
 
+/// Applies a JSON patch (RFC 6902), with the real server's limits and deviations.
 fn json_patched(old: &str, operations: &[PatchOperation]) -> Result<String, Status> {
     let too_large =
         |what: String| Status::new(413, "RequestEntityTooLarge", format!("Request entity too large: {what}"));

@@ -33,6 +33,7 @@ pub(super) struct WriteOptions {
 }
 
 impl WriteOptions {
+    /// Parses and validates the query parameters of a write.
     pub(super) fn parse(target: &Target, request: &HttpRequest) -> Result<Self, Status> {
         let applies = request.method == "PATCH" && request.media_type() == super::patch::APPLY;
         let mut options = WriteOptions { subresource: target.subresource, ..WriteOptions::default() };
@@ -79,7 +80,7 @@ impl WriteOptions {
     }
 }
 
-/// Parses an object, and returns it without its `managedFields`, and those.
+/// Parses an object, and splits off its `managedFields`.
 pub(super) fn split_managed(json: &str) -> Result<(Value, Value), Status> {
     let mut object = parse(json.as_bytes())?;
     let managed = object.get_mut("metadata").and_then(|metadata| take(metadata, "managedFields"));

@@ -41,6 +41,7 @@ impl Server {
         })
     }
 
+    /// Serves one page of a list, or waits if the requested version is in the future.
     pub(super) fn list_page(&mut self, target: &Target, mut options: ListOptions) -> Result<Answer, Status> {
         let selection = self.selection(target, &mut options)?;
         let bad_version = |error| Status::bad_request(format!("invalid resource version: {error}"));
@@ -104,6 +105,7 @@ impl Server {
         Ok(Answer::List(list))
     }
 
+    /// Starts a watch, with the initial events if the request needs them.
     pub(super) fn watch(&mut self, target: &Target, mut options: ListOptions) -> Result<Answer, Status> {
         let selection = self.selection(target, &mut options)?;
         // As on the real server, an invalid version is 500 without a reason in a watch, but 400 in a list.

@@ -6,6 +6,7 @@ use super::Server;
 use crate::fault::is_background;
 use crate::message::HttpRequest;
 
+/// The write that is scheduled to be rejected.
 #[derive(Debug, Default)]
 pub(super) struct Rejection {
     /// The value of `client_writes` at which the next write is rejected.

@@ -46,6 +46,7 @@ pub(super) enum RouteError {
 }
 
 impl Server {
+    /// Authenticates a request, and passes it to the handler for its path and method.
     pub(super) fn route(&mut self, request: &HttpRequest) -> Result<Answer, Status> {
         if let Some(token) = &self.config.token {
             let given = request.value("authorization").and_then(|value| value.strip_prefix("Bearer "));
@@ -119,6 +120,7 @@ impl Server {
         }
     }
 
+    /// Parses a path into the resource, namespace, name and subresource that it addresses.
     pub(super) fn target(&self, path: &str) -> Result<Target, RouteError> {
         let parts: Vec<String> = path.split('/').skip(1).map(percent_decode).collect();
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();

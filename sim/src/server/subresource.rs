@@ -35,6 +35,7 @@ impl Server {
         Ok(scale.to_string())
     }
 
+    /// Handles an update or patch of the `scale` subresource.
     pub(super) fn write_scale(
         &mut self,
         target: &Target,

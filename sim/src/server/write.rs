@@ -15,16 +15,16 @@ use informer_core::rng::Rng;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Tries to find a generated name that is free, as many as the real server's.
+/// The number of attempts to generate a free name, as on the real server.
 const NAME_TRIES: usize = 8;
 
-/// What is kept of the beginning that is given for a generated name, so that the whole has 63 bytes at most.
+/// The maximum length of a `generateName` prefix, so that the name has at most 63 bytes.
 const GENERATED_FROM: usize = 58;
 
-/// How an object is to be replaced.
+/// The verb that replaces an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Replace {
-    /// A uid that the new text names must be that of the old one.
+    /// An update. If the new object has a uid, it must match the stored one.
     ByPut,
     ByPatch,
 }
@@ -38,20 +38,20 @@ impl Server {
         object.ok_or_else(|| Status::missing(&self.by_plural(target)))
     }
 
-    /// The object as "not found" and "modified" name it.
+    /// Names the target by its plural, as "not found" and conflict errors do.
     pub(super) fn by_plural(&self, target: &Target) -> Named {
         let resource = &self.tables[target.table].resource;
         Named { group: resource.group.to_string(), kind: resource.plural.to_string(), name: target.name.clone() }
     }
 
-    /// The object as validation and preconditions name it.
+    /// Names the target by its kind, as validation and precondition errors do.
     pub(super) fn by_kind(&self, target: &Target) -> Named {
         let resource = &self.tables[target.table].resource;
         let group = if resource.group == "events.k8s.io" { "" } else { &resource.group };
         Named { group: group.into(), kind: resource.kind.to_string(), name: target.name.clone() }
     }
 
-    /// Reads an object out of a body and checks that it is one of the target's.
+    /// Parses a request's object, and checks that it belongs to the target.
     pub(super) fn read_draft<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
         let mut draft = self.read_typed(target, text)?;
         if !draft.namespace.is_empty() && draft.namespace != target.namespace {
@@ -63,7 +63,7 @@ impl Server {
         Ok(draft)
     }
 
-    /// Reads an object of the target's type, wherever it belongs.
+    /// Parses an object of the target's type, without checking where it belongs.
     fn read_typed<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
         let shape = &self.tables[target.table].shape;
         let kind = &shape.kind;
@@ -101,6 +101,7 @@ impl Server {
         dense(body).map_err(|error| self.unrecognized(target, &error))
     }
 
+    /// Handles a create: resets the fields that the server owns, and then prepares and stores the object.
     pub(super) fn create(&mut self, target: &Target, body: &[u8], options: WriteOptions) -> Result<Answer, Status> {
         let text = self.body_text(target, body)?;
         let mut draft = self.read_draft(target, &text)?;
@@ -182,7 +183,7 @@ impl Server {
     }
 
     fn generate_name(&mut self, target: &Target, draft: &mut Draft<'_>) {
-        // Letters and digits of the real server: no vowels, so that no words come about.
+        // The real server's alphabet. It has no vowels, so that it forms no words.
         const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
         let mut kept = draft.generate_name.len().min(GENERATED_FROM);
         while !draft.generate_name.is_char_boundary(kept) {
@@ -199,6 +200,7 @@ impl Server {
         }
     }
 
+    /// Handles a PUT. For some built-in resources, it creates a missing object.
     pub(super) fn update(
         &mut self,
         target: &Target,
@@ -218,7 +220,7 @@ impl Server {
         self.create(target, &request.body, options)
     }
 
-    /// Puts another text in the place of an object.
+    /// Replaces the target with the object in `text`, after checking the uid and resource version.
     pub(super) fn replace(
         &mut self,
         target: &Target,
@@ -259,8 +261,8 @@ impl Server {
         Ok(Answer::Json { status: 200, text: object.json().to_owned() })
     }
 
-    /// What a write of the status may not change is as before: all else of custom resources, the spec of others, whose
-    /// metadata is open on this path too.
+    /// Resets the parts of `draft` that a status write may not change. For a custom resource that is everything but the
+    /// status. A built-in resource also accepts most changes to its metadata.
     fn keep_but_status<'a>(&self, target: &Target, draft: &mut Draft<'a>, before: &Draft<'a>) {
         let table = &self.tables[target.table];
         let asked = std::mem::replace(draft, before.clone());
@@ -286,8 +288,8 @@ impl Server {
         Rules::of(&table.resource, &table.shape)
     }
 
-    /// Stores a new version of an object, unless nothing changed, or takes it away if it only waited for its finalizers and
-    /// has none any more. Answers what was stored, or what would have been.
+    /// Validates an update and stores it, unless nothing changed. A terminating object whose last finalizer is gone is
+    /// removed instead. Returns the resulting object.
     fn overwrite<'a>(
         &mut self,
         target: &Target,

@@ -68,7 +68,7 @@ impl fmt::Display for HoldReason {
 /// Why an enqueued key is not reconciled at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropReason {
-    /// It belongs to another shard.
+    /// The key belongs to another shard.
     OtherShard,
     /// The primary informer does not watch its namespace. Adding the namespace enqueues its objects.
     NamespaceNotWatched,
@@ -77,11 +77,11 @@ pub enum DropReason {
 /// What happened to a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyEvent {
-    /// It is held for a new reason.
+    /// The key is held for a new reason.
     Held(HoldReason),
-    /// It left the controller.
+    /// The key left the controller.
     Dropped(DropReason),
-    /// Its writes did not arrive in time, so the caches were asked to catch up.
+    /// The key's writes did not arrive in time, so the caches were asked to catch up.
     WritesTimedOut,
 }
 
@@ -127,6 +127,7 @@ pub trait Caches {
     fn catch_up(&self, write: &mut Self::Write);
 }
 
+/// What to do with a queued key.
 enum Decision {
     Run,
     Hold(HoldReason),

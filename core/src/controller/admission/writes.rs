@@ -25,6 +25,7 @@ pub enum Evidence {
     Unknown,
 }
 
+/// A finished write that a cache is expected to show.
 struct Expected<W> {
     write: W,
     /// When to ask the cache to catch up; `None` once it was asked.
@@ -32,12 +33,14 @@ struct Expected<W> {
     evidence: Evidence,
 }
 
+/// The writes of one key that are in flight or expected in a cache.
 struct KeyWrites<W> {
     in_flight: usize,
     /// In order. They are removed together, because an object's absence only counts after its creation has arrived.
     expected: Vec<Expected<W>>,
 }
 
+/// The outstanding writes of all keys, and their next deadline.
 pub(super) struct OwnWrites<W> {
     timeout: Duration,
     keys: BTreeMap<Key, KeyWrites<W>>,
@@ -116,6 +119,7 @@ impl<W> OwnWrites<W> {
     }
 }
 
+/// The result of comparing one key's writes with the caches.
 struct Check {
     is_missing: bool,
     timed_out: bool,
@@ -123,7 +127,7 @@ struct Check {
 }
 
 impl<W> KeyWrites<W> {
-    /// Also asks the caches whose time is up to catch up.
+    /// Checks whether the caches contain this key's writes, and asks each cache that is overdue to catch up.
     fn check(&mut self, now: Time, caches: &impl Caches<Write = W>) -> Check {
         let mut check = Check { is_missing: self.in_flight > 0, timed_out: false, due: None };
         for expected in self.expected.iter_mut().filter(|expected| !caches.contains(&expected.write)) {

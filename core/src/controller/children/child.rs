@@ -20,6 +20,7 @@ pub struct Child {
     pub(super) options: Options,
 }
 
+/// The options that the builder methods of [`Child`] set.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Options {
     pub(super) create_only: bool,
@@ -37,7 +38,7 @@ pub(super) struct Options {
 pub enum Dependents {
     /// The garbage collector deletes them.
     Delete,
-    /// They lose their owner reference, and stay.
+    /// The dependents lose their owner reference, and stay.
     Orphan,
 }
 

@@ -34,7 +34,7 @@ const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernet
 
 /// A child that is ready to be applied.
 pub struct Desired {
-    /// Its key.
+    /// The child's key.
     pub key: Key,
     /// Covers the whole body, including a Secret's values. It is only kept in memory.
     pub fingerprint: u64,
@@ -108,7 +108,7 @@ impl Desired {
         self.initial.as_ref().unwrap_or(&self.body)
     }
 
-    /// False if the child outlives its parent.
+    /// Whether the child gets an owner reference. It does not if it outlives its parent.
     pub fn has_owner(&self) -> bool {
         !self.options.outlive_parent
     }
@@ -131,7 +131,7 @@ impl Desired {
         self.options.keep_nulls && has_null_member(&self.body)
     }
 
-    /// False if a new object would not select the Pods of `live`, and so would leave them running without an owner.
+    /// Whether a new object would select the Pods of `live`. If not, they would keep running without an owner.
     pub fn selects_pods_of(&self, live: &Value) -> bool {
         let labels = &live["spec"]["template"]["metadata"]["labels"];
         members(&self.body["spec"]["selector"]["matchLabels"]).all(|(name, value)| labels[name] == *value)

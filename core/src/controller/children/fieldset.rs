@@ -63,6 +63,7 @@ pub(super) fn pair(items: &[Value], candidates: &[Value], names: &[String]) -> V
     pairs
 }
 
+/// Pairs list items with `candidates`, each of which is used at most once.
 struct Pairing<'a> {
     candidates: &'a [Value],
     is_taken: Vec<bool>,

@@ -29,7 +29,7 @@ const MAX_FIELDS: usize = 8;
 /// Another client's change that a write repairs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rival {
-    /// Empty if `managedFields` does not show it.
+    /// The other client's field manager; empty if `managedFields` does not show it.
     manager: String,
     /// What it does, as in `changes spec.replicas`.
     action: String,

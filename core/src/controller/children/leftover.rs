@@ -8,18 +8,18 @@ use crate::controller::json::{field, managed_fields};
 use crate::object::Meta;
 use serde_json::{Value, json};
 
-/// The next request for such an object.
+/// The next request for a leftover object.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Leftover {
-    /// It is gone, is kept, or is not this controller's.
+    /// The object is gone, is kept, or is not this controller's.
     Leave,
-    /// It has a child's owner reference and marker, but another client created it. It stays.
+    /// The object has a child's owner reference and marker, but another client created it. It stays.
     Copy,
     /// The cache does not show enough. Read the object from the server.
     Read,
-    /// It is being deleted already.
+    /// The object is being deleted already.
     AwaitDeletion,
-    /// It is kept. Send this merge patch, without which the garbage collector may not find its owner.
+    /// The object is kept. Send this merge patch, without which the garbage collector may not find its owner.
     Patch(Value),
     /// Delete it.
     Delete,

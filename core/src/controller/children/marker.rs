@@ -6,6 +6,7 @@ use serde_json::Value;
 
 pub(in crate::controller) const ANNOTATION: &str = "informer-child";
 
+/// The parsed annotation: the child's parent, content hash and field manager.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Marker<'a> {
     pub(super) parent_uid: &'a str,
@@ -31,7 +32,7 @@ impl<'a> Marker<'a> {
     }
 }
 
-/// False if the marker of an object that a parent controls shows it to be another controller's.
+/// Whether an object that a parent controls may be a child of `manager`. False if its marker names another manager.
 pub fn is_child_of(object: &impl Meta, manager: &str) -> bool {
     object.annotation(ANNOTATION).and_then(Marker::parse).is_none_or(|marker| marker.manager == manager)
 }

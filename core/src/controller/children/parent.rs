@@ -13,17 +13,17 @@ use foldhash::quality::FixedState;
 
 /// The object that is being reconciled, as the reconciler saw it.
 pub struct Parent {
-    /// Its key.
+    /// The parent's key.
     pub key: Key,
     /// The owner reference for its children.
     pub reference: OwnerReference,
     /// The controller's field manager.
     pub manager: Arc<str>,
-    /// Its `metadata.generation`.
+    /// The parent's `metadata.generation`.
     pub generation: Option<i64>,
-    /// It has a deletion timestamp.
+    /// The parent has a deletion timestamp.
     pub is_terminating: bool,
-    /// Its `metadata.resourceVersion`.
+    /// The parent's `metadata.resourceVersion`.
     pub version: Version,
     /// What this controller has recorded on it.
     pub notes: Notes,

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// How an object with a child's name relates to the parent and its controller.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Relation<'a> {
-    /// It has this parent's marker.
+    /// The object has this parent's marker.
     Marked,
     /// We have applied it, but an edit such as `kubectl replace` has removed the marker.
     Unmarked,
@@ -20,11 +20,11 @@ pub(super) enum Relation<'a> {
     Legacy,
     /// This controller applied it for another uid: it was restored from a backup, or has outlived its parent.
     Inherited(Marker<'a>),
-    /// It has the marker of another field manager.
+    /// The object has the marker of another field manager.
     OtherManager(&'a str),
-    /// It has neither a marker nor a controlling owner.
+    /// The object has neither a marker nor a controlling owner.
     Unowned,
-    /// It has this other controlling owner.
+    /// The object has this other controlling owner.
     Controlled(&'a Value),
 }
 

@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
-/// Without these, the object could not be addressed or would not be recognised as a child.
+/// Paths that cannot be released. Without them, the object could not be addressed or recognised as a child.
 const RESERVED: [&str; 8] = [
     "/apiVersion",
     "/kind",
@@ -19,6 +19,7 @@ const RESERVED: [&str; 8] = [
     "/metadata/annotations/informer-child",
 ];
 
+/// The path of a field that is left to other clients.
 #[derive(Clone, Debug)]
 pub(super) struct Released {
     /// The segments of a JSON pointer. In a list, a segment is the `name` of an item, or `*` for all items that have one.

@@ -36,7 +36,7 @@ pub struct Verified {
 /// What is known about the stored object.
 #[derive(Clone, Debug)]
 pub enum Stored {
-    /// It is not in the cache, or not on the server.
+    /// The object is not in the cache, or not on the server.
     Missing,
     /// From the cache, which may be behind and may omit fields.
     Cached(Value),
@@ -105,10 +105,10 @@ pub(super) enum Drift {
 
 /// What an object from the server needs, given that it may be written.
 enum Need {
-    /// It has no controlling owner, so writing it would adopt it. The parent must still exist for that.
+    /// The object has no controlling owner, so writing it would adopt it. The parent must still exist for that.
     ConfirmedParent,
     Nothing,
-    /// Only its owner references and marker, and these labels unless they are null.
+    /// A write of only its owner references and marker, and of these labels unless they are null.
     Metadata {
         labels: Value,
     },

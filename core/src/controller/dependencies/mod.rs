@@ -61,6 +61,7 @@ pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, foun
     index.values(object).iter().for_each(|value| found(value.as_str()));
 }
 
+/// One query, and the keys whose reconciles have made it.
 struct Readers {
     topic: u64,
     query: Arc<Query>,
@@ -121,6 +122,8 @@ impl Dependencies {
         self.retain(reader, |_| false);
     }
 
+    /// Forgets the reads of `reader` that `keep` rejects. `keep` receives true if the current reconcile has made the
+    /// read, and that flag is reset. A query without readers is removed.
     fn retain(&mut self, reader: &Key, keep: impl Fn(bool) -> bool) {
         let Some(queries) = self.by_key.get_mut(reader) else { return };
         queries.retain(|query| {

@@ -13,7 +13,7 @@ use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
-/// What an edge stands for.
+/// The meaning of an edge.
 #[derive(Hash)]
 enum Edge<'a> {
     /// The label with this name has this value.
@@ -32,6 +32,7 @@ pub(super) struct Link {
     target: u64,
 }
 
+/// A trie of label requirements, in which each selector is a path.
 pub(super) struct SelectorIndex {
     hasher: FixedState,
     /// For the hash of a node and an [`Edge`]: the targets, and how many selectors use each.

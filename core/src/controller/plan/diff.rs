@@ -100,6 +100,7 @@ fn member_path(path: &str, name: &str) -> String {
     }
 }
 
+/// The items of a list by their key, and the order of the keys.
 struct KeyedList<'a> {
     order: Vec<&'a str>,
     items: BTreeMap<&'a str, &'a Value>,
@@ -115,7 +116,7 @@ impl KeyedList<'_> {
     }
 }
 
-/// Returns `None` unless `key` identifies each item. A missing list counts as empty.
+/// Indexes a list by the member `key`. Returns `None` unless that identifies each item. A missing list counts as empty.
 fn keyed<'a>(list: &'a Value, key: &str) -> Option<KeyedList<'a>> {
     let list = if list.is_null() { &[][..] } else { list.as_array()? };
     let order: Vec<_> = list.iter().map(|item| text(&item[key])).collect();

@@ -35,7 +35,7 @@ impl Plan {
         self.changes().next().is_some()
     }
 
-    /// False if a run may make changes that the plan does not list. The plan has the reasons.
+    /// Whether the plan lists every change that a run may make. If not, the plan has the reasons.
     pub fn is_complete(&self) -> bool {
         self.entries.values().all(|entry| entry.incomplete.is_empty())
     }
@@ -67,7 +67,7 @@ impl Plan {
 /// Identifies an object in a plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectName {
-    /// Its kind, or its plural name if the kind is not known.
+    /// The object's kind, or its plural name if the kind is not known.
     pub kind: String,
     /// Empty for the core group.
     pub group: String,
@@ -101,6 +101,7 @@ struct Entry {
     is_held: bool,
 }
 
+/// The planned change to one object.
 #[derive(Clone, PartialEq, Eq)]
 struct Change {
     action: Action,
@@ -108,6 +109,7 @@ struct Change {
     restart: Option<Restart>,
 }
 
+/// The kind of a planned change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
     Create,

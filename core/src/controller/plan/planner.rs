@@ -39,9 +39,9 @@ pub enum Effect<'a> {
 pub struct Ending<'a> {
     /// The name of its controller.
     pub controller: &'a str,
-    /// Its result.
+    /// The reconcile's result.
     pub verdict: &'a Verdict,
-    /// Its controller has children, and it has not pruned them.
+    /// The controller has children, and the reconcile has not pruned them.
     pub has_skipped_prune: bool,
 }
 

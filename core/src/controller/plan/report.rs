@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde_json::{Value, json};
 
-/// It is raised when a member is removed or changes its meaning.
+/// The version of the JSON format. Raise it when a member is removed or changes its meaning.
 const JSON_VERSION: u32 = 1;
 
 /// How many fields of one object the text lists. The JSON has all of them.
@@ -112,7 +112,7 @@ fn short_name(object: &ObjectName, parent: Option<&ObjectName>) -> String {
     }
 }
 
-/// Ends the line.
+/// Writes up to [`MAX_FIELDS`] field paths and the number of further ones, and ends the line.
 fn write_fields(f: &mut fmt::Formatter<'_>, fields: &BTreeSet<String>) -> fmt::Result {
     for (index, field) in fields.iter().take(MAX_FIELDS).enumerate() {
         write!(f, "{} {}", if index == 0 { ':' } else { ',' }, Escaped(field))?;

@@ -16,10 +16,11 @@ pub(super) enum Restart {
     Partitioned,
 }
 
+/// How a kind of workload reacts to a change of its spec.
 enum Workload {
-    /// It replaces its Pods when its template changes.
+    /// The workload replaces its Pods when its template changes.
     Rolling,
-    /// It keeps its Pods when its template changes.
+    /// The workload keeps its Pods when its template changes.
     ReplicaSet,
     Pod,
 }

@@ -7,6 +7,7 @@ use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
 
+/// Selects the readiness rule for an object.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Deployment,

@@ -87,22 +87,23 @@ pub struct Candidate<'a> {
     pub state: Option<&'a RolloutState>,
     /// The value of [`ROLLOUT_ANNOTATION`].
     pub annotation: Option<&'a str>,
-    /// Its `metadata.generation`.
+    /// The parent's `metadata.generation`.
     pub generation: Option<i64>,
-    /// It has children that this reconcile has not applied yet, or they were restored and wait to be adopted.
+    /// The parent has children that this reconcile has not applied yet, or they were restored and wait to be adopted.
     pub has_children: bool,
 }
 
 /// The decision about one parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admittance {
-    /// It goes ahead without a new slot, in this phase.
+    /// The parent goes ahead without a new slot, in this phase.
     Pass(Phase),
-    /// It waits for an administrator.
+    /// The parent waits for an administrator.
     Hold,
-    /// It goes ahead if a slot is free.
+    /// The parent goes ahead if a slot is free.
     NeedsSlot,
-    /// It takes a slot even beyond the limit, because its spec was edited, and only this revision can apply that.
+    /// The parent takes a slot even beyond the limit, because its spec was edited, and only this revision can apply
+    /// that.
     Edited,
 }
 

@@ -176,7 +176,7 @@ impl World {
         None
     }
 
-    /// Returns false if nothing is left to do.
+    /// Performs one random step. Returns false if nothing is left to do.
     fn step(&mut self) -> bool {
         let is_starting = |parent: &usize| !self.server[*parent].is_ready && self.server[*parent].child != "bad";
         let starting = (0..PARENTS).find(is_starting);

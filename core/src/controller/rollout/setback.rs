@@ -8,12 +8,13 @@ use serde_json::Value;
 /// The reason of the condition `Ready`, which keeps the setback until the parent's turn.
 const AWAITING_REPAIR: &str = "AwaitingRepair";
 
-/// Only the code after the gate can repair it. So the parent is not ready while it waits, and counts as already broken.
+/// A child of a waiting parent is missing or could not be applied. Only the code after the rollout gate can repair
+/// that, so the parent is not ready while it waits, and counts as already broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setback;
 
 impl Setback {
-    /// Finds one in the parent's `Ready` condition. `state` is its state before this reconcile.
+    /// Finds a setback in the parent's `Ready` condition. `state` is the parent's state before this reconcile.
     pub fn of(parent: &Value, state: Option<&RolloutState>) -> Option<Self> {
         let ready = items(&parent["status"]["conditions"]).iter().find(|condition| condition["type"] == "Ready")?;
         // Once it waits, a failure is one of the new revision, or a passing one.

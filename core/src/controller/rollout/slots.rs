@@ -23,6 +23,7 @@ pub struct Slots {
     waiting: BTreeSet<Key>,
 }
 
+/// A slot that is reserved for a parent while the write of its admission may still be applied.
 struct Reservation {
     uid: String,
     /// The precondition of the write.

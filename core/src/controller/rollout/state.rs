@@ -14,15 +14,15 @@ const ARROW: &str = " -> ";
 /// The reason of the condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Its children are those of the completed revision.
+    /// The parent's children are those of the completed revision.
     Complete,
     /// No slot is free.
     Waiting,
     /// An administrator holds it.
     Held,
-    /// It was ready when it was admitted, and holds a slot until it is ready again.
+    /// The parent was ready when it was admitted, and holds a slot until it is ready again.
     Progressing,
-    /// It was not ready when it was admitted, and holds a slot for a limited time.
+    /// The parent was not ready when it was admitted, and holds a slot for a limited time.
     Repairing,
     /// An administrator has admitted it, and it holds no slot.
     Released,

@@ -7,6 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
+/// The conditions to set, and the types of those to remove.
 pub(super) struct ConditionChanges {
     wanted: Vec<Value>,
     removed_types: Vec<String>,

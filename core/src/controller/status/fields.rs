@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 /// What an object's `managedFields` say about its status.
 pub(super) struct Ownership {
-    /// False if there are none. The server then records no update until someone applies.
+    /// Whether the object has `managedFields`. Without them, the server records no update until a client applies.
     pub(super) is_tracked: bool,
     ours: Value,
     others: Value,

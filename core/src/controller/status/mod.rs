@@ -33,13 +33,13 @@ const RESERVED: [&str; 2] = ["conditions", "observedGeneration"];
 
 /// The status that a controller wants.
 pub struct StatusUpdate {
-    /// Null if only conditions are written.
+    /// The wanted status fields; null if only conditions are written.
     fields: Value,
     conditions: ConditionChanges,
     generation: Option<i64>,
     /// Differs from the controller's own, so that fields which it patches by other means are not removed.
     pub manager: String,
-    /// False if `status.observedGeneration` is another controller's.
+    /// Whether to write `status.observedGeneration`. False if it is another controller's.
     pub writes_generation: bool,
 }
 
@@ -87,7 +87,7 @@ impl StatusUpdate {
 /// The fields of the last successful update of an object in this process. It stands in where `managedFields` lack them.
 #[derive(Clone)]
 pub struct StatedFields {
-    /// Their [`shape`], as text because one is kept for every object.
+    /// The fields' [`shape`], as text because one is kept for every object.
     shape: Box<str>,
     /// The cached object had `managedFields`.
     was_tracked: bool,

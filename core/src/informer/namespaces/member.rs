@@ -42,11 +42,12 @@ impl fmt::Display for NamespaceStatus {
     }
 }
 
+/// The informer of one namespace within a multi-namespace informer.
 pub(super) struct Member<T> {
     pub(super) namespace: Arc<str>,
     pub(super) machine: Informer<T>,
     pub(super) deadline: Option<Deadline>,
-    /// It has been stopped, and its objects leave the store after its last output.
+    /// The member has been stopped, and its objects leave the store after its last output.
     pub(super) removed: bool,
     failure: Option<Failure>,
     forbidden: bool,

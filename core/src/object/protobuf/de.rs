@@ -13,6 +13,7 @@ use core::cell::Cell;
 use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
+/// Deserializes one [`Node`].
 #[derive(Clone, Copy)]
 pub(super) struct Value<'node, 'a> {
     pub(super) node: &'node Node<'a>,
@@ -153,6 +154,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
     }
 }
 
+/// Gives serde the members of a message or map.
 struct ObjectAccess<'a> {
     source: Source<'a>,
     value: Node<'a>,
@@ -199,6 +201,7 @@ impl<'de> MapAccess<'de> for ObjectAccess<'de> {
     }
 }
 
+/// Gives serde the elements of a list.
 struct ListAccess<'a> {
     rest: Repeated<'a>,
     uncovered: Option<&'a Cell<bool>>,

@@ -104,6 +104,7 @@ pub(super) struct Members<'a> {
     kind: Option<&'static str>,
 }
 
+/// A position in one message: the schema fields and the bytes that have not been visited yet.
 #[derive(Clone, Copy)]
 struct Cursor<'a> {
     fields: &'static [Field],

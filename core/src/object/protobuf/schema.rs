@@ -1,11 +1,13 @@
 //! The types of the generated tables, which say how each protobuf field appears in JSON.
 #![cfg_attr(not(feature = "protobuf"), allow(dead_code))]
 
+/// A built-in kind and its top-level message.
 pub(super) struct Kind {
     pub(super) api_version: &'static str,
     pub(super) name: &'static str,
     pub(super) message: &'static Message,
-    /// It has a list type with the usual field numbers, is not recursive, and has the same field numbers in all releases.
+    /// Whether protobuf may be requested: the kind has a list type with the usual field numbers, is not recursive, and
+    /// has the same field numbers in all releases.
     pub(super) negotiable: bool,
 }
 
@@ -22,6 +24,7 @@ impl Message {
     }
 }
 
+/// One field of a message: its protobuf number, JSON name and type.
 pub(super) struct Field {
     pub(super) number: u16,
     pub(super) name: &'static str,
@@ -30,6 +33,7 @@ pub(super) struct Field {
     pub(super) empty: Empty,
 }
 
+/// How many values a field has, and how they appear in JSON.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
     One,
@@ -40,6 +44,7 @@ pub(super) enum Shape {
     Inline,
 }
 
+/// The type of a field's value, or of each of its elements.
 pub(super) enum Type {
     Bool,
     Int32,

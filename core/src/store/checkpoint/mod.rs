@@ -87,6 +87,7 @@ pub struct Saved<T> {
     version: Version,
 }
 
+/// The first line of a saved state.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Header<'a> {
@@ -104,6 +105,7 @@ struct Header<'a> {
     origin: Option<Origin>,
 }
 
+/// The line of one object, for writing.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Written<'a> {
@@ -115,6 +117,7 @@ struct Written<'a> {
     object: &'a RawValue,
 }
 
+/// The line of one object, for reading.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Read<'a> {
@@ -282,6 +285,7 @@ impl<T> Saved<T> {
         Saved::parse(&origin.label(), Some(origin), schema, lines, build)
     }
 
+    /// Parses and validates a saved state. `build` decodes the JSON of each object.
     fn parse<'a>(
         of: &str,
         origin: Option<&Origin>,

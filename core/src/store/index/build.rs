@@ -1,4 +1,4 @@
-//! Adds and removes indexes without running user code under a lock.
+//! Adds and removes indexes. An index is built from a snapshot, so that most of the work needs no lock on the store.
 
 use super::Index;
 use super::def::{IndexDef, IndexError};
@@ -10,7 +10,7 @@ use alloc::string::String;
 use foldhash::fast::SeedableRandomState;
 
 impl<T> Store<T> {
-    /// Adds an index and runs its function on every object. To keep user code out of a lock, call
+    /// Adds an index and runs its function on every object. To do that work outside a lock, call
     /// [`begin_index`](Self::begin_index), [`IndexBuild::build`] (unlocked) and [`install_index`](Self::install_index)
     /// instead.
     ///
@@ -32,7 +32,10 @@ impl<T> Store<T> {
         Ok(IndexBuild { def, snapshot: self.snapshot(), hasher: self.hasher.clone() })
     }
 
-    /// Installs a prepared index. Checks each chunk of objects and indexes those that changed since the snapshot.
+    /// Installs a prepared index.
+    ///
+    /// Objects that changed since the snapshot are indexed here, so the index function runs for them while the store is
+    /// borrowed, and a panic in it is not caught. Block writers after [`begin_index`](Self::begin_index) to avoid that.
     ///
     /// # Errors
     ///

@@ -51,7 +51,7 @@ impl<T> Indexers<T> {
         format!("the function of index {index:?} panicked: {panic}")
     }
 
-    /// False if the store reads all values from the key.
+    /// Whether any index needs its function called. False if the store reads all values from the key.
     pub(crate) fn run_user_code(&self) -> bool {
         self.computed().next().is_some()
     }

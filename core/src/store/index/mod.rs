@@ -81,6 +81,7 @@ pub(crate) enum Span {
     Below(i64),
 }
 
+/// One index value, and the slots of the objects that have it.
 #[derive(Clone, Default)]
 struct Bucket {
     /// Stored inline if it is short, which saves a lookup one indirection.

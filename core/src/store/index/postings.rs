@@ -38,6 +38,8 @@ pub(crate) enum Postings {
     Paged(Box<Paged>),
 }
 
+/// The form for a medium set: the low 16 bits of all slots in one sorted array, divided into pages by their high 16
+/// bits.
 #[derive(Clone, Default)]
 pub(crate) struct Flat {
     /// In ascending order. Four pages, which cover 262,144 slots, need no allocation.
@@ -45,6 +47,7 @@ pub(crate) struct Flat {
     lows: Vec<u16>,
 }
 
+/// The range of `Flat::lows` whose slots share the upper bits `high`.
 #[derive(Clone, Copy)]
 struct FlatPage {
     high: u16,
@@ -52,18 +55,21 @@ struct FlatPage {
     end: u16,
 }
 
+/// The form for a large set: a separate array or bitmap for each page.
 #[derive(Clone, Default)]
 pub(crate) struct Paged {
     pages: Vec<Page>,
     len: usize,
 }
 
+/// The slots that share the upper 16 bits `high`.
 #[derive(Clone)]
 struct Page {
     high: u16,
     leaf: Leaf,
 }
 
+/// The low 16 bits of a page's slots, as a sorted array or as a bitmap.
 #[derive(Clone)]
 enum Leaf {
     Array(Vec<u16>),
@@ -349,6 +355,7 @@ pub(crate) struct Iter<'a> {
     pages: Pages<'a>,
 }
 
+/// The unvisited slots of the current page.
 enum LeafIter<'a> {
     Few(core::slice::Iter<'a, u32>),
     Array {
@@ -363,6 +370,7 @@ enum LeafIter<'a> {
     },
 }
 
+/// The pages that an iterator has not started yet.
 enum Pages<'a> {
     None,
     Flat { from: usize, pages: core::slice::Iter<'a, FlatPage>, lows: &'a [u16] },

@@ -153,6 +153,7 @@ pub type Values = SmallVec<[ValueText; 1]>;
 #[derive(Clone)]
 pub struct ValueText(Text);
 
+/// A string that is stored inline if it is short.
 #[derive(Clone)]
 enum Text {
     Short { length: u8, bytes: [u8; SHORT] },

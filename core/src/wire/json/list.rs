@@ -70,6 +70,7 @@ pub struct ListDecoder {
     failed: Option<WireError>,
 }
 
+/// The token that the list decoder expects next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     Start,
@@ -153,6 +154,7 @@ impl ListDecoder {
         Ok(self.end)
     }
 
+    /// Parses one chunk of the body, and appends each complete item to `out`.
     fn read(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<(), WireError> {
         let mut at = 0;
         while let Some(&byte) = bytes.get(at) {
@@ -232,6 +234,7 @@ impl ListDecoder {
         Ok(())
     }
 
+    /// Parses or skips the value of the current top-level member, as far as `bytes` has it.
     fn value(&mut self, bytes: &[u8], at: &mut usize) -> Result<(), WireError> {
         if self.member == Member::Other {
             if self.buffer.skip(bytes, at, self.offset, self.limits)? {

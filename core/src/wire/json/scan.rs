@@ -162,6 +162,7 @@ pub(crate) enum ScanError {
     TooDeep,
 }
 
+/// The token that the scanner expects or is inside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
     Value,

@@ -10,6 +10,7 @@ pub(super) const MAGIC: &[u8] = b"k8s\0";
 /// The longest accepted kind or API version. Each item of a list gets a copy.
 const MAX_TYPE_NAME: usize = 320;
 
+/// An object's type and its undecoded message.
 pub(super) struct Envelope<'a> {
     pub(super) api_version: &'a str,
     pub(super) kind: &'a str,

@@ -29,6 +29,7 @@ pub(crate) struct List {
     end: ListEnd,
 }
 
+/// The part of the body that is being read.
 #[derive(Clone, Copy)]
 enum Part {
     Magic,

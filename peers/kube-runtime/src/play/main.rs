@@ -53,6 +53,7 @@ fn usage(problem: &str) -> ExitCode {
     ExitCode::from(2)
 }
 
+/// Plays the scenario files concurrently, records their outcomes in `out`, and returns a summary.
 fn play_all(files: &[PathBuf], out: &Path) -> Result<String, String> {
     let mut queue: Vec<Scenario> = Vec::new();
     let mut passed_over = 0;

@@ -53,6 +53,7 @@ fn item(n: usize) -> Item {
 
 type Table = HashMap<Box<[u8]>, Held>;
 
+/// A stored item and its index values.
 struct Held {
     item: Item,
     /// A stand-in for two indexes: the object's value in each.
@@ -83,6 +84,7 @@ fn getter<'a>(table: &'a Table, numbers: &[usize]) -> impl Fn(usize) -> u64 + us
     move |turn| Arc::clone(&table.get(keys[turn % keys.len()].as_bytes()).expect("every key is there").item).rest[20]
 }
 
+/// Measures updates and reads of the map.
 fn store(objects: usize) -> Figures {
     let mut figures = Figures::new();
     let mut table = table(objects);

@@ -57,6 +57,7 @@ fn main() {
     figures.print_and_exit()
 }
 
+/// Measures updates of a store, and reads and queries through a lister.
 fn store(objects: usize) -> Figures {
     let mut figures = Figures::new();
     let mut versions = Versions::new(objects, objects);

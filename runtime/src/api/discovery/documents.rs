@@ -77,7 +77,8 @@ struct ResponseKind {
 }
 
 impl Entry {
-    /// `None` for a subresource such as `pods/log`, and for an entry that only holds subresources and so has no kind.
+    /// Converts a discovery entry. `None` for a subresource such as `pods/log`, and for an entry that only holds
+    /// subresources and so has no kind.
     pub(super) fn into_resource(self, group: &str, version: &str) -> Option<ApiResource> {
         let kind = self.response_kind.map_or(self.kind, |response| response.kind);
         (is_name(&self.name) && !kind.is_empty()).then(|| ApiResource {

@@ -26,6 +26,7 @@ pub struct DiscoveryRequests {
     found: Discovery,
 }
 
+/// A discovery request whose response is still needed.
 enum Pending {
     Root { path: &'static str, aggregated: bool },
     Version { group: String, version: String },

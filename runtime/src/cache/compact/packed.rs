@@ -101,6 +101,7 @@ fn groups() -> MutexGuard<'static, Groups> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// The groups of similar objects, by the hash of what they have in common.
 #[derive(Default)]
 struct Groups {
     by_key: HashMap<u64, Group>,
@@ -117,6 +118,7 @@ impl Groups {
     }
 }
 
+/// The dictionary of a group of similar objects, and the statistics that decide when to replace it.
 #[derive(Default)]
 struct Group {
     dictionary: Weak<Dictionary>,
@@ -128,7 +130,7 @@ struct Group {
     best: Option<usize>,
     /// The number of objects in the current sample.
     sample_count: u8,
-    /// Their total compressed size.
+    /// The total compressed size of the current sample.
     sample_bytes: usize,
     /// Bytes beyond `best`, in the current run of objects that are half as large again.
     regression: usize,

@@ -43,6 +43,7 @@ pub(crate) enum InteractiveMode {
     Always,
 }
 
+/// The validated credential that a plugin has printed.
 pub(crate) struct Output {
     pub(crate) token: Option<Secret>,
     /// Certificate chain and key, as PEM.
@@ -50,6 +51,7 @@ pub(crate) struct Output {
     pub(crate) expires: Option<Time>,
 }
 
+/// The JSON that a plugin prints.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ExecCredential {

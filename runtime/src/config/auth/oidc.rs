@@ -8,6 +8,7 @@ use informer_core::time::{Duration, Time};
 use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, Weak};
 
+/// The `oidc` auth provider of one kubeconfig user.
 pub(crate) struct Oidc {
     pub(crate) issuer: String,
     pub(crate) client_id: String,
@@ -20,6 +21,7 @@ pub(crate) struct Oidc {
     pub(crate) state: Arc<Mutex<OidcState>>,
 }
 
+/// The tokens in use, and those in the kubeconfig.
 pub(crate) struct OidcState {
     pub(crate) current: OidcTokens,
     /// What the file held when it was last read. Older than `current` if the file is read-only.
@@ -43,6 +45,7 @@ impl OidcState {
     }
 }
 
+/// An ID token and a refresh token.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct OidcTokens {
     pub(crate) id: Option<Secret>,

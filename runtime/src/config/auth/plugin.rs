@@ -26,12 +26,14 @@ pub(crate) struct Plugin {
     finished: Signal,
 }
 
+/// Where a credential is fetched from.
 #[cfg_attr(shuttle, expect(clippy::large_enum_variant, reason = "only shuttle's mutex is large"))]
 pub(crate) enum Source {
     Exec(Exec),
     Oidc(Oidc),
 }
 
+/// The cached credential, and the progress of fetching the next one.
 #[derive(Default)]
 struct State {
     refresh: Refresh,

@@ -98,6 +98,7 @@ pub struct TokenFile {
     last: Arc<Mutex<Option<CachedToken>>>,
 }
 
+/// The token that was last read from a file.
 struct CachedToken {
     token: Secret,
     /// When the read started. `None` for a fallback token, which is used only while the file cannot be read.

@@ -114,6 +114,7 @@ impl Merged {
         })
     }
 
+    /// Builds the configuration of the context `wanted`, or else of the current context.
     fn resolve(&mut self, wanted: Option<&str>) -> Result<Config, ConfigError> {
         let fail = |message: String| ConfigError::new(ConfigErrorKind::Field, message);
         let everywhere = match self.files.as_slice() {

@@ -107,6 +107,7 @@ impl User {
         (impersonation != Impersonation::new("")).then_some(impersonation)
     }
 
+    /// Copies the user's credentials that need no plugin into `config`. Relative paths start at `folder`.
     fn static_credentials(self, folder: &Path, config: &mut Config) -> Result<(), ConfigError> {
         let fail = |message| Err(invalid(message));
         let token = self.token.map(|token| Secret::new(token.expose().trim())).filter(|token| !token.is_empty());
@@ -169,6 +170,7 @@ impl User {
 }
 
 impl Exec {
+    /// Validates an `exec` section, and converts it to the plugin's settings.
     fn resolve(self, folder: &Path, cluster: Value) -> Result<auth::Exec, ConfigError> {
         let api_version = self.api_version.unwrap_or_default();
         if !matches!(api_version.strip_prefix("client.authentication.k8s.io/"), Some("v1" | "v1beta1")) {

@@ -5,6 +5,7 @@ use crate::config::auth::OidcTokens;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
+/// One kubeconfig file as it is written, before validation.
 #[derive(Deserialize, Default)]
 pub(super) struct Document {
     pub(super) kind: Option<String>,

@@ -4,6 +4,7 @@ use super::schema::{Cluster, User};
 use crate::config::Endpoint;
 use crate::error::{ConfigError, ConfigErrorKind};
 
+/// The origin of a kubeconfig, which limits what it may refer to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
     /// A string that may hold only inline data.

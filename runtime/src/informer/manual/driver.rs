@@ -20,8 +20,9 @@ pub(crate) struct DriverSlot<T> {
     pub(super) shared: Arc<Shared>,
 }
 
+/// The shared driver, and the threads that wait for it.
 pub(super) struct SlotState<T> {
-    /// `None` while a thread has the driver, so that callbacks run outside this lock.
+    /// The driver. `None` while a thread has taken it, so that callbacks run outside this lock.
     pub(super) driver: Option<Box<InformerDriver<T>>>,
     /// Feeders that wait for the driver. Notifying is a system call even if there is none.
     pub(super) waiting: usize,
@@ -38,7 +39,7 @@ pub(super) struct SlotState<T> {
 /// Exclusive use of the driver. Dropping it returns the driver to the slot.
 pub(super) struct Turn<'a, T: Send + Sync + 'static> {
     slot: &'a DriverSlot<T>,
-    /// `None` only during the drop.
+    /// The driver. `None` only during the drop.
     driver: Option<Box<InformerDriver<T>>>,
     /// The driver's next deadline, if this thread has run it.
     due: Option<Time>,
@@ -227,6 +228,7 @@ pub(crate) struct FedDrive<T: Send + Sync + 'static> {
     _life: Option<Life>,
 }
 
+/// An event from the adapter that waits until the driver is free.
 #[derive(Clone, Copy)]
 enum DeferredEvent {
     Tick,

@@ -23,6 +23,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Returns the content for a path. It must bound the number of its calls that block.
 type Route = dyn Fn(&str) -> Content + Send + Sync;
 
+/// The status and body of a response.
 pub(super) struct Content {
     status: StatusCode,
     media_type: &'static str,
@@ -121,6 +122,7 @@ fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
     open.into_iter().for_each(close);
 }
 
+/// Reads one request from the connection, and writes the response that `route` gives for it.
 fn respond(mut stream: &TcpStream, route: &Route) -> Result<(), Box<dyn std::error::Error>> {
     stream.set_read_timeout(Some(IO_TIMEOUT))?;
     stream.set_write_timeout(Some(IO_TIMEOUT))?;

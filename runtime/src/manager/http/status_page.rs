@@ -27,6 +27,7 @@ const HEAD: &str = concat!(
     "</style>",
 );
 
+/// Renders the status page as HTML.
 pub(super) fn render(manager: &ManagerHandle) -> String {
     let factory = manager.factory();
     let mut page = Page(HEAD.into());
@@ -156,6 +157,7 @@ pub(super) fn render_key(manager: &ManagerHandle, path: &str) -> String {
     page.0
 }
 
+/// Says whether this replica reconciles, and if not, why.
 fn summary(
     manager: &ManagerHandle,
     controllers: &[(&ControllerCore, ControllerStatus)],

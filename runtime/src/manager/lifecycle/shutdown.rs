@@ -21,6 +21,7 @@ use informer_core::leader::Input;
 use std::mem;
 use std::time::Instant;
 
+/// A shutdown in progress.
 #[derive(Clone, Copy)]
 pub(super) struct Shutdown {
     stage: Stage,
@@ -32,6 +33,7 @@ pub(super) struct Shutdown {
     is_aborted: bool,
 }
 
+/// What a shutdown is waiting for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     /// Reconciles and leader tasks finish. The caches stay current and the Lease is renewed.
@@ -74,6 +76,7 @@ impl ManagerCore {
         None
     }
 
+    /// Advances the shutdown. A stage ends when its work has stopped or its deadline has passed.
     pub(super) fn shut_down(&mut self, shutdown: Shutdown, seen: u64, now: Instant) -> Option<ManagerStep> {
         let Shutdown { stage, until, is_aborted, .. } = shutdown;
         self.end_term_if_lost(now);

@@ -20,6 +20,7 @@ use informer_core::Escaped;
 use informer_core::leader::Input;
 use std::time::Instant;
 
+/// Whether a running replica is a standby, leads, or is ending its term as the leader.
 pub(super) enum Term {
     Standby,
     Leading(Barrier),

@@ -26,6 +26,7 @@ pub(super) struct Chunked {
     line: usize,
 }
 
+/// The part of the chunked encoding that the next byte belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum State {
     #[default]

@@ -64,6 +64,7 @@ pub(crate) fn with_certificate(config: &ClientConfig, certificate: &Arc<Certifie
     Arc::new(config)
 }
 
+/// Chooses the CAs that verify the server: the configured ones, the system's, both, or none if verification is off.
 fn trust(settings: &TlsSettings) -> Result<Trust, ConfigError> {
     let mut listed = match (&settings.ca, settings.insecure) {
         (Some(_), true) => {

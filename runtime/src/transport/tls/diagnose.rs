@@ -90,6 +90,7 @@ fn explain_tls(error: &rustls::Error) -> String {
     }
 }
 
+/// Explains why the server's certificate was rejected, and how to fix that.
 #[allow(clippy::wildcard_enum_match_arm)] // as above
 fn explain_certificate(error: &CertificateError) -> String {
     use CertificateError as C;
@@ -154,6 +155,7 @@ fn names(presented: &[String]) -> String {
     }
 }
 
+/// Explains a TLS alert from the server, and how to fix its likely cause.
 #[allow(clippy::wildcard_enum_match_arm)] // as above
 fn explain_alert(alert: AlertDescription) -> String {
     use AlertDescription as A;

@@ -42,6 +42,7 @@ pub struct TlsSource {
     state: Mutex<State>,
 }
 
+/// The current configuration, and what decides when its files are read again.
 struct State {
     config: Arc<rustls::ClientConfig>,
     /// The files' metadata just before `config` was read from them.
@@ -102,6 +103,8 @@ impl TlsSource {
         Arc::clone(&self.state.lock().config)
     }
 
+    /// Returns the current configuration. It is first rebuilt with `read`, outside the lock, if the files' `stamps`
+    /// have changed or TLS has failed since the last read. If that fails, the old one stays.
     fn current_by(
         &self,
         stamps: Stamps,

@@ -10,6 +10,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::cell::Cell;
 use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 
+/// Checks the server's certificate and handshake signatures for rustls.
 #[derive(Debug)]
 pub(super) struct Verifier {
     pub(super) trust: Trust,

@@ -8,7 +8,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Map, Value};
 
-/// Not merged. Labels and annotations make no object invalid, and admission policies may depend on them.
+/// Top-level fields that are not merged. Labels and annotations make no object invalid, and admission policies may
+/// depend on them.
 const UNTOUCHED: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
 
 const EDITABLE_METADATA: [&str; 4] = ["labels", "annotations", "ownerReferences", "finalizers"];
@@ -19,9 +20,9 @@ pub(super) enum Step {
     Member(String),
     Item {
         index: usize,
-        /// Its step in `managedFields`; empty if it has none.
+        /// The item's step in `managedFields`; empty if it has none.
         key: String,
-        /// Empty if it has none.
+        /// The item's `name`; empty if it has none.
         name: String,
     },
 }
@@ -58,8 +59,9 @@ pub(super) enum Changes {
     OnlyOurs,
 }
 
+/// The predicted result of an apply, and the parts of it that a repair may remove.
 pub(super) struct Draft {
-    /// It still has the dropped fields.
+    /// The merged object, which still has the dropped fields.
     object: Value,
     /// The fields that we no longer state, and that the apply removes.
     pub(super) dropped: BTreeSet<Path>,

@@ -53,7 +53,7 @@ pub trait DryRun: Sync {
 /// The result of a dry run.
 #[derive(Debug)]
 pub enum Verdict {
-    /// It has the resulting object, or null if a valid new object exists already.
+    /// The dry run succeeded. Holds the resulting object, or null if a valid new object exists already.
     Accepted(Value),
     /// Validation failed. There is at least one cause.
     Invalid(Vec<Cause>),

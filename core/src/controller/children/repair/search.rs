@@ -11,6 +11,7 @@ use serde_json::Value;
 /// How many candidates are tried. Undoing the needless ones can take as many dry runs again.
 const MAX_CANDIDATES: usize = 32;
 
+/// The state of a search for the parts of a draft that make it invalid.
 pub(super) struct Search<'a> {
     draft: &'a Draft,
     live: &'a Value,

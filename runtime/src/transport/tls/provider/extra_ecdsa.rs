@@ -33,6 +33,7 @@ verifier!(P521_SHA512, p521, ECDSA_P521, SHA512, ECDSA_SHA512);
 
 type Verify = fn(key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), p521::ecdsa::Error>;
 
+/// One signature algorithm, for rustls.
 #[derive(Debug)]
 struct Verifier {
     key_id: AlgorithmIdentifier,
@@ -79,6 +80,7 @@ impl SupportedKxGroup for P521Group {
     }
 }
 
+/// Our side of a P-521 key exchange.
 struct Share {
     public: Box<[u8]>,
     private: EphemeralSecret,

@@ -6,6 +6,7 @@ use rustls::crypto::hmac;
 pub(super) static SHA256: Sha2 = Sha2(HashAlgorithm::SHA256, &ring::hmac::HMAC_SHA256);
 pub(super) static SHA384: Sha2 = Sha2(HashAlgorithm::SHA384, &ring::hmac::HMAC_SHA384);
 
+/// One SHA-2 variant, as both a hash and an HMAC.
 pub(super) struct Sha2(HashAlgorithm, &'static ring::hmac::Algorithm);
 
 impl hash::Hash for Sha2 {
@@ -36,6 +37,7 @@ impl hmac::Hmac for Sha2 {
     }
 }
 
+/// A hash in progress.
 #[derive(Clone)]
 struct Transcript(ring::digest::Context);
 

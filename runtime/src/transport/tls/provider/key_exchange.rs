@@ -9,6 +9,7 @@ pub(super) static X25519: Group = Group(NamedGroup::X25519, &agreement::X25519);
 pub(super) static P256: Group = Group(NamedGroup::secp256r1, &agreement::ECDH_P256);
 pub(super) static P384: Group = Group(NamedGroup::secp384r1, &agreement::ECDH_P384);
 
+/// A key exchange group, by its TLS name and its algorithm in `ring`.
 #[derive(Debug)]
 pub(super) struct Group(NamedGroup, &'static agreement::Algorithm);
 
@@ -24,6 +25,7 @@ impl SupportedKxGroup for Group {
     }
 }
 
+/// Our side of a key exchange in progress.
 struct Share {
     group: NamedGroup,
     public: PublicKey,

@@ -18,10 +18,11 @@ pub(super) static AES_256_GCM: Aead = Aead { cipher: &aead::AES_256_GCM, explici
 pub(super) static CHACHA20_POLY1305: Aead =
     Aead { cipher: &aead::CHACHA20_POLY1305, explicit: 0, max_records: u64::MAX };
 
-/// The same for all three ciphers.
+/// The length of the authentication tag, which is the same for all three ciphers.
 const TAG_LEN: usize = 16;
 const MAX_PLAINTEXT: usize = 1 << 14;
 
+/// An AEAD cipher and its parameters in TLS.
 pub(super) struct Aead {
     cipher: &'static aead::Algorithm,
     /// How many trailing bytes of the nonce a TLS 1.2 record carries.
@@ -106,6 +107,7 @@ impl Key {
     }
 }
 
+/// Encrypts or decrypts the records of one direction in TLS 1.3.
 struct Tls13 {
     key: Key,
     iv: Iv,
@@ -137,6 +139,7 @@ impl MessageDecrypter for Tls13 {
     }
 }
 
+/// Encrypts or decrypts the records of one direction in TLS 1.2.
 struct Tls12 {
     key: Key,
     iv: Iv,

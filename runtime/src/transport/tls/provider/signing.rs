@@ -9,6 +9,7 @@ use rustls_pki_types::{AlgorithmIdentifier, PrivateKeyDer, SubjectPublicKeyInfoD
 use std::fmt;
 use std::sync::Arc;
 
+/// Parses private keys for rustls.
 #[derive(Debug)]
 pub(super) struct Loader;
 
@@ -105,6 +106,7 @@ impl SigningKey for Key {
 
 type Sign = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
 
+/// A private key with the signature scheme that was chosen for a handshake.
 #[derive(Clone)]
 struct SchemeSigner(Scheme, Arc<Sign>);
 

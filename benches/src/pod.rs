@@ -391,7 +391,7 @@ impl Sample for Pod {
     }
 }
 
-const MADE: &str = "2025-11-03T09:12:44Z";
+const CREATED: &str = "2025-11-03T09:12:44Z";
 const READY: &str = "2025-11-03T09:12:51Z";
 
 fn string_map(pairs: &[(&str, &str)]) -> StringMap {
@@ -406,7 +406,7 @@ fn metadata(n: u64, version: u64, app: &str, set: &str) -> Metadata {
         uid: uid(n),
         resource_version: (1_000_000 + version).to_string(),
         generation: Some(1),
-        creation_timestamp: MADE.into(),
+        creation_timestamp: CREATED.into(),
         deletion_timestamp: None,
         labels: string_map(&[
             ("app.kubernetes.io/name", app),
@@ -433,7 +433,7 @@ fn metadata(n: u64, version: u64, app: &str, set: &str) -> Metadata {
                 manager: "kube-controller-manager".into(),
                 operation: "Update".into(),
                 api_version: "v1".into(),
-                time: MADE.into(),
+                time: CREATED.into(),
                 fields_type: "FieldsV1".into(),
                 fields_v1: controller_fields(n),
                 subresource: None,
@@ -605,17 +605,17 @@ fn status(n: u64, version: u64, containers: &[&str]) -> Status {
     Status {
         phase: "Running".into(),
         conditions: vec![
-            condition("PodReadyToStartContainers", MADE),
-            condition("Initialized", MADE),
+            condition("PodReadyToStartContainers", CREATED),
+            condition("Initialized", CREATED),
             condition("Ready", READY),
             condition("ContainersReady", READY),
-            condition("PodScheduled", MADE),
+            condition("PodScheduled", CREATED),
         ],
         host_ips: vec![Ip { ip: host.clone() }],
         host_ip: host,
         pod_ips: vec![Ip { ip: pod.clone() }],
         pod_ip: pod,
-        start_time: MADE.into(),
+        start_time: CREATED.into(),
         container_statuses: containers.iter().map(container).collect(),
         qos_class: "Burstable".into(),
     }

@@ -12,7 +12,7 @@ mod watch;
 
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
-use terminal::tell;
+use terminal::print_message;
 
 /// Kubernetes informers on the command line.
 #[derive(Parser)]
@@ -60,12 +60,12 @@ fn main() -> ExitCode {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
             // A configuration error can have several lines, such as the install hint of a credential plugin.
-            format!("informer: {error}").lines().for_each(|line| tell(format_args!("{line}")));
+            format!("informer: {error}").lines().for_each(|line| print_message(format_args!("{line}")));
             let mut source = error.source();
             while let Some(cause) = source {
                 // Most errors already say what their cause says.
                 if !error.to_string().contains(&cause.to_string()) {
-                    tell(format_args!("  because: {cause}"));
+                    print_message(format_args!("  because: {cause}"));
                 }
                 source = cause.source();
             }
@@ -75,4 +75,4 @@ fn main() -> ExitCode {
 }
 
 /// An error that prevents a command from starting.
-type Refusal = Box<dyn std::error::Error>;
+type StartError = Box<dyn std::error::Error>;

@@ -2,7 +2,7 @@
 //! cleanly.
 
 use crate::diff::diff;
-use crate::terminal::{show_progress, tell};
+use crate::terminal::{print_message, show_progress};
 use clap::{Args, ValueEnum};
 use informer_core::informer::Notice;
 use informer_core::listener::{Cause, Notification};
@@ -134,9 +134,9 @@ impl Output {
             Observed::Notice { notice: Notice::Progress(progress), .. } => {
                 show_progress(&format!("syncing: {progress}"))
             }
-            Observed::HandlerPanic { .. } => tell(format_args!("informer: {observed}")),
+            Observed::HandlerPanic { .. } => print_message(format_args!("informer: {observed}")),
             Observed::HandlerDisconnected { handler } => {
-                tell(format_args!("informer: handler {handler} fell behind"));
+                print_message(format_args!("informer: handler {handler} fell behind"));
             }
             Observed::Notice { .. } | Observed::Reconcile(_) | _ => {}
         }
@@ -163,7 +163,7 @@ impl Output {
 
     fn failure(&self, failure: &Failure) {
         match self.form {
-            Form::Table => tell(format_args!("informer: {failure}")),
+            Form::Table => print_message(format_args!("informer: {failure}")),
             Form::Json => self.json(json!({
                 "type": "error", "atMs": self.at_ms(), "phase": failure.phase_name(), "code": failure.code,
                 "reason": failure.reason, "message": failure.to_string(), "repeats": failure.repeats,
@@ -213,7 +213,7 @@ impl Output {
 /// The object as JSON, with `apiVersion` and `kind` even if it came from a list that omits them.
 fn content(object: &Obj<DynamicObject>) -> Option<Value> {
     serde_json::to_value(&**object)
-        .inspect_err(|error| tell(format_args!("informer: cannot print {object:?}: {error}")))
+        .inspect_err(|error| print_message(format_args!("informer: cannot print {object:?}: {error}")))
         .ok()
 }
 

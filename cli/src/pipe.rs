@@ -2,10 +2,10 @@
 //!
 //! head -1` exits at once and not at the next event.
 
-/// Calls `gone` on a new thread when the reader closes standard output. It is never called for a file, or on a system
+/// Calls `on_closed` on a new thread when the reader closes standard output. It is never called for a file, or on a system
 /// that cannot report that; the next write then fails instead.
 #[cfg(unix)]
-pub(crate) fn when_closed(gone: impl FnOnce() + Send + 'static) {
+pub(crate) fn when_closed(on_closed: impl FnOnce() + Send + 'static) {
     use rustix::event::{PollFd, PollFlags, poll};
     use rustix::io::Errno;
 
@@ -16,7 +16,7 @@ pub(crate) fn when_closed(gone: impl FnOnce() + Send + 'static) {
         loop {
             match poll(&mut ends, None) {
                 Err(Errno::INTR) => {}
-                Ok(_) if ends[0].revents().intersects(PollFlags::ERR | PollFlags::HUP) => return gone(),
+                Ok(_) if ends[0].revents().intersects(PollFlags::ERR | PollFlags::HUP) => return on_closed(),
                 // This kind of file cannot be polled.
                 Ok(_) | Err(_) => return,
             }
@@ -26,4 +26,4 @@ pub(crate) fn when_closed(gone: impl FnOnce() + Send + 'static) {
 
 /// Does nothing on this system. The next write detects the closed pipe.
 #[cfg(not(unix))]
-pub(crate) fn when_closed(_gone: impl FnOnce() + Send + 'static) {}
+pub(crate) fn when_closed(_on_closed: impl FnOnce() + Send + 'static) {}

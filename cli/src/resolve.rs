@@ -1,7 +1,7 @@
 //! Turns the resource name on the command line into a [`Resource`].
 
 use crate::output::Wake;
-use crate::{Refusal, tell};
+use crate::{StartError, print_message};
 use informer_blocking::connection::HttpVersion;
 use informer_blocking::{Client, Config};
 use informer_core::Resource;
@@ -21,7 +21,7 @@ pub(crate) fn resolve(
     config: &Config,
     wake: Sender<Wake>,
     woken: &Receiver<Wake>,
-) -> Result<Option<Resource>, Refusal> {
+) -> Result<Option<Resource>, StartError> {
     if let Ok(resource) = name.parse() {
         return Ok(Some(resource));
     }
@@ -61,7 +61,7 @@ fn discover(client: &Client, name: &str) -> Result<Resource, String> {
             Err(error) => return Err(format!("cannot look up the resource {name:?}: {error}")),
         };
         if reported.as_ref() != Some(&problem) {
-            tell(format_args!("informer: {problem}; waiting for the resource to appear"));
+            print_message(format_args!("informer: {problem}; waiting for the resource to appear"));
         }
         reported = Some(problem);
         thread::sleep(RETRY);

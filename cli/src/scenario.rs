@@ -1,6 +1,6 @@
 //! `informer scenario`: plays one file and prints its outcome.
 
-use crate::{Refusal, exit, tell};
+use crate::{StartError, exit, print_message};
 use clap::Args;
 use informer_conformance::play::{Runtime, run_file};
 use std::io::{self, Write};
@@ -16,11 +16,11 @@ pub(crate) struct Options {
     runtime: Runtime,
 }
 
-pub(crate) fn run(options: &Options) -> Result<u8, Refusal> {
+pub(crate) fn run(options: &Options) -> Result<u8, StartError> {
     let report = run_file(&options.file, options.runtime)?;
     writeln!(io::stdout(), "{}", report.outcome)?;
     for difference in &report.differences {
-        tell(format_args!("{difference}"));
+        print_message(format_args!("{difference}"));
     }
     Ok(if report.differences.is_empty() { exit::DONE } else { exit::DIFFERS })
 }

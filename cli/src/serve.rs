@@ -1,6 +1,6 @@
 //! `informer serve`: the simulated API server on a loopback port.
 
-use crate::{Refusal, exit};
+use crate::{StartError, exit};
 use clap::Args;
 use informer_core::Resource;
 use informer_sim::__private::{is_registered, new_cluster};
@@ -53,13 +53,13 @@ fn custom(text: &str) -> Result<Resource, String> {
 }
 
 /// The first line of a generated kubeconfig, which marks it as safe to overwrite.
-const OURS: &str = "# written by `informer serve`\n";
+const GENERATED_MARKER: &str = "# written by `informer serve`\n";
 
 /// Writes a kubeconfig for `url`. Refuses to overwrite a file that this command did not write.
-fn write_kubeconfig(path: &Path, url: &str) -> Result<(), Refusal> {
+fn write_kubeconfig(path: &Path, url: &str) -> Result<(), StartError> {
     let place = |error| format!("{}: {error}", path.display());
     match fs::read(path) {
-        Ok(old) if !old.starts_with(OURS.as_bytes()) => {
+        Ok(old) if !old.starts_with(GENERATED_MARKER.as_bytes()) => {
             return Err(format!(
                 "{}: exists and was not written by `informer serve`; choose another file",
                 path.display()
@@ -75,13 +75,13 @@ fn write_kubeconfig(path: &Path, url: &str) -> Result<(), Refusal> {
 /// A kubeconfig of one cluster without credentials.
 fn kubeconfig(url: &str) -> String {
     format!(
-        "{OURS}apiVersion: v1\nkind: Config\ncurrent-context: sim\nclusters:\n- name: sim\n  cluster: {{server: \"{url}\"}}\n\
+        "{GENERATED_MARKER}apiVersion: v1\nkind: Config\ncurrent-context: sim\nclusters:\n- name: sim\n  cluster: {{server: \"{url}\"}}\n\
          users:\n- name: sim\n  user: {{}}\ncontexts:\n- name: sim\n  context: {{cluster: sim, user: sim}}\n"
     )
 }
 
 /// Serves until SIGINT or SIGTERM, and returns the exit code.
-pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
+pub(crate) fn run(options: Options) -> Result<u8, StartError> {
     let mut server = new_cluster(Config { seed: options.seed, ..Config::default() });
     if options.garbage_collect {
         server.enable_garbage_collection();

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 static PROGRESS_WIDTH: Mutex<usize> = Mutex::new(0);
 
 /// Prints one escaped line. Unlike `eprintln!`, it does not panic if standard error is closed.
-pub(crate) fn tell(line: fmt::Arguments<'_>) {
+pub(crate) fn print_message(line: fmt::Arguments<'_>) {
     show_progress("");
     let _ = io::stderr().write_all(format!("{}\n", Escaped(line)).as_bytes());
 }

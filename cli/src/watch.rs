@@ -2,7 +2,7 @@
 
 use crate::output::{Details, Form, Output, Wake};
 use crate::resolve::resolve;
-use crate::{Refusal, exit, pipe, tell};
+use crate::{StartError, exit, pipe, print_message};
 use clap::{Args, ValueEnum};
 use informer_core::listener::Notification;
 use informer_core::reflector::ListStrategy;
@@ -23,10 +23,10 @@ use std::thread;
 use std::time::Duration;
 
 /// How long to wait for the informer to stop before exiting anyway.
-const STOP_WITHIN: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long to wait for the last line to be written. Otherwise a reader that has stopped reading would block the exit.
-const LAST_LINE_WITHIN: Duration = Duration::from_secs(2);
+const LAST_LINE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -121,7 +121,7 @@ struct Selection<'a> {
 }
 
 impl Options {
-    fn config(&self) -> Result<Config, Refusal> {
+    fn config(&self) -> Result<Config, StartError> {
         let mut config = match (&self.server, &self.kubeconfig) {
             (Some(url), _) => Config::from_url(url)?,
             (None, Some(path)) => Config::from_kubeconfig(path, self.context.as_deref())?,
@@ -140,7 +140,7 @@ impl Options {
         Ok(if self.insecure { config.insecure(true) } else { config })
     }
 
-    fn selection(&self) -> Result<Selection<'_>, Refusal> {
+    fn selection(&self) -> Result<Selection<'_>, StartError> {
         let namespace = self.namespace.as_deref().filter(|namespace| !namespace.is_empty() && !self.all_namespaces);
         let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         if let Some(invalid) = namespace.filter(|namespace| !namespace.bytes().all(fits)) {
@@ -151,7 +151,7 @@ impl Options {
         Ok(Selection { namespace, labels, fields })
     }
 
-    fn spec(&self, resource: Resource, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, Refusal> {
+    fn spec(&self, resource: Resource, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, StartError> {
         let mut spec = InformerSpec::of(resource.clone());
         spec = spec.resync(Duration::from_secs(self.resync)).strategy(match self.list {
             Strategy::Auto => ListStrategy::Auto,
@@ -187,7 +187,7 @@ impl Running {
         config: Config,
         spec: InformerSpec<DynamicObject>,
         observed: FactoryOptions,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, StartError> {
         Ok(match options.runtime {
             RuntimeName::Tokio => {
                 let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -251,21 +251,21 @@ impl Running {
     fn stop(self) {
         let stopped = match self {
             Running::Tokio(runtime, factory, _) => {
-                let stopped = runtime.block_on(factory.stop(STOP_WITHIN));
+                let stopped = runtime.block_on(factory.stop(STOP_TIMEOUT));
                 runtime.shutdown_timeout(Duration::ZERO);
                 stopped
             }
-            Running::Smol(factory, _) => smol::block_on(factory.stop(STOP_WITHIN)),
-            Running::Blocking(factory, _) => factory.stop(STOP_WITHIN),
+            Running::Smol(factory, _) => smol::block_on(factory.stop(STOP_TIMEOUT)),
+            Running::Blocking(factory, _) => factory.stop(STOP_TIMEOUT),
         };
         if let Err(error) = stopped {
-            tell(format_args!("informer: {error}"));
+            print_message(format_args!("informer: {error}"));
         }
     }
 }
 
 /// Watches until a signal arrives or standard output closes, and returns the exit code.
-pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
+pub(crate) fn run(options: Options) -> Result<u8, StartError> {
     let (wake, woken) = mpsc::channel();
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGUSR1])?;
     let on_signal = wake.clone();
@@ -317,12 +317,12 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     };
     running.stop();
     if let Some(error) = failed {
-        tell(format_args!("informer: standard output: {error}"));
+        print_message(format_args!("informer: standard output: {error}"));
         return Ok(exit::LOST);
     }
-    if print().recv_timeout(LAST_LINE_WITHIN).is_err() {
-        tell(format_args!(
-            "informer: standard output: nobody read it for {LAST_LINE_WITHIN:?}; the last lines are lost"
+    if print().recv_timeout(LAST_LINE_TIMEOUT).is_err() {
+        print_message(format_args!(
+            "informer: standard output: nobody read it for {LAST_LINE_TIMEOUT:?}; the last lines are lost"
         ));
         return Ok(exit::LOST);
     }

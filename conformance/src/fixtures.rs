@@ -13,7 +13,7 @@ pub(crate) fn scenario(members: &str) -> Result<Scenario, FormError> {
 }
 
 /// A scenario that runs for one second. `server` is the JSON of its script.
-pub(crate) fn served(server: &str) -> Scenario {
+pub(crate) fn scenario_with_server(server: &str) -> Scenario {
     scenario(&format!(r#""runForMs": 1000, "server": {server}"#)).unwrap()
 }
 

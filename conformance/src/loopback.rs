@@ -389,10 +389,10 @@ fn response_head(timeline: &Timeline, framing: Framing) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{pairs, served};
+    use crate::fixtures::{pairs, scenario_with_server};
 
     fn serve(server: &str) -> Loopback {
-        Loopback::start(Script::new(&served(server).server), Instant::now()).unwrap()
+        Loopback::start(Script::new(&scenario_with_server(server).server), Instant::now()).unwrap()
     }
 
     fn send_request(stream: &mut TcpStream, target: &str, headers: &str) {

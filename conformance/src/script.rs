@@ -194,10 +194,10 @@ impl Timeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{pairs, served};
+    use crate::fixtures::{pairs, scenario_with_server};
 
     fn script(server: &str) -> Script {
-        Script::new(&served(server).server)
+        Script::new(&scenario_with_server(server).server)
     }
 
     fn status(answer: Answer) -> u16 {

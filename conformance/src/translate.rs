@@ -84,6 +84,7 @@ pub fn phase(phase: reflector::Phase) -> Phase {
         reflector::Phase::Streaming => Phase::Streaming,
         reflector::Phase::Opening => Phase::Opening,
         reflector::Phase::Watching => Phase::Watching,
+        // The outcome format has no phase for polling an optional resource, which also waits between requests.
         reflector::Phase::Backoff | reflector::Phase::Polling => Phase::Backoff,
         reflector::Phase::Stopped => Phase::Stopped,
         other => panic!("unsupported phase {other}: add it to outcome::Phase"),

@@ -10,7 +10,7 @@ use miniz_oxide::deflate::stream::deflate;
 use miniz_oxide::{DataFormat, MZFlush};
 
 /// The output limit, which keeps each run short.
-const MOST: usize = 1 << 20;
+const MAX_OUTPUT: usize = 1 << 20;
 
 /// Checks one fuzz input.
 ///
@@ -21,20 +21,20 @@ pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let (seed, mode) = (data.byte(), data.byte());
     if mode % 2 == 1 {
-        foreign(data.rest(), seed);
+        check_arbitrary(data.rest(), seed);
     } else {
-        our_own(data.rest(), seed, mode);
+        check_round_trip(data.rest(), seed, mode);
     }
 }
 
 /// Checks arbitrary bytes as a gzip stream.
-fn foreign(gzip: &[u8], seed: u8) {
+fn check_arbitrary(gzip: &[u8], seed: u8) {
     let whole = gunzip(&[gzip]);
     assert_eq!(whole, gunzip(&cut(gzip, seed)), "cut by {seed}");
     assert_eq!(whole, gunzip(&cut(gzip, 0)), "byte by byte");
     // A header without optional fields, as Go writes it, has ten bytes. miniz_oxide can check the rest.
     if let ([0x1f, 0x8b, 8, 0, _, _, _, _, _, _, deflated @ ..], (content, Ok(true))) = (gzip, &whole) {
-        let reference = miniz_oxide::inflate::decompress_to_vec_with_limit(deflated, MOST);
+        let reference = miniz_oxide::inflate::decompress_to_vec_with_limit(deflated, MAX_OUTPUT);
         let reference = reference.unwrap_or_else(|error| error.output);
         assert!(content.starts_with(&reference), "the first member is something else");
     }
@@ -56,7 +56,7 @@ fn gunzip(chunks: &[&[u8]]) -> (Vec<u8>, Result<bool, GzipError>) {
                 // The output before an error depends on the chunking, and is discarded anyway.
                 Err(error) => return (Vec::new(), Err(error)),
             }
-            if content.len() > MOST {
+            if content.len() > MAX_OUTPUT {
                 return (content, Ok(false));
             }
         }
@@ -66,7 +66,7 @@ fn gunzip(chunks: &[&[u8]]) -> (Vec<u8>, Result<bool, GzipError>) {
 }
 
 /// Checks a round trip. Each piece must be emitted with the last byte of its flush.
-fn our_own(content: &[u8], seed: u8, mode: u8) {
+fn check_round_trip(content: &[u8], seed: u8, mode: u8) {
     let pieces = cut(content, 3 - seed % 2); // large pieces: thousands of flushes would only cost time
     let level = mode >> 5;
     let (gzip, ends) = member(mode & 0x1e, level, &pieces);

@@ -22,7 +22,7 @@ enum Then {
 
 /// A parsed response.
 #[derive(PartialEq, Eq, Debug)]
-struct Answer {
+struct Parsed {
     status: Option<u16>,
     body: Vec<u8>,
     end: End,
@@ -47,13 +47,13 @@ pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
     let (seed, then) = (data.byte(), [Then::Open, Then::Ends, Then::Breaks][data.below(3)]);
     let bytes = data.rest();
-    let answer = read(&[bytes], then);
-    assert_eq!(answer, read(&cut(bytes, seed), then), "cut by {seed}");
-    assert_eq!(answer, read(&cut(bytes, 0), then), "byte by byte");
+    let parsed = read(&[bytes], then);
+    assert_eq!(parsed, read(&cut(bytes, seed), then), "cut by {seed}");
+    assert_eq!(parsed, read(&cut(bytes, 0), then), "byte by byte");
     let whole = naive(bytes, then == Then::Ends);
-    match (&answer.end, whole) {
+    match (&parsed.end, whole) {
         (End::Done(idle), Some(whole)) => {
-            assert_eq!((answer.status, &answer.body[..]), (Some(whole.status), &whole.body[..]));
+            assert_eq!((parsed.status, &parsed.body[..]), (Some(whole.status), &whole.body[..]));
             assert_eq!(*idle, whole.kept && whole.used == bytes.len() && then == Then::Open);
         }
         (End::Done(_), None) => panic!("it is not complete"),
@@ -63,7 +63,7 @@ pub fn run(data: &[u8]) {
 }
 
 /// Parses a response with our client, reading it in these pieces.
-fn read(pieces: &[&[u8]], then: Then) -> Answer {
+fn read(pieces: &[&[u8]], then: Then) -> Parsed {
     let config = Config::from_url("http://a").expect("a URL");
     let nodes = Resource::cluster("", "v1", "nodes", "Node");
     let call = ApiRequest::get(&nodes, &Key::new("", "n")).expect("a call");
@@ -73,41 +73,41 @@ fn read(pieces: &[&[u8]], then: Then) -> Answer {
 
     let mut pieces = pieces.iter().copied().filter(|piece| !piece.is_empty());
     let (mut piece, mut is_over) = (&[][..], false);
-    let mut answer = Answer { status: None, body: Vec::new(), end: End::Waits };
+    let mut parsed = Parsed { status: None, body: Vec::new(), end: End::Waits };
     loop {
-        let waits = match answer.status {
+        let waits = match parsed.status {
             None => exchange.head().map(|head| {
-                answer.status = head.map(|head| head.status);
-                answer.status.is_none()
+                parsed.status = head.map(|head| head.status);
+                parsed.status.is_none()
             }),
             Some(_) => match exchange.part() {
                 Ok(Part::Bytes(bytes)) => {
                     assert!(!bytes.is_empty() && bytes.len() <= BUFFER);
-                    answer.body.extend(bytes);
+                    parsed.body.extend(bytes);
                     Ok(false)
                 }
                 Ok(Part::Wait) => Ok(true),
                 Ok(Part::Done) => {
                     feed(&mut exchange, &mut piece, &mut pieces, then);
-                    answer.end = End::Done(exchange.is_idle());
-                    return answer;
+                    parsed.end = End::Done(exchange.is_idle());
+                    return parsed;
                 }
                 Err(fault) => Err(fault),
             },
         };
         match waits {
             Ok(false) => {}
-            Ok(true) if is_over && then == Then::Open => return answer,
+            Ok(true) if is_over && then == Then::Open => return parsed,
             Ok(true) => {
                 assert!(!is_over, "it waits for more of a connection that is over");
                 is_over = !feed(&mut exchange, &mut piece, &mut pieces, then);
             }
             Err(fault) => {
-                let again = if answer.status.is_none() { exchange.head().err() } else { exchange.part().err() };
+                let again = if parsed.status.is_none() { exchange.head().err() } else { exchange.part().err() };
                 assert_eq!(again.map(|again| again.text), Some(fault.text.clone()), "it is met again");
                 assert!(!exchange.is_idle());
-                answer.end = End::Fault(fault.text);
-                return answer;
+                parsed.end = End::Fault(fault.text);
+                return parsed;
             }
         }
     }
@@ -172,8 +172,8 @@ fn naive(bytes: &[u8], ends: bool) -> Option<Whole> {
         () => return None,
     };
     let connection = members("connection");
-    let says = |word: &str| connection.iter().any(|option| option == word);
-    let by_version = !says("close") && (minor == 1 || says("keep-alive"));
+    let has_token = |word: &str| connection.iter().any(|option| option == word);
+    let by_version = !has_token("close") && (minor == 1 || has_token("keep-alive"));
     let one_end = match bodyless {
         true => !has("transfer-encoding") && members("content-length").iter().all(|length| length == "0"),
         false => has("transfer-encoding") != has("content-length"),

@@ -128,13 +128,13 @@ impl Script {
                     world.input(Input::Body { id, bytes: b"{" });
                 }
             },
-            answer if world.current.is_some() => self.answer(answer, data),
+            reply if world.current.is_some() => self.reply(reply, data),
             _ => {}
         }
     }
 
     /// Performs the server's action `which` on the request in flight.
-    fn answer(&mut self, which: usize, data: &mut Bytes<'_>) {
+    fn reply(&mut self, which: usize, data: &mut Bytes<'_>) {
         let world = &mut self.world;
         match which {
             8 => world.connected(),

@@ -45,22 +45,23 @@ impl Inner {
         self.core.wake().notify();
     }
 
-    /// Spawns a thread that a stop waits for. The factory's wait group, and that of `life`, count it until `work` and its
-    /// captures are dropped.
-    pub(crate) fn spawn(&self, name: &str, life: Option<Life>, work: impl FnOnce() + Send + 'static) {
-        self.try_spawn(name, life, work).unwrap_or_else(|error| spawn_failed(name, &error));
+    /// Spawns a thread that a stop of the factory waits for. `wait_guard` also counts it in the wait group of an informer or
+    /// controller. Both guards are dropped after `work` and its captures.
+    pub(crate) fn spawn(&self, name: &str, wait_guard: Option<Life>, work: impl FnOnce() + Send + 'static) {
+        self.try_spawn(name, wait_guard, work).unwrap_or_else(|error| spawn_failed(name, &error));
     }
 
+    /// Like [`spawn`](Self::spawn), but returns an error instead of panicking if the thread cannot be created.
     pub(crate) fn try_spawn(
         &self,
         name: &str,
-        life: Option<Life>,
+        wait_guard: Option<Life>,
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<()> {
-        let lives = (life, self.core.lives().enter());
+        let wait_guards = (wait_guard, self.core.lives().enter());
         let thread = std::thread::Builder::new().name(name.replace('\0', " "));
         let spawned = thread.spawn(move || {
-            let _lives = lives;
+            let _wait_guards = wait_guards;
             work();
         });
         spawned.map(drop)
@@ -68,11 +69,11 @@ impl Inner {
 
     pub(crate) fn request_stop(&self) {
         self.core.request_stop();
-        // Another factory of the same client opens new connections.
+        // Close the idle connections. Other factories of the same client will open new ones.
         self.client.transport.forget_idle();
     }
 }
 
-pub(crate) fn spawn_failed(name: &str, error: &io::Error) {
+pub(crate) fn spawn_failed(name: &str, error: &io::Error) -> ! {
     panic!("cannot spawn thread {name:?}: {error}");
 }

@@ -69,13 +69,13 @@ pub struct FactoryCore {
     /// Set if its manager makes a plan.
     pub(crate) plan: Arc<OnceLock<Arc<PlanLog>>>,
     held: AtomicBool,
-    lives: Arc<Lives>,
+    wait_group: Arc<Lives>,
 }
 
 impl FactoryCore {
     /// Creates a factory without informers.
     pub fn new(config: Config, options: FactoryOptions) -> Self {
-        let lives = Arc::new(Lives::default());
+        let wait_group = Arc::new(Lives::default());
         let is_async = options.async_runtime.is_some();
         let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
         let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
@@ -96,7 +96,7 @@ impl FactoryCore {
                 fixed_seed: options.seed,
                 wall_clock: options.wall_clock.unwrap_or_else(|| Arc::new(system_wall_clock)),
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),
-                decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&lives))),
+                decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&wait_group))),
                 discovery: Default::default(),
             }),
             parent_shared: options.parent_shared,
@@ -112,7 +112,7 @@ impl FactoryCore {
             run_condition: RunCondition::default(),
             supervisor: OnceLock::new(),
             held: AtomicBool::new(false),
-            lives,
+            wait_group,
         };
         for line in core.config.ignored() {
             core.observe(&Observed::Ignored(&line));
@@ -148,7 +148,7 @@ impl FactoryCore {
 
     /// The wait group of everything that a stop waits for.
     pub fn lives(&self) -> &Arc<Lives> {
-        &self.lives
+        &self.wait_group
     }
 
     pub(crate) fn registry(&self) -> &Arc<InformerRegistry> {

@@ -11,7 +11,7 @@ mod task;
 pub use task::{Guarded, guarded};
 
 pub use drop::Quiet;
-pub(crate) use drop::{drop_each, drop_quietly};
+pub(crate) use drop::{drop_catching_panic, drop_each};
 
 use crate::error::Error;
 use crate::sync::thread_local;
@@ -36,7 +36,7 @@ pub fn is_inside() -> bool {
 ///
 /// [`Error::WouldDeadlock`] inside a handler or reconciler, or in code that an informer waits for.
 pub fn refuse_inside(what: &'static str) -> Result<(), Error> {
-    refuse_held(Level::Driven, what)?;
+    refuse_if_holding(Level::Driven, what)?;
     if is_inside() { Err(Error::WouldDeadlock { what, place: "a handler or reconciler".into() }) } else { Ok(()) }
 }
 
@@ -45,7 +45,7 @@ pub fn refuse_inside(what: &'static str) -> Result<(), Error> {
 /// # Errors
 ///
 /// [`Error::WouldDeadlock`], which names the callback that is running.
-pub(crate) fn refuse_held(level: Level, what: &'static str) -> Result<(), Error> {
+pub(crate) fn refuse_if_holding(level: Level, what: &'static str) -> Result<(), Error> {
     lock_order::inside(level).map_or(Ok(()), |place| Err(Error::WouldDeadlock { what, place: place.into() }))
 }
 

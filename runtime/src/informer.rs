@@ -36,7 +36,7 @@ pub use handle::InformerHandle;
 pub use health::{Health, InformerHealth};
 pub use namespaces::Namespaces;
 pub use spec::InformerSpec;
-pub(crate) use state::{Command, Inner, Owner};
+pub(crate) use state::{Command, Inner, RegistryRef};
 pub(crate) use status::Status;
 
 #[cfg(all(test, not(shuttle)))]

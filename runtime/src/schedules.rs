@@ -17,7 +17,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// How many schedules each sampling scheduler tries.
 const SCHEDULES: usize = 1_000;
 
-/// The limit for an exhaustive search. A test with more schedules is too large for [`always`].
+/// The limit for an exhaustive search. A test with more schedules is too large for [`check_exhaustive`].
 const MAX_EXHAUSTIVE: usize = 200_000;
 
 /// The priority changes per PCT schedule. Most bugs need two or three badly timed steps.
@@ -39,9 +39,12 @@ fn run(scheduler: impl Scheduler + 'static, check: fn()) -> usize {
 /// # Panics
 ///
 /// If `check` fails, with the schedule, or if there are too many interleavings.
-pub(crate) fn always(check: fn()) {
+pub(crate) fn check_exhaustive(check: fn()) {
     let tried = run(DfsScheduler::new(Some(MAX_EXHAUSTIVE), false), check);
-    assert!(tried < MAX_EXHAUSTIVE, "more than {MAX_EXHAUSTIVE} interleavings: make the test smaller, or use often()");
+    assert!(
+        tried < MAX_EXHAUSTIVE,
+        "more than {MAX_EXHAUSTIVE} interleavings: make the test smaller, or use check_sampled()"
+    );
 }
 
 /// Runs `check` under a sample of interleavings.
@@ -49,16 +52,16 @@ pub(crate) fn always(check: fn()) {
 /// # Panics
 ///
 /// If `check` fails, with the schedule.
-pub(crate) fn often(check: fn()) {
+pub(crate) fn check_sampled(check: fn()) {
     sample(SCHEDULES, check);
 }
 
-/// Like [`often`], with a smaller sample for slow tests.
+/// Like [`check_sampled`], with a smaller sample for slow tests.
 ///
 /// # Panics
 ///
 /// If `check` fails, with the schedule.
-pub(crate) fn seldom(check: fn()) {
+pub(crate) fn check_small_sample(check: fn()) {
     sample(SCHEDULES / 4, check);
 }
 
@@ -67,13 +70,13 @@ fn sample(schedules: usize, check: fn()) {
     run(PctScheduler::new_from_seed(7, DEPTH, schedules), check);
 }
 
-/// Asserts that the bug planted in `check` is found within the schedules of [`seldom`].
+/// Asserts that the bug planted in `check` is found within the schedules of [`check_small_sample`].
 ///
 /// # Panics
 ///
 /// If `check` never fails.
-pub(crate) fn finds(check: fn()) {
-    let found = catch_unwind(AssertUnwindSafe(|| seldom(check))).is_err();
+pub(crate) fn assert_finds_bug(check: fn()) {
+    let found = catch_unwind(AssertUnwindSafe(|| check_small_sample(check))).is_err();
     assert!(found, "the planted bug was not found, so a real bug of this kind would be missed too");
 }
 
@@ -84,7 +87,7 @@ pub(crate) fn factory() -> FactoryCore {
 }
 
 /// A manually populated informer. The feeding thread acts as its driver, and it stops with its factory.
-pub(crate) fn fed() -> (FactoryCore, InformerHandle<u32>, Feeder<u32>) {
+pub(crate) fn manual_informer() -> (FactoryCore, InformerHandle<u32>, Feeder<u32>) {
     let factory = factory();
     let (informer, feeder) = factory.fed(FedSpec::of(Resource::cluster("", "v1", "nodes", "Node"))).unwrap();
     (factory, informer, feeder)

@@ -39,7 +39,7 @@ pub(crate) enum NameRule {
 
 impl NameRule {
     /// Returns the problems with a name.
-    pub(crate) fn refusals(self, name: &str) -> Vec<String> {
+    pub(crate) fn problems(self, name: &str) -> Vec<String> {
         let longer_than = |max: usize| {
             let long = (name.len() > max).then(|| format!("must be no more than {max} characters"));
             long.into_iter().collect::<Vec<_>>()
@@ -67,13 +67,13 @@ impl NameRule {
     }
 
     /// Returns the problems with a `generateName` prefix. It may end with a hyphen, because a suffix follows.
-    pub(crate) fn refusals_of_prefix(self, prefix: &str) -> Vec<String> {
+    pub(crate) fn prefix_problems(self, prefix: &str) -> Vec<String> {
         match prefix.strip_suffix('-') {
             // Like the real server, replace the last two characters with one valid character.
             Some(rest) if self != NameRule::PathSegment && rest.ends_with(|c: char| c.is_ascii()) => {
-                self.refusals(&format!("{}a", &rest[..rest.len() - 1]))
+                self.problems(&format!("{}a", &rest[..rest.len() - 1]))
             }
-            Some(_) | None => self.refusals(prefix),
+            Some(_) | None => self.problems(prefix),
         }
     }
 }
@@ -101,7 +101,7 @@ fn has_name_syntax(text: &str) -> bool {
 
 /// Returns the problems with a DNS-1035 label, which must start with a letter. A custom resource's plural, version and
 /// lower-cased kind must be such labels.
-pub(crate) fn identifier_refusals(text: &str) -> Vec<String> {
+pub(crate) fn identifier_problems(text: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if text.len() > LABEL_MAX {
         problems.push(format!("must be no more than {LABEL_MAX} characters"));
@@ -113,7 +113,7 @@ pub(crate) fn identifier_refusals(text: &str) -> Vec<String> {
 }
 
 /// Returns the problems with a label key, annotation key or finalizer: `[prefix/]name`.
-pub(crate) fn key_refusals(key: &str) -> Vec<String> {
+pub(crate) fn key_problems(key: &str) -> Vec<String> {
     let mut problems = Vec::new();
     let (prefix, name) = match key.split_once('/') {
         Some((_, name)) if name.contains('/') => {
@@ -153,7 +153,7 @@ pub(crate) fn key_refusals(key: &str) -> Vec<String> {
 }
 
 /// Returns the problems with a label value.
-pub(crate) fn value_refusals(value: &str) -> Vec<String> {
+pub(crate) fn value_problems(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > LABEL_MAX {
         problems.push(format!("must be no more than {LABEL_MAX} bytes"));
@@ -189,10 +189,10 @@ mod tests {
             (PathSegment, "a/b%", 2),
             (PathSegment, "..", 1),
         ] {
-            assert_eq!(rule.refusals(name).len(), problems, "{rule:?} {name}");
+            assert_eq!(rule.problems(name).len(), problems, "{rule:?} {name}");
         }
-        assert_eq!(Label.refusals("a.b"), ["must not contain dots"]);
-        assert_eq!(Subdomain.refusals(&long), ["must be no more than 253 characters"]);
+        assert_eq!(Label.problems("a.b"), ["must not contain dots"]);
+        assert_eq!(Subdomain.problems(&long), ["must be no more than 253 characters"]);
     }
 
     #[test]
@@ -200,9 +200,9 @@ mod tests {
         for (text, problems) in
             [("v1", 0), ("a-b", 0), ("1a", 1), ("a.b", 1), ("a-", 1), ("", 1), ("a\"", 1), ("V1", 1)]
         {
-            assert_eq!(identifier_refusals(text).len(), problems, "{text}");
+            assert_eq!(identifier_problems(text).len(), problems, "{text}");
         }
-        assert_eq!(identifier_refusals(&"é".repeat(32)).len(), 2);
+        assert_eq!(identifier_problems(&"é".repeat(32)).len(), 2);
     }
 
     #[test]
@@ -210,18 +210,18 @@ mod tests {
         for (prefix, fits) in
             [("a-", true), ("a", true), ("Bad-", false), ("-", false), ("a--", true), ("a.-", true), ("É-", false)]
         {
-            assert_eq!(NameRule::Subdomain.refusals_of_prefix(prefix).is_empty(), fits, "{prefix}");
+            assert_eq!(NameRule::Subdomain.prefix_problems(prefix).is_empty(), fits, "{prefix}");
         }
     }
 
     #[test]
     fn every_problem_with_a_key_is_reported() {
-        assert_eq!(key_refusals("app.kubernetes.io/name"), [""; 0]);
-        assert_eq!(key_refusals("").len(), 2);
-        assert_eq!(key_refusals(&format!("{}_/a b", "P".repeat(254))).len(), 3);
-        assert_eq!(key_refusals(&"n".repeat(64)), ["name part must be no more than 63 bytes"]);
-        assert_eq!(value_refusals(&format!("{}-", "v".repeat(63))).len(), 2);
-        assert_eq!(value_refusals(""), [""; 0]);
+        assert_eq!(key_problems("app.kubernetes.io/name"), [""; 0]);
+        assert_eq!(key_problems("").len(), 2);
+        assert_eq!(key_problems(&format!("{}_/a b", "P".repeat(254))).len(), 3);
+        assert_eq!(key_problems(&"n".repeat(64)), ["name part must be no more than 63 bytes"]);
+        assert_eq!(value_problems(&format!("{}-", "v".repeat(63))).len(), 2);
+        assert_eq!(value_problems(""), [""; 0]);
     }
 
     proptest! {
@@ -231,10 +231,10 @@ mod tests {
             key in "[a-zA-Z0-9./_-]{0,70}", value in "[a-z0-9A-Z._-]{0,66}",
         ) {
             use informer_core::selector::LabelSelector;
-            if key_refusals(&key).is_empty() {
+            if key_problems(&key).is_empty() {
                 prop_assert!(key.parse::<LabelSelector>().is_ok(), "{key}");
             }
-            if !value.is_empty() && value_refusals(&value).is_empty() {
+            if !value.is_empty() && value_problems(&value).is_empty() {
                 prop_assert!(format!("a={value}").parse::<LabelSelector>().is_ok(), "{value}");
             }
             prop_assert_eq!(is_subdomain(&key), has_subdomain_syntax(&key) && key.len() <= SUBDOMAIN_MAX);

@@ -215,7 +215,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Returns true if the object is marked for deletion.
-    pub(crate) fn is_dying(&self) -> bool {
+    pub(crate) fn is_terminating(&self) -> bool {
         !self.deleted.is_empty()
     }
 
@@ -441,7 +441,7 @@ mod tests {
     fn deletion_metadata_round_trips() {
         let text = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a","resourceVersion":"9","deletionTimestamp":"2026-01-01T00:00:00Z","deletionGracePeriodSeconds":0,"labels":{"x":"y"},"finalizers":["a/b","c/d"]}}"#;
         let draft = Draft::read(text).unwrap();
-        assert!(draft.is_dying());
+        assert!(draft.is_terminating());
         assert_eq!((draft.grace, &*draft.finalizers), (Some(0), ["a/b".to_owned(), "c/d".to_owned()].as_slice()));
         assert_eq!(draft.finish(&pods(), 9).json(), text);
     }

@@ -4,7 +4,7 @@
 //! because clients may depend on those. They differ from the real server's in two ways: of several invalid values in a
 //! requirement, or several invalid fields, only the first is named; and a value in a set is always called `values[0]`.
 
-use crate::names::{key_refusals, value_refusals};
+use crate::names::{key_problems, value_problems};
 use crate::shape::Shape;
 use informer_core::selector::{
     Expected, FieldSelector, LabelError, LabelPart, LabelSelector, SelectorError, SelectorProblem,
@@ -96,12 +96,12 @@ fn label_selector_message(error: &SelectorError) -> String {
 fn label_part_message(requirement: &str, invalid: &LabelError) -> String {
     let text = invalid.text();
     match invalid.part() {
-        LabelPart::Key => format!("<nil>: Invalid value: {text:?}: {}", key_refusals(text).join("; ")),
+        LabelPart::Key => format!("<nil>: Invalid value: {text:?}: {}", key_problems(text).join("; ")),
         // A negative number parses as an integer, but is not a valid label value.
         LabelPart::Number if text.parse::<i64>().is_err() => number_message(text),
         LabelPart::Number | LabelPart::Value | LabelPart::Set | _ => {
             let key = requirement.split(|c: char| c.is_ascii_whitespace() || "=!<>".contains(c)).next().unwrap_or("");
-            let why = value_refusals(text).join("; ");
+            let why = value_problems(text).join("; ");
             format!("values[0][{key}]: Invalid value: {text:?}: {why}")
         }
     }

@@ -124,7 +124,7 @@ enum Work {
 }
 
 /// The result of handling a request.
-enum Answer {
+enum Reply {
     Json {
         status: u16,
         text: String,
@@ -410,7 +410,7 @@ impl Server {
             let status = Status::too_large(*version, self.version);
             let watch = *watch;
             self.forget(id);
-            self.respond(id, &HttpRequest::default(), if watch { Ok(Answer::WatchError(status)) } else { Err(status) });
+            self.respond(id, &HttpRequest::default(), if watch { Ok(Reply::WatchError(status)) } else { Err(status) });
         }
     }
 
@@ -453,7 +453,7 @@ impl Server {
     }
 
     /// Queues the outputs for a response, and keeps the call open if there is more to send.
-    fn respond(&mut self, id: CallId, request: &HttpRequest, response: Result<Answer, Status>) {
+    fn respond(&mut self, id: CallId, request: &HttpRequest, response: Result<Reply, Status>) {
         const JSON: &str = "application/json";
         let head = |status, kind: &str, extra_headers: Vec<(&'static str, String)>| {
             let mut headers = vec![("cache-control", "no-cache, private".into()), ("content-type", kind.into())];
@@ -473,14 +473,14 @@ impl Server {
                 let retry = status.retry_after().map(|seconds| ("retry-after", seconds.to_string()));
                 send_whole(status.code(), JSON, status.json() + "\n", retry.into_iter().collect());
             }
-            Ok(Answer::Json { status, text }) => send_whole(status, JSON, text + "\n", Vec::new()),
-            Ok(Answer::Text { status, text }) => send_whole(
+            Ok(Reply::Json { status, text }) => send_whole(status, JSON, text + "\n", Vec::new()),
+            Ok(Reply::Text { status, text }) => send_whole(
                 status,
                 "text/plain; charset=utf-8",
                 text.into(),
                 vec![("x-content-type-options", "nosniff".into())],
             ),
-            Ok(Answer::List(mut list)) => {
+            Ok(Reply::List(mut list)) => {
                 let mut extra_headers = Vec::new();
                 let len = list.len();
                 if self.config.gzip && len > COMPRESS_ABOVE && accepts_gzip(request) {
@@ -492,18 +492,18 @@ impl Server {
                 self.outputs.push_back(head(200, JSON, extra_headers));
                 self.open(id, Work::List(list));
             }
-            Ok(Answer::Watch(watch)) => {
+            Ok(Reply::Watch(watch)) => {
                 self.outputs.push_back(head(200, JSON, Vec::new()));
                 self.open(id, Work::Watch(watch));
             }
-            Ok(Answer::WatchError(status)) => {
+            Ok(Reply::WatchError(status)) => {
                 let mut bytes = Vec::new();
                 push_error(&mut bytes, &status);
                 self.outputs.push_back(head(200, JSON, Vec::new()));
                 self.outputs.push_back(Output::Body { id, bytes });
                 self.outputs.push_back(Output::End { id });
             }
-            Ok(Answer::Wait { version, watch }) => {
+            Ok(Reply::Wait { version, watch }) => {
                 let until = self.clock.now() + FUTURE_VERSION_TIMEOUT;
                 self.open(id, Work::Waiting { request: request.clone(), version, until, watch });
             }

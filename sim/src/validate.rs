@@ -1,13 +1,14 @@
 //! [`Rules`]: validates an object's metadata as the real server does.
 //!
 //! ```text
-//! create   whole
-//! update   whole, changed, then once more what the type itself checks: changed, and whole for some built-in types
+//! create   check_state
+//! update   check_state and check_change; then the type's own validation repeats check_change, and for some
+//!          built-in types check_state
 //! ```
 //!
 //! An update therefore reports one mistake several times, as it does on the real server.
 
-use crate::names::{NameRule, key_refusals, value_refusals};
+use crate::names::{NameRule, key_problems, value_problems};
 use crate::object::Draft;
 use crate::shape::Shape;
 use crate::status::Cause;
@@ -21,14 +22,14 @@ const ANNOTATIONS_MAX: usize = 256 * 1024;
 /// The built-in finalizers. The first two belong to the garbage collector, and the third to namespaces.
 pub(crate) const ORPHAN: &str = "orphan";
 pub(crate) const FOREGROUND: &str = "foregroundDeletion";
-const OF_NAMESPACES: &str = "kubernetes";
+const NAMESPACE_FINALIZER: &str = "kubernetes";
 
 /// The metadata rules of one resource.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     name: NameRule,
     /// The type's own validation checks all of the metadata again on an update.
-    own_check: bool,
+    rechecks_metadata: bool,
     /// An update must have a `resourceVersion`.
     pub(crate) needs_version: bool,
     /// A finalizer must have a domain prefix or be built in.
@@ -62,59 +63,59 @@ impl Rules {
         let shared = custom
             || matches!(group, "coordination.k8s.io" | "rbac.authorization.k8s.io" | "apiextensions.k8s.io")
             || matches!(group, "admissionregistration.k8s.io" | "apiregistration.k8s.io" | "node.k8s.io");
-        let own_check = match (group, &*resource.plural) {
+        let rechecks_metadata = match (group, &*resource.plural) {
             ("", plural) => !matches!(plural, "services" | "replicationcontrollers" | "events"),
             ("batch", "jobs") | ("networking.k8s.io", "ingresses") => true,
             _ => false,
         };
         let needs_version = custom || shape.has_trait("versioned");
-        Rules { name, own_check, needs_version, qualified_finalizers: !shared }
+        Rules { name, rechecks_metadata, needs_version, qualified_finalizers: !shared }
     }
 
     /// Validates the metadata of a new object.
-    pub(crate) fn of_new(&self, draft: &Draft<'_>) -> Vec<Cause> {
+    pub(crate) fn validate_create(&self, draft: &Draft<'_>) -> Vec<Cause> {
         let mut causes = Vec::new();
         if !draft.generate_name.is_empty() {
-            for why in self.name.refusals_of_prefix(&draft.generate_name) {
+            for why in self.name.prefix_problems(&draft.generate_name) {
                 causes.push(Cause::invalid("metadata.generateName", quoted(&draft.generate_name), why));
             }
         }
         if draft.name.is_empty() {
             causes.push(Cause::required("metadata.name", "name or generateName is required"));
         }
-        let refusals = if draft.name.is_empty() { Vec::new() } else { self.name.refusals(&draft.name) };
-        causes.extend(refusals.into_iter().map(|why| Cause::invalid("metadata.name", quoted(&draft.name), why)));
+        let problems = if draft.name.is_empty() { Vec::new() } else { self.name.problems(&draft.name) };
+        causes.extend(problems.into_iter().map(|why| Cause::invalid("metadata.name", quoted(&draft.name), why)));
         // A cluster-scoped object has an empty namespace.
-        let refusals = if draft.namespace.is_empty() { Vec::new() } else { NameRule::Label.refusals(&draft.namespace) };
+        let problems = if draft.namespace.is_empty() { Vec::new() } else { NameRule::Label.problems(&draft.namespace) };
         causes.extend(
-            refusals.into_iter().map(|why| Cause::invalid("metadata.namespace", quoted(&draft.namespace), why)),
+            problems.into_iter().map(|why| Cause::invalid("metadata.namespace", quoted(&draft.namespace), why)),
         );
-        self.whole(draft, None, &mut causes);
-        self.finalizers_are_qualified(draft, &mut causes);
+        self.check_state(draft, None, &mut causes);
+        self.check_finalizer_names(draft, &mut causes);
         causes
     }
 
     /// Validates the metadata of an update. `status` is true for a write to the status subresource.
-    pub(crate) fn of_update(&self, draft: &Draft<'_>, before: &Draft<'_>, status: bool) -> Vec<Cause> {
+    pub(crate) fn validate_update(&self, draft: &Draft<'_>, before: &Draft<'_>, status: bool) -> Vec<Cause> {
         let mut causes = Vec::new();
-        self.whole(draft, Some(before), &mut causes);
-        self.changed(draft, before, &mut causes);
+        self.check_state(draft, Some(before), &mut causes);
+        self.check_change(draft, before, &mut causes);
         // The type's own validation repeats the generic checks.
-        self.changed(draft, before, &mut causes);
-        self.finalizers_are_qualified(draft, &mut causes);
-        if self.own_check && !status {
-            self.whole(draft, Some(before), &mut causes);
-            self.finalizers_are_qualified(draft, &mut causes);
+        self.check_change(draft, before, &mut causes);
+        self.check_finalizer_names(draft, &mut causes);
+        if self.rechecks_metadata && !status {
+            self.check_state(draft, Some(before), &mut causes);
+            self.check_finalizer_names(draft, &mut causes);
         }
         causes
     }
 
     /// Checks the rules that apply to every state of an object: labels, annotations, owners and finalizers.
-    fn whole(&self, draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut Vec<Cause>) {
-        labels_and_owners(draft, before, causes);
+    fn check_state(&self, draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut Vec<Cause>) {
+        check_labels_and_owners(draft, before, causes);
         for name in &draft.finalizers {
             causes.extend(
-                key_refusals(name).into_iter().map(|why| Cause::invalid("metadata.finalizers", quoted(name), why)),
+                key_problems(name).into_iter().map(|why| Cause::invalid("metadata.finalizers", quoted(name), why)),
             );
         }
         let has = |wanted: &str| draft.finalizers.iter().any(|name| name == wanted);
@@ -125,15 +126,15 @@ impl Rules {
     }
 
     /// Checks the rules for a change, and then the labels, annotations and owners again.
-    fn changed(&self, draft: &Draft<'_>, before: &Draft<'_>, causes: &mut Vec<Cause>) {
+    fn check_change(&self, draft: &Draft<'_>, before: &Draft<'_>, causes: &mut Vec<Cause>) {
         const IMMUTABLE: &str = "field is immutable";
-        if before.is_dying() {
-            let mut more: Vec<&str> =
+        if before.is_terminating() {
+            let mut added: Vec<&str> =
                 draft.finalizers.iter().filter(|name| !before.finalizers.contains(name)).map(|name| &**name).collect();
-            more.sort_unstable();
-            more.dedup();
-            if !more.is_empty() {
-                let list: Vec<String> = more.iter().map(|name| quoted(name)).collect();
+            added.sort_unstable();
+            added.dedup();
+            if !added.is_empty() {
+                let list: Vec<String> = added.iter().map(|name| quoted(name)).collect();
                 causes.push(Cause::forbidden(
                     "metadata.finalizers",
                     format_args!(
@@ -153,15 +154,15 @@ impl Rules {
         if let Some(grace) = draft.grace.filter(|_| draft.grace != before.grace) {
             causes.push(Cause::invalid("metadata.deletionGracePeriodSeconds", grace, IMMUTABLE));
         }
-        labels_and_owners(draft, Some(before), causes);
+        check_labels_and_owners(draft, Some(before), causes);
     }
 
-    fn finalizers_are_qualified(&self, draft: &Draft<'_>, causes: &mut Vec<Cause>) {
+    fn check_finalizer_names(&self, draft: &Draft<'_>, causes: &mut Vec<Cause>) {
         if !self.qualified_finalizers {
             return;
         }
         for (at, name) in draft.finalizers.iter().enumerate() {
-            if !name.contains('/') && !matches!(&**name, ORPHAN | FOREGROUND | OF_NAMESPACES) {
+            if !name.contains('/') && !matches!(&**name, ORPHAN | FOREGROUND | NAMESPACE_FINALIZER) {
                 let why = "name is neither a standard finalizer name nor is it fully qualified";
                 causes.push(Cause::invalid(format!("metadata.finalizers[{at}]"), quoted(name), why));
             }
@@ -170,34 +171,34 @@ impl Rules {
 }
 
 /// Checks labels, annotations and owner references. Those that equal `before` were validated earlier, and are skipped.
-fn labels_and_owners(draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut Vec<Cause>) {
-    let is_news = |name: &str| before.is_none_or(|before| before.meta(name) != draft.meta(name));
-    if is_news("labels") {
+fn check_labels_and_owners(draft: &Draft<'_>, before: Option<&Draft<'_>>, causes: &mut Vec<Cause>) {
+    let has_changed = |name: &str| before.is_none_or(|before| before.meta(name) != draft.meta(name));
+    if has_changed("labels") {
         for (key, value) in draft.pairs("labels") {
-            let wrong = key_refusals(&key).into_iter().map(|why| (&key, why));
-            let wrong = wrong.chain(value_refusals(&value).into_iter().map(|why| (&value, why)));
-            causes.extend(wrong.map(|(text, why)| Cause::invalid("metadata.labels", quoted(text), why)));
+            let problems = key_problems(&key).into_iter().map(|why| (&key, why));
+            let problems = problems.chain(value_problems(&value).into_iter().map(|why| (&value, why)));
+            causes.extend(problems.map(|(text, why)| Cause::invalid("metadata.labels", quoted(text), why)));
         }
     }
-    if is_news("annotations") {
+    if has_changed("annotations") {
         let mut bytes = 0;
         for (key, value) in draft.pairs("annotations") {
             bytes += key.len() + value.len();
             // Annotation keys follow the rule for label keys, but may have upper-case letters.
-            let wrong = key_refusals(&key.to_lowercase()).into_iter();
-            causes.extend(wrong.map(|why| Cause::invalid("metadata.annotations", quoted(&key), why)));
+            let problems = key_problems(&key.to_lowercase()).into_iter();
+            causes.extend(problems.map(|why| Cause::invalid("metadata.annotations", quoted(&key), why)));
         }
         if bytes > ANNOTATIONS_MAX {
             causes.push(Cause::too_long("metadata.annotations", ANNOTATIONS_MAX));
         }
     }
-    if let Some(text) = draft.meta("ownerReferences").filter(|_| is_news("ownerReferences")) {
-        owners(text, causes);
+    if let Some(text) = draft.meta("ownerReferences").filter(|_| has_changed("ownerReferences")) {
+        check_owners(text, causes);
     }
 }
 
 /// Checks owner references. An incomplete one would keep its object forever, or have it collected at once.
-fn owners(text: &str, causes: &mut Vec<Cause>) {
+fn check_owners(text: &str, causes: &mut Vec<Cause>) {
     let all: Vec<OwnerReference> = serde_json::from_str(text).unwrap_or_default();
     let mut controller: Option<String> = None;
     for one in &all {

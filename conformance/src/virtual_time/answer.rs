@@ -127,12 +127,12 @@ fn body(mut timeline: Timeline, left: Option<u64>) -> Option<(u64, Stage, Arriva
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::served;
+    use crate::fixtures::scenario_with_server;
     use crate::scenario::Verb;
     use crate::script::Script;
 
     fn response(reply: &str) -> Response {
-        let scenario = served(&format!(r#"[{{"when": {{"verb": "list"}}, "reply": {reply}}}]"#));
+        let scenario = scenario_with_server(&format!(r#"[{{"when": {{"verb": "list"}}, "reply": {reply}}}]"#));
         Response::new(Script::new(&scenario.server).request(0, Verb::List, &[], &[]))
     }
 

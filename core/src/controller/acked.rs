@@ -1,10 +1,14 @@
 //! [`Acknowledged`]: a stream of changes that are redelivered until the consumer acknowledges them.
 //!
 //! ```text
-//! notification ─► tell ─► queue of keys ─► take ─► Given ─► answer ─► done, given up: until the key changes again
-//!                                           ▲                 └────► retry, dropped: after a backoff ───┐
-//!                                           └───────────────────────────────────────────────────────────┘
+//! notification ─► record ─► queue of keys ─► take ─► item ─► acknowledge ─► settled: until the key changes again
+//!                             ▲                                 └─────────► any other verdict: after a delay ──┐
+//!                             └────────────────────────────────────────────────────────────────────────────────┘
 //! ```
+//!
+//! [`tell`](Acknowledged::tell) records a notification, [`take`](Acknowledged::take) returns an item ([`Given`]), and
+//! [`answer`](Acknowledged::answer) acknowledges it with a [`Verdict`]. `Done` and `GiveUp` *settle* the item. After any
+//! other verdict, its key is delivered again.
 //!
 //! The queue holds keys, not objects. An item is built when it is taken, from the key's current object (or its absence)
 //! and the object that was last delivered for that key. Therefore:
@@ -12,15 +16,15 @@
 //! - Each key has at most one item in flight. Changes in the meantime produce one more item after the acknowledgement.
 //! - A retry delivers the latest state, which may be a deletion.
 //! - A deletion is delivered only if the object was delivered before. It carries the last delivered object, not the
-//!   server's final state, and is redelivered until it is done or given up.
+//!   server's final state, and is redelivered until it is settled.
 //! - A deletion and recreation may arrive as one item whose uid differs from that of the last delivered object.
-//! - A resync repeats existing objects. Unacknowledged deletions are retried without one.
+//! - A resync repeats only existing objects. A deletion that is not settled is retried by its own backoff.
 //!
 //! The stream is [synced](Acknowledged::poll_synced) once each initial key has been acknowledged with any verdict, so a
 //! key that always fails does not block the sync.
 //!
 //! The [queue](crate::queue) of a [`Controller`] with unlimited workers counts failures and backs off per key. Memory:
-//! one handle for each delivered object until its deletion is acknowledged, and one queue entry for each pending key.
+//! one handle for each delivered object until its deletion is settled, and one queue entry for each pending key.
 //!
 //! ```
 //! use informer_core::controller::acked::Acknowledged;
@@ -59,7 +63,8 @@ use core::fmt;
 use foldhash::fast::FixedState;
 use hashbrown::HashSet;
 
-/// One key's item to process. Return it with [`Acknowledged::answer`], or the key is never delivered again.
+/// An item: one key's change to process. Acknowledge it with [`Acknowledged::answer`], or the key is never delivered
+/// again.
 #[must_use = "pass it to `Acknowledged::answer`, or its key is never delivered again"]
 pub struct Given<T> {
     run: Run,
@@ -110,7 +115,7 @@ impl<T> fmt::Debug for Given<T> {
 /// Decides when each key is delivered and what its item contains; see the [module](self).
 pub struct Acknowledged<T> {
     controller: Controller,
-    /// The last delivered object of each key, kept until its deletion is acknowledged.
+    /// The last delivered object of each key, kept until its deletion is settled.
     delivered: Shown<T>,
     /// Initial keys that have not been acknowledged yet.
     initial: HashSet<Key, FixedState>,
@@ -168,13 +173,13 @@ impl<T> Acknowledged<T> {
         is_synced && !core::mem::replace(&mut self.synced, true)
     }
 
-    /// Returns the next item, using `look` to read its object from the cache. Returns `None` if no key is ready, which
+    /// Returns the next item, using `read_cache` to read its object from the cache. Returns `None` if no key is ready, which
     /// excludes keys that are in flight or waiting for a retry.
-    pub fn take(&mut self, now: Time, mut look: impl FnMut(&Key) -> Option<Obj<T>>) -> Option<Given<T>> {
+    pub fn take(&mut self, now: Time, mut read_cache: impl FnMut(&Key) -> Option<Obj<T>>) -> Option<Given<T>> {
         // The loop terminates, because each iteration consumes a ready key and none becomes ready meanwhile.
         loop {
             let run = self.controller.next(now)?;
-            let object = look(run.key());
+            let object = read_cache(run.key());
             let last = match &object {
                 Some(object) => self.delivered.put(object.clone()),
                 None => self.delivered.get(run.key()).cloned(),
@@ -184,7 +189,7 @@ impl<T> Acknowledged<T> {
                 self.check_step();
                 return Some(Given { run, object, last, initial });
             }
-            // The object was deleted before its first delivery, or its deletion is already acknowledged.
+            // The object was deleted before its first delivery, or its deletion is already settled.
             self.skipped += 1;
             self.initial.remove(run.key());
             self.controller.finished(now, run, Verdict::Done);
@@ -235,12 +240,12 @@ impl<T> Acknowledged<T> {
         self.controller.queue().len()
     }
 
-    /// The number of keys that are ready, in flight or waiting for a retry.
+    /// The number of pending keys: those that are ready, in flight or waiting for a retry.
     pub fn waiting(&self) -> usize {
         self.controller.queue().tracked()
     }
 
-    /// The number of delivered objects whose deletion has not been acknowledged.
+    /// The number of delivered objects that still exist, or whose deletion is not settled.
     pub fn given(&self) -> usize {
         self.delivered.len()
     }
@@ -342,7 +347,7 @@ mod tests {
             self.pending.extend(self.live.values().map(repeat));
         }
 
-        fn tell(&mut self, stream: &mut Acknowledged<u64>, now: Time) {
+        fn deliver(&mut self, stream: &mut Acknowledged<u64>, now: Time) {
             while let Some(notification) = self.pending.pop_front() {
                 stream.tell(now, &notification);
             }
@@ -452,7 +457,7 @@ mod tests {
                             3 => Verdict::GiveUp(String::new()),
                             _ => Verdict::Done,
                         };
-                        answer(&mut stream, &mut view, now, item, verdict);
+                        acknowledge(&mut stream, &mut view, now, item, verdict);
                     }
                     _ => now = now + rng.span(Duration::from_millis(20)),
                 }
@@ -461,11 +466,11 @@ mod tests {
                 stream.check();
             }
             stream.told_initial();
-            world.tell(&mut stream, now);
-            in_flight.into_iter().for_each(|item| answer(&mut stream, &mut view, now, item, Verdict::Done));
+            world.deliver(&mut stream, now);
+            in_flight.into_iter().for_each(|item| acknowledge(&mut stream, &mut view, now, item, Verdict::Done));
             for _ in 0..1_000 {
                 while let Some(item) = world.take(&mut stream, now) {
-                    answer(&mut stream, &mut view, now, item, Verdict::Done);
+                    acknowledge(&mut stream, &mut view, now, item, Verdict::Done);
                 }
                 let Some(deadline) = stream.next_deadline() else { break };
                 now = deadline.at;
@@ -490,7 +495,7 @@ mod tests {
         let now = Time::ZERO;
         world.put("a", true);
         world.delete("a");
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         stream.told_initial();
         assert!(!stream.poll_synced(), "the key has not been dequeued yet");
         assert!(world.take(&mut stream, now).is_none());
@@ -508,11 +513,11 @@ mod tests {
         world.put("a", false);
         let item = world.take(&mut stream, now).unwrap();
         assert_eq!(describe(&item), "ns/a@2, attempt 1");
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         stream.answer(now, item, Verdict::Done);
         assert!(world.take(&mut stream, now).is_none());
         world.resync();
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         let item = world.take(&mut stream, now).unwrap();
         assert_eq!(describe(&item), "ns/a@2, attempt 1");
         assert!(Obj::ptr_eq(item.last().unwrap(), item.object().unwrap()));
@@ -525,11 +530,11 @@ mod tests {
         let mut stream = stream();
         let mut now = Time::ZERO;
         world.put("a", true);
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         let item = world.take(&mut stream, now).unwrap();
         assert_eq!(describe(&item), "ns/a@1, attempt 1, initial");
         world.delete("a");
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         assert!(world.take(&mut stream, now).is_none(), "one item per key at a time");
         stream.answer(now, item, Verdict::Done);
         for (attempt, verdict) in [(1, failed()), (2, Verdict::Unanswered), (3, Verdict::GiveUp(String::new()))] {
@@ -549,7 +554,7 @@ mod tests {
         let mut stream = stream();
         let now = Time::ZERO;
         world.put("a", true);
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         stream.told_initial();
         let item = world.take(&mut stream, now).unwrap();
         assert!(!stream.poll_synced());
@@ -564,7 +569,7 @@ mod tests {
         let now = Time::ZERO;
         world.put("a", false);
         world.put("b", false);
-        world.tell(&mut stream, now);
+        world.deliver(&mut stream, now);
         let item = world.take(&mut stream, now).unwrap();
         stream.stop();
         assert!(world.take(&mut stream, now).is_none());

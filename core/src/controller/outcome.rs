@@ -251,10 +251,10 @@ mod tests {
         /// Prints a different message each time.
         #[derive(Debug)]
         struct Endless;
-        static TOLD: AtomicUsize = AtomicUsize::new(0);
+        static CALLS: AtomicUsize = AtomicUsize::new(0);
         impl fmt::Display for Endless {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "x{}", TOLD.fetch_add(1, Ordering::Relaxed))
+                write!(f, "x{}", CALLS.fetch_add(1, Ordering::Relaxed))
             }
         }
         impl Error for Endless {

@@ -248,7 +248,7 @@ impl<T> Fed<T> {
     }
 
     /// Converts this to work for the queue, and moves the objects without a name to `unwanted`.
-    pub(crate) fn into_work(mut self, unwanted: &mut Vec<Obj<T>>) -> FedWork<T> {
+    pub(crate) fn into_work(mut self, unwanted: &mut Vec<Obj<T>>) -> ManualWork<T> {
         unwanted.append(&mut self.nameless);
         let Fed { items, list, .. } = self;
         match list {
@@ -261,9 +261,9 @@ impl<T> Fed<T> {
                         other @ (Item::Unchanged(_) | Item::Gone { .. } | Item::Bad { .. }) => other,
                     });
                 }
-                FedWork::List(staged, version)
+                ManualWork::List(staged, version)
             }
-            None => FedWork::Changes(items),
+            None => ManualWork::Changes(items),
         }
     }
 }
@@ -291,7 +291,7 @@ fn probe_changes<T>(items: &mut [Item<T>], store: &Store<T>) {
 }
 
 /// A manually supplied list or batch of changes, converted for the delta queue.
-pub(crate) enum FedWork<T> {
+pub(crate) enum ManualWork<T> {
     List(Staged<T>, Version),
     Changes(Vec<Item<T>>),
 }

@@ -100,10 +100,10 @@ use crate::wire::{RawBatch, RequestId};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::vec::Vec;
-use backpressure::Held;
+use backpressure::Unparsed;
 use core::fmt;
 use handlers::Handler;
-use manual::{Change, Fed, FedWork};
+use manual::{Change, Fed, ManualWork};
 
 /// The most raw bytes that small batches are merged into, which one thread decodes in about two milliseconds. Merging
 /// gives the driver batches that are worth sharing among threads. An item is never split.
@@ -148,15 +148,16 @@ struct FinishedList {
 pub struct Informer<T> {
     reflector: Reflector,
     strict: bool,
-    in_flight_bytes: usize,
+    /// The limit for `waiting_bytes`, from [`InformerConfig::in_flight_bytes`].
+    max_waiting_bytes: usize,
     min_resync: Duration,
     clock: Clock,
     work: VecDeque<Work<T>>,
     /// Bytes in `work`, those that are being decoded included.
     waiting_bytes: usize,
     paused: Option<RequestId>,
-    held: Option<Held>,
-    /// A request whose response has ended for the driver while some of its body was still in `held`.
+    unparsed: Option<Unparsed>,
+    /// A request whose response has ended for the driver while some of its body was still in `unparsed`.
     ended: Option<RequestId>,
     /// The request that the driver has in flight.
     sent: Option<RequestId>,
@@ -172,7 +173,7 @@ pub struct Informer<T> {
     preloaded: bool,
     fed: bool,
     /// The first list has been fed.
-    has_fed_list: bool,
+    has_manual_list: bool,
     populated: bool,
     /// The last attempt that found the resource not installed, until a later list is in the store.
     absent: Option<u64>,
@@ -211,14 +212,14 @@ impl<T> Informer<T> {
         }
         Informer {
             strict: config.strict_decode,
-            in_flight_bytes: config.in_flight_bytes,
+            max_waiting_bytes: config.in_flight_bytes,
             min_resync: config.min_resync,
             reflector,
             clock: Clock::default(),
             work: VecDeque::new(),
             waiting_bytes: 0,
             paused: None,
-            held: None,
+            unparsed: None,
             ended: None,
             sent: None,
             staged: Staged::default(),
@@ -230,7 +231,7 @@ impl<T> Informer<T> {
             handlers: Vec::new(),
             preloaded,
             fed: config.fed,
-            has_fed_list: false,
+            has_manual_list: false,
             populated: false,
             absent: None,
             unwanted: Vec::new(),
@@ -386,7 +387,7 @@ impl<T> Informer<T> {
             if may_work && self.step(now) {
                 continue;
             }
-            if !self.read_held(now) {
+            if !self.resume_parsing(now) {
                 break;
             }
         }
@@ -414,7 +415,7 @@ impl<T> Informer<T> {
             return;
         }
         assert!(
-            self.busy != Busy::No || self.is_held_up() || self.work.is_empty() && self.held.is_none(),
+            self.busy != Busy::No || self.is_held_up() || self.work.is_empty() && self.unparsed.is_none(),
             "work waits only for an outstanding Decode or Commit, or for a full handler"
         );
         if self.is_held_up() {
@@ -590,8 +591,8 @@ impl<T> Informer<T> {
             }
             Some(Work::Fed(fed)) => {
                 match fed.into_work(&mut self.unwanted) {
-                    FedWork::Changes(items) => self.queue.push_together(items, &mut self.unwanted),
-                    FedWork::List(staged, version) => {
+                    ManualWork::Changes(items) => self.queue.push_together(items, &mut self.unwanted),
+                    ManualWork::List(staged, version) => {
                         self.finished = Some(FinishedList { attempt: NO_ATTEMPT, phase: Phase::Listing });
                         self.queue.replace(staged, version);
                     }
@@ -627,8 +628,8 @@ impl<T> Informer<T> {
             !self.is_held_up(),
             "cannot feed an informer while a handler is full: check Informer::is_held_up first"
         );
-        self.has_fed_list |= fed.is_list();
-        assert!(self.has_fed_list, "the first Input::Fed must be a list, which may be empty; got {fed:?}");
+        self.has_manual_list |= fed.is_list();
+        assert!(self.has_manual_list, "the first Input::Fed must be a list, which may be empty; got {fed:?}");
         self.work.push_back(Work::Fed(fed));
     }
 

@@ -1,12 +1,19 @@
 //! Bitset blocks of 64 slots, one per chunk of the store.
 //!
 //! The objects of an index bucket are often adjacent. A [`Block`] is a chunk's number and one bit per slot, so a
-//! namespace of 500 objects takes nine blocks, and a fully selected chunk is handled in one step.
+//! namespace of 500 adjacent objects takes eight or nine blocks, and
+//! a fully selected chunk is handled in one step.
 
 use super::slot::{CHUNK, Slot};
 use smallvec::SmallVec;
 
 const _: () = assert!(CHUNK == u64::BITS as usize, "a block has a bit for each slot of a chunk");
+
+/// A slot's number shifted right by this is its chunk's number.
+const CHUNK_SHIFT: u32 = CHUNK.ilog2();
+
+/// The number of a page of 65,536 slots, shifted left by this, is the number of its first chunk.
+const PAGE_SHIFT: u32 = u16::BITS - CHUNK_SHIFT;
 
 /// A list of blocks. Up to 32 need no allocation.
 pub(crate) type Blocks = SmallVec<[Block; 32]>;
@@ -27,7 +34,7 @@ impl Block {
 
     /// The slots, in ascending order.
     pub(crate) fn slots(self) -> impl Iterator<Item = Slot> {
-        Bits(self.bits).map(move |bit| Slot(self.number << 6 | bit))
+        Bits(self.bits).map(move |bit| Slot(self.number << CHUNK_SHIFT | bit))
     }
 
     /// Keeps only the slots for which `wanted` is true.
@@ -40,9 +47,9 @@ impl Block {
 /// Groups ascending slots into blocks.
 pub(super) fn gather(slots: impl Iterator<Item = u32>, each: &mut impl FnMut(Block)) {
     let last = slots.fold(Block { number: 0, bits: 0 }, |mut block, slot| {
-        if slot >> 6 != block.number {
+        if slot >> CHUNK_SHIFT != block.number {
             emit(block, each);
-            block = Block { number: slot >> 6, bits: 0 };
+            block = Block { number: slot >> CHUNK_SHIFT, bits: 0 };
         }
         block.bits |= 1 << (slot % 64);
         block
@@ -50,10 +57,12 @@ pub(super) fn gather(slots: impl Iterator<Item = u32>, each: &mut impl FnMut(Blo
     emit(last, each);
 }
 
-/// Like [`gather`], for the low 16 bits of slots that share the upper bits `high`. A full chunk is recognized from its
-/// first and last slot: 64 strictly ascending values that span 63 have no gap.
+/// Groups the slots of one page into blocks. `high` is their upper 16 bits, and `lows` their lower ones, ascending.
+///
+/// A full chunk is recognized from its first and last slot:
+/// 64 strictly ascending values that span 63 have no gap.
 pub(super) fn gather_lows(high: u16, lows: &[u16], each: &mut impl FnMut(Block)) {
-    let number = |low: u16| u32::from(high) << 10 | u32::from(low >> 6);
+    let number = |low: u16| u32::from(high) << PAGE_SHIFT | u32::from(low >> CHUNK_SHIFT);
     let mut rest = lows;
     let mut block = Block { number: 0, bits: 0 };
     while let Some((&low, after)) = rest.split_first() {

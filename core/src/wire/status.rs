@@ -83,7 +83,7 @@ impl Status {
                 code != 0
                     || !text("reason").is_empty()
                     || matches!(text("status"), "Failure" | "Success")
-                    || says_expired(text("message"))
+                    || mentions_expiry(text("message"))
             }
         };
         if !known {
@@ -129,7 +129,7 @@ impl Status {
     /// True if the requested resource version or continue token has expired: code 410, reason `Expired` or `Gone`, or a
     /// message such as "too old resource version".
     pub fn is_expired(&self) -> bool {
-        self.code == 410 || self.reason == "Expired" || self.reason == "Gone" || says_expired(&self.message)
+        self.code == 410 || self.reason == "Expired" || self.reason == "Gone" || mentions_expiry(&self.message)
     }
 
     /// True if the object `name` does not exist: code 404, reason `NotFound`, and [`object`](Self::object) is `name`.
@@ -149,7 +149,7 @@ pub fn may_be_applied(status: &Status) -> bool {
     status.code > 500 || (status.code == 500 && !REJECTED_WITH_500.iter().any(|text| status.message.starts_with(text)))
 }
 
-fn says_expired(message: &str) -> bool {
+fn mentions_expiry(message: &str) -> bool {
     let message = message.to_ascii_lowercase();
     EXPIRED_MESSAGES.iter().any(|known| message.contains(known))
 }

@@ -376,7 +376,7 @@ pub fn measure(programs: &Programs, size: Size) -> Result<Report, String> {
             let figures: Figures = once(program, &args).map_err(|error| format!("job {what} of {error}"))?;
             let unknown = figures.rows().find(|id| ROWS.iter().all(|(known, ..)| known != id));
             if let Some(id) = unknown {
-                return Err(format!("job {what} of {column} measures {id:?}, which is no row of the table"));
+                return Err(format!("job {what} of {column} measures {id:?}, which is not a row of the table"));
             }
             found[COLUMNS.iter().position(|known| *known == column).expect("every column is known")].add(figures);
             eprintln!("round {round} of {}: {column}, {what} in {:.1} s", size.rounds, began.elapsed().as_secs_f64());

@@ -22,7 +22,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 /// How long to wait for a list.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// The number of updates or reads per mean.
 const CALLS: usize = 300_000;
 /// The number of queries per mean. Each one scans every object.
@@ -106,11 +106,12 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
         let changes = changes(LIVE[0], events);
         let meter = Meter::start();
         runtime.block_on(async {
-            let told: Vec<_> = subscribers.into_iter().map(|subscriber| tokio::spawn(subscriber.count())).collect();
+            let delivered: Vec<_> =
+                subscribers.into_iter().map(|subscriber| tokio::spawn(subscriber.count())).collect();
             let through = stream::iter(changes).reflect_shared(writer).count().await;
             assert_eq!(through, events);
-            for told in told {
-                assert_eq!(told.await.expect("it only counts"), events, "every subscriber is told of every event");
+            for delivered in delivered {
+                assert_eq!(delivered.await.expect("it only counts"), events, "every subscriber is told of every event");
             }
         });
         figures.set(format!("event-{handlers}"), meter.cpu().as_secs_f64() * 1e6 / events as f64);
@@ -126,18 +127,18 @@ fn stalled(events: usize) -> Figures {
     let (stalled, mut other) =
         (writer.subscribe().expect("a shared store"), writer.subscribe().expect("a shared store"));
     let changes = changes(LIVE[1], events);
-    let told = runtime.block_on(async {
+    let delivered = runtime.block_on(async {
         let through = tokio::spawn(stream::iter(changes).reflect_shared(writer).count());
-        let mut told = 0;
+        let mut delivered = 0;
         while let Ok(Some(_)) = tokio::time::timeout(HANGS, other.next()).await {
-            told += 1;
+            delivered += 1;
         }
         through.abort();
-        told
+        delivered
     });
     drop(stalled);
     let mut figures = Figures::new();
-    figures.set("stalled-others", 100.0 * f64::from(told) / events as f64);
+    figures.set("stalled-others", 100.0 * f64::from(delivered) / events as f64);
     figures
 }
 
@@ -158,7 +159,7 @@ fn relist(server: SocketAddr, objects: usize) -> Figures {
             }
         }
     });
-    is_listed.recv_timeout(PATIENCE).expect("a complete list");
+    is_listed.recv_timeout(TIMEOUT).expect("a complete list");
     assert_eq!(reader.len(), objects, "all objects are in the store");
     std::thread::sleep(REST);
     let settled = Memory::now().settled_mib;
@@ -170,7 +171,7 @@ fn relist(server: SocketAddr, objects: usize) -> Figures {
         move |turn| assert!(reader.get(&keys[turn % keys.len()]).is_some(), "it stays")
     });
     expire(server).expect("a watch to expire");
-    is_listed.recv_timeout(PATIENCE).expect("a complete list");
+    is_listed.recv_timeout(TIMEOUT).expect("a complete list");
     let longest = stalls.end();
     let mut figures = Figures::new();
     figures.set("relist-stall", longest.as_secs_f64() * 1e3);

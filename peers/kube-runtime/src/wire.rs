@@ -11,7 +11,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 /// How long to wait for the sync, and for all events.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 fn main() {
     let task = Task::from_args();
@@ -41,7 +41,7 @@ fn main() {
             }
         }
     });
-    is_synced.recv_timeout(PATIENCE).expect("a complete list");
+    is_synced.recv_timeout(TIMEOUT).expect("a complete list");
     outcome.sync = Some(Work::of(&meter, task.objects));
     assert_eq!(reader.len(), task.objects, "all objects are in the store");
     outcome.settle();
@@ -49,7 +49,7 @@ fn main() {
     if task.events > 0 {
         let meter = Meter::start();
         task.trigger().expect("a watch to send events on");
-        all_seen.recv_timeout(PATIENCE).expect("all events");
+        all_seen.recv_timeout(TIMEOUT).expect("all events");
         outcome.events = Some(Work::of(&meter, task.events));
     }
     outcome.print_and_exit()

@@ -69,7 +69,7 @@ impl Peer {
     }
 
     /// Sends a response with a body of known length.
-    pub(crate) fn answer(&mut self, status: &str, content_type: &str, parts: &[&[u8]]) -> io::Result<()> {
+    pub(crate) fn respond(&mut self, status: &str, content_type: &str, parts: &[&[u8]]) -> io::Result<()> {
         let length: usize = parts.iter().map(|part| part.len()).sum();
         let head = format!("HTTP/1.1 {status}\r\nContent-Type: {content_type}\r\nContent-Length: {length}\r\n\r\n");
         let socket = self.reader.get_mut();

@@ -31,17 +31,17 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// How long a trigger waits for a watch. Clients open one right after their sync.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 struct Shared {
     prepared: Prepared,
     /// The open watches, newest last. Each waits for a command.
-    watches: Mutex<VecDeque<Sender<Order>>>,
+    watches: Mutex<VecDeque<Sender<Command>>>,
 }
 
 /// A command to an open watch.
 #[derive(Clone, Copy)]
-enum Order {
+enum Command {
     /// Send this many events.
     Events(usize),
     /// Send 410 Gone, and end.
@@ -74,7 +74,7 @@ fn main() -> ExitCode {
             let shared = Arc::clone(&shared);
             std::thread::spawn(move || {
                 // A client may disconnect at any time.
-                let _ = converse(&shared, socket);
+                let _ = serve_connection(&shared, socket);
             });
         }
     });
@@ -84,26 +84,26 @@ fn main() -> ExitCode {
 }
 
 /// Serves one connection to its end.
-fn converse(shared: &Shared, socket: TcpStream) -> io::Result<()> {
+fn serve_connection(shared: &Shared, socket: TcpStream) -> io::Result<()> {
     let mut peer = Peer::new(socket)?;
     while let Some(get) = peer.request()? {
         match get.path.as_str() {
             "/api/v1/pods" if get.is("watch", "true") || get.is("watch", "1") => return watch(shared, &mut peer, &get),
             "/api/v1/pods" => list(shared, &mut peer, &get)?,
             "/events" | "/expire" => {
-                let order = match get.path.as_str() {
-                    "/expire" => Some(Order::Expired),
-                    _ => get.number("count").filter(|count| *count <= shared.prepared.events()).map(Order::Events),
+                let command = match get.path.as_str() {
+                    "/expire" => Some(Command::Expired),
+                    _ => get.number("count").filter(|count| *count <= shared.prepared.events()).map(Command::Events),
                 };
-                let started = order.is_some_and(|order| trigger(shared, order));
-                peer.answer(if started { "200 OK" } else { "409 Conflict" }, "application/json", &[b"{}"])?;
+                let started = command.is_some_and(|command| trigger(shared, command));
+                peer.respond(if started { "200 OK" } else { "409 Conflict" }, "application/json", &[b"{}"])?;
             }
             path => match Empty::of(path) {
                 Some(empty) if get.is("watch", "true") || get.is("watch", "1") => {
                     return silent(&mut peer, &empty, get.is("sendInitialEvents", "true"));
                 }
-                Some(empty) => peer.answer("200 OK", "application/json", &[empty.list().as_bytes()])?,
-                None => peer.answer("404 Not Found", "application/json", &[br#"{"kind":"Status","code":404}"#])?,
+                Some(empty) => peer.respond("200 OK", "application/json", &[empty.list().as_bytes()])?,
+                None => peer.respond("404 Not Found", "application/json", &[br#"{"kind":"Status","code":404}"#])?,
             },
         }
     }
@@ -120,11 +120,11 @@ fn list(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
         (from, None) => from.unwrap_or(0).min(all)..all,
     };
     let (head, items, tail) = shared.prepared.list(page);
-    peer.answer("200 OK", "application/json", &[&head, items, tail])
+    peer.respond("200 OK", "application/json", &[&head, items, tail])
 }
 
 fn watch(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
-    let (counts, asked): (_, Receiver<Order>) = channel();
+    let (counts, asked): (_, Receiver<Command>) = channel();
     let mut body = peer.stream("application/json")?;
     if get.is("sendInitialEvents", "true") {
         shared.prepared.added(|parts| body.chunk(parts))?;
@@ -132,10 +132,10 @@ fn watch(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
         body.flush()?;
     }
     shared.watches.lock().expect("no watch panics").push_back(counts);
-    while let Ok(order) = asked.recv() {
-        match order {
-            Order::Events(count) => shared.prepared.modified(count).try_for_each(|event| body.chunk(&[event]))?,
-            Order::Expired => {
+    while let Ok(command) = asked.recv() {
+        match command {
+            Command::Events(count) => shared.prepared.modified(count).try_for_each(|event| body.chunk(&[event]))?,
+            Command::Expired => {
                 body.chunk(&[EXPIRED])?;
                 return body.end();
             }
@@ -156,12 +156,12 @@ fn silent(peer: &mut Peer, empty: &Empty<'_>, with_end_of_initial_events: bool) 
 }
 
 /// Sends a command to the newest watch.
-fn trigger(shared: &Shared, order: Order) -> bool {
-    let until = Instant::now() + PATIENCE;
+fn trigger(shared: &Shared, command: Command) -> bool {
+    let until = Instant::now() + TIMEOUT;
     while Instant::now() < until {
         let mut watches = shared.watches.lock().expect("no watch panics");
         if let Some(newest) = watches.back() {
-            let sent = newest.send(order).is_ok();
+            let sent = newest.send(command).is_ok();
             watches.clear();
             // Earlier watches belong to clients that have exited. A send fails if this watch's client has exited too.
             if sent {

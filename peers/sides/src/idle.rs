@@ -1,6 +1,6 @@
 //! Starts informers of empty collections, to measure their sync time and idle memory.
 
-use crate::PATIENCE;
+use crate::TIMEOUT;
 use informer_blocking::{DynamicObject, Resource};
 use std::any::Any;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ pub fn start(runtime: &str, server: SocketAddr, informers: usize) -> (Duration, 
     match runtime {
         "tokio" => tokio(server, informers),
         "blocking" => blocking(server, informers),
-        other => panic!("{other} is no runtime of ours: tokio or blocking"),
+        other => panic!("unknown runtime {other:?}: expected tokio or blocking"),
     }
 }
 
@@ -32,7 +32,7 @@ fn tokio(server: SocketAddr, informers: usize) -> (Duration, Box<dyn Any>) {
     let began = Instant::now();
     runtime.block_on(async {
         factory.start();
-        factory.synced(PATIENCE).await.expect("complete lists");
+        factory.synced(TIMEOUT).await.expect("complete lists");
     });
     (began.elapsed(), Box::new((held, factory, runtime)))
 }
@@ -44,6 +44,6 @@ fn blocking(server: SocketAddr, informers: usize) -> (Duration, Box<dyn Any>) {
     let held: Vec<_> = (0..informers).map(|n| factory.informer_of::<DynamicObject>(resource(n))).collect();
     let began = Instant::now();
     factory.start();
-    factory.synced(PATIENCE).expect("complete lists");
+    factory.synced(TIMEOUT).expect("complete lists");
     (began.elapsed(), Box::new((held, factory)))
 }

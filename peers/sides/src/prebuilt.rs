@@ -89,11 +89,11 @@ mod tests {
     #[test]
     fn what_is_fed_is_in_the_cache_and_told_to_handlers() {
         let fed = Prebuilt::new(100);
-        let (told, all_told) = channel();
-        fed.count_updates(Overflow::Unbounded, 250, move || told.send(()).unwrap());
+        let (delivered, all_delivered) = channel();
+        fed.count_updates(Overflow::Unbounded, 250, move || delivered.send(()).unwrap());
         fed.list();
         fed.apply((0..250).map(|change| object(fed.of(change), 2 + change as u64)));
-        all_told.recv_timeout(Duration::from_secs(60)).unwrap();
+        all_delivered.recv_timeout(Duration::from_secs(60)).unwrap();
         let last = fed.informer.lister().get(&crate::tiny::key(fed.of(249))).unwrap();
         assert_eq!(last.version().as_str(), "251");
     }

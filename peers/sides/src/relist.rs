@@ -1,6 +1,6 @@
 //! Relists Pods that are already cached, over loopback, and measures time, memory, read stalls and notifications.
 
-use crate::PATIENCE;
+use crate::TIMEOUT;
 use informer_blocking::core::wire::{Request, Verb};
 use informer_blocking::{FactoryOptions, InformerHandle, InformerSpec, ListStrategy, Notification, Observed};
 use informer_peers::meter::Memory;
@@ -22,7 +22,7 @@ pub fn run(runtime: &str, server: SocketAddr, objects: usize) -> Figures {
     match runtime {
         "tokio" => tokio(server, objects),
         "blocking" => blocking(server, objects),
-        other => panic!("{other} is no runtime of ours: tokio or blocking"),
+        other => panic!("unknown runtime {other:?}: expected tokio or blocking"),
     }
 }
 
@@ -35,31 +35,31 @@ fn tokio(server: SocketAddr, objects: usize) -> Figures {
     use informer_tokio::{Client, Config, Factory};
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     let (options, requests) = observed();
-    let (handler, told) = counting();
+    let (handler, delivered) = counting();
     let config = Config::from_url(&format!("http://{server}")).expect("a URL");
     let factory = Factory::with_options(Client::connect(config).expect("a client"), options);
     let pods = factory.informer_with(spec());
     runtime.block_on(async {
         let handler = pods.handle(handler);
         factory.start();
-        factory.synced(PATIENCE).await.expect("a complete list");
+        factory.synced(TIMEOUT).await.expect("a complete list");
         assert!(handler.synced().await, "the handler has seen everything");
     });
-    measure(&pods, server, objects, &requests, &told)
+    measure(&pods, server, objects, &requests, &delivered)
 }
 
 fn blocking(server: SocketAddr, objects: usize) -> Figures {
     use informer_blocking::{Client, Config, Factory};
     let (options, requests) = observed();
-    let (handler, told) = counting();
+    let (handler, delivered) = counting();
     let config = Config::from_url(&format!("http://{server}")).expect("a URL");
     let factory = Factory::with_options(Client::connect(config).expect("a client"), options);
     let pods = factory.informer_with(spec());
     let handler = pods.handle(handler);
     factory.start();
-    factory.synced(PATIENCE).expect("a complete list");
-    assert!(handler.wait_synced(PATIENCE).expect("no deadlock"), "the handler has seen everything");
-    measure(&pods, server, objects, &requests, &told)
+    factory.synced(TIMEOUT).expect("a complete list");
+    assert!(handler.wait_synced(TIMEOUT).expect("no deadlock"), "the handler has seen everything");
+    measure(&pods, server, objects, &requests, &delivered)
 }
 
 /// The time and verb of a request.
@@ -78,14 +78,14 @@ fn observed() -> (FactoryOptions, Receiver<Sent>) {
 
 /// Returns a handler that counts its notifications after the initial state.
 fn counting() -> (impl FnMut(&Notification<Pod>) + Send + 'static, Arc<AtomicU64>) {
-    let told = Arc::new(AtomicU64::new(0));
-    let count = Arc::clone(&told);
+    let delivered = Arc::new(AtomicU64::new(0));
+    let count = Arc::clone(&delivered);
     let handler = move |notification: &Notification<Pod>| {
         if !matches!(notification, Notification::Added { initial: true, .. }) {
             count.fetch_add(1, Ordering::Relaxed);
         }
     };
-    (handler, told)
+    (handler, delivered)
 }
 
 /// Expires the watch of a synced informer, and measures the relist that follows.
@@ -94,13 +94,13 @@ fn measure(
     server: SocketAddr,
     objects: usize,
     requests: &Receiver<Sent>,
-    told: &AtomicU64,
+    delivered: &AtomicU64,
 ) -> Figures {
     let lister = pods.lister();
     assert_eq!(lister.len(), objects, "all objects are in the cache");
     let keys: Vec<_> = lister.list().iter().map(|pod| pod.key().to_key()).collect();
     let next = |verb| loop {
-        let (at, sent) = requests.recv_timeout(PATIENCE).expect("a request");
+        let (at, sent) = requests.recv_timeout(TIMEOUT).expect("a request");
         if sent == verb {
             return at;
         }
@@ -124,6 +124,6 @@ fn measure(
     figures.set("relist-settled", settled);
     // Notifications arrive on another thread, so give them time.
     std::thread::sleep(REST);
-    figures.set("relist-told", told.load(Ordering::Relaxed) as f64);
+    figures.set("relist-told", delivered.load(Ordering::Relaxed) as f64);
     figures
 }

@@ -56,14 +56,14 @@ pub(crate) struct Connection {
     sender: SendRequest<Bytes>,
     streams: Streams,
     /// The wait group of the connection's task.
-    lives: Arc<Lives>,
+    wait_group: Arc<Lives>,
 }
 
 /// A retired connection. It accepts no new streams, and its socket closes after the last one.
 #[derive(Clone)]
 pub(crate) struct Closing {
     streams: Streams,
-    lives: Arc<Lives>,
+    wait_group: Arc<Lives>,
 }
 
 /// A reservation of one stream within the connection's limit.
@@ -104,19 +104,19 @@ pub(super) async fn open(stream: Box<dyn Stream>, config: Pings) -> Result<Conne
     })
     .await?;
     let streams = Streams::default();
-    let lives = Arc::new(Lives::default());
+    let wait_group = Arc::new(Lives::default());
     let pings = io.ping_pong().expect("ping_pong() is called once");
     let silence = keep_alive(pings, config, last_read, streams.clone());
-    tokio::spawn(run(lives.enter(), streams.clone(), io, silence));
-    Ok(Connection { sender, streams, lives })
+    tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
+    Ok(Connection { sender, streams, wait_group })
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
-async fn run<L>(life: Life, streams: Streams, io: L, silence: impl Future<Output = &'static str>)
+async fn run<L>(wait_guard: Life, streams: Streams, io: L, silence: impl Future<Output = &'static str>)
 where
     L: Future<Output = Result<(), h2::Error>>,
 {
-    let _life = life; // declared first, so it is dropped after the socket
+    let _wait_guard = wait_guard; // declared first, so it is dropped after the socket
     let mut silence = pin!(silence);
     let mut io = pin!(io);
     let why = poll_fn(|cx| match io.as_mut().poll(cx) {
@@ -175,7 +175,7 @@ impl Connection {
 
     /// Stops accepting new streams.
     pub(super) fn retire(self) -> Closing {
-        Closing { streams: self.streams, lives: self.lives }
+        Closing { streams: self.streams, wait_group: self.wait_group }
     }
 
     /// Reserves a stream, if the limit allows another.
@@ -188,7 +188,7 @@ impl Connection {
 impl Closing {
     /// True once its socket is closed.
     pub(super) fn is_closed(&self) -> bool {
-        self.lives.count() == 0
+        self.wait_group.count() == 0
     }
 
     /// True while a stream is open.
@@ -199,7 +199,7 @@ impl Closing {
     /// Waits until the socket is closed.
     pub(super) async fn closed(self) {
         // This cannot time out. If the runtime aborts the task, the socket is closed too.
-        let _ = EXECUTOR.wait_none(&self.lives, Duration::MAX).await;
+        let _ = EXECUTOR.wait_none(&self.wait_group, Duration::MAX).await;
     }
 }
 

@@ -144,7 +144,9 @@ impl DeleteOptions {
                          for no precondition"
                     ));
                 }
-                Some(value) => _ = conditions.insert(name.into(), value.into()),
+                Some(value) => {
+                    conditions.insert(name.into(), value.into());
+                }
             }
         }
         if !conditions.is_empty() {

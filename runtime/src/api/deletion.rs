@@ -6,8 +6,10 @@
 //! the object, without a deletionTimestamp        is gone, and this was its last state
 //! the object, grace period 0 and no finalizer    is gone, and this was its last state
 //! the object, with any other deletionTimestamp   is terminating
-//! anything, with the code 202                    is terminating
+//! any of these, with the code 202                is terminating
 //! ```
+//!
+//! A Status "Failure", or a body that is neither an object nor a Status, is an error with any code.
 //!
 //! Most resources respond with a Status. Pods, Services, ServiceAccounts, volumes and their claims, Namespaces and
 //! CustomResourceDefinitions respond with the object.
@@ -37,23 +39,32 @@ pub struct Deletion<T> {
     object: Option<T>,
 }
 
+/// Why a 2xx response to a delete does not show a deletion.
+#[derive(Debug)]
+pub(super) enum NotADeletion {
+    /// The body is a Status that reports a failure.
+    Failure(Status),
+    /// The body is neither an object nor a Status.
+    Unrecognized,
+}
+
 impl<T> Deletion<T> {
-    /// Parses the body of a 2xx response, with `decode` for the object. Returns `None` if it is neither an object nor a Status.
+    /// Parses the body of a 2xx response, with `decode` for the object.
     ///
     /// If `decode` fails, the deletion has still succeeded, and only [`object`](Self::object) is missing.
     pub(super) fn read<'a, E>(
         code: u16,
         body: &'a [u8],
         decode: impl FnOnce(&'a [u8]) -> Result<T, E>,
-    ) -> Option<Result<Self, Status>> {
-        let response: DeleteResponse = serde_json::from_slice(body).ok()?;
+    ) -> Result<Self, NotADeletion> {
+        let response: DeleteResponse = serde_json::from_slice(body).map_err(|_| NotADeletion::Unrecognized)?;
         if response.kind == "Status" && response.api_version == "v1" {
             if response.status.as_str() == Some("Failure") {
-                return Some(Err(Status::from_response(code, body)));
+                return Err(NotADeletion::Failure(Status::from_response(code, body)));
             }
             let uid = response.details["uid"].as_str().filter(|uid| !uid.is_empty()).map(Uid::new);
             let is_terminating = code == ACCEPTED;
-            return Some(Ok(Deletion {
+            return Ok(Deletion {
                 is_terminating,
                 dry_run: false,
                 finalizers: Vec::new(),
@@ -61,16 +72,16 @@ impl<T> Deletion<T> {
                 uid,
                 version: None,
                 object: None,
-            }));
+            });
         }
-        let meta = response.metadata?;
+        let meta = response.metadata.ok_or(NotADeletion::Unrecognized)?;
         let finalizers = meta.finalizers.unwrap_or_default();
         let seconds = meta.deletion_grace_period_seconds;
-        let held = !finalizers.is_empty() || seconds != Some(0);
-        let is_terminating = code == ACCEPTED || meta.deletion_timestamp.is_some() && held;
+        let is_delayed = !finalizers.is_empty() || seconds != Some(0);
+        let is_terminating = code == ACCEPTED || (meta.deletion_timestamp.is_some() && is_delayed);
         let seconds =
             seconds.and_then(|seconds| u64::try_from(seconds).ok()).filter(|&seconds| is_terminating && seconds > 0);
-        Some(Ok(Deletion {
+        Ok(Deletion {
             is_terminating,
             dry_run: false,
             finalizers: if is_terminating { finalizers } else { Vec::new() },
@@ -78,7 +89,7 @@ impl<T> Deletion<T> {
             uid: Some(meta.uid).filter(|uid| !uid.is_empty()).map(|uid| Uid::new(&uid)),
             version: Some(meta.resource_version).filter(|version| !version.is_empty()).map(|v| Version::new(&v)),
             object: decode(body).ok(),
-        }))
+        })
     }
 
     /// Drops what would make `OwnWrites` hide or replace an object that has not changed.
@@ -100,9 +111,11 @@ impl<T> Deletion<T> {
         &self.finalizers
     }
 
-    /// How long a Pod has to stop, counted from the first delete request. `None` if it is gone or waits for something
-    /// else. The Pod is removed when its node reports that it has stopped, which may be earlier or later, and its
-    /// [finalizers](Self::finalizers) are removed.
+    /// How long a Pod has to stop, counted from the first delete request. `None` if the object is gone or has no grace
+    /// period.
+    ///
+    /// This is not a deadline for the removal. The Pod is removed once its node reports that it has stopped and it has no
+    /// [finalizers](Self::finalizers) left, which may be earlier or later.
     pub fn grace_period(&self) -> Option<Duration> {
         self.grace_period
     }
@@ -185,12 +198,12 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn read(code: u16, body: &Value) -> Option<Result<Deletion<Value>, Status>> {
+    fn read(code: u16, body: &Value) -> Result<Deletion<Value>, NotADeletion> {
         Deletion::read(code, body.to_string().as_bytes(), serde_json::from_slice::<Value>)
     }
 
     fn deleted(code: u16, body: &Value) -> Deletion<Value> {
-        read(code, body).expect("an object or a Status").expect("a deletion")
+        read(code, body).expect("a deletion")
     }
 
     fn pod(metadata: &Value) -> Value {
@@ -278,7 +291,7 @@ mod tests {
     #[test]
     fn undecodable_object_still_counts_as_deleted() {
         let body = pod(&json!({"uid": "u", "resourceVersion": "9"})).to_string();
-        let response = Deletion::<u8>::read(200, body.as_bytes(), serde_json::from_slice::<u8>).unwrap().unwrap();
+        let response = Deletion::<u8>::read(200, body.as_bytes(), serde_json::from_slice::<u8>).unwrap();
         assert!(response.is_gone() && response.object().is_none());
         assert_eq!(response.version(), Some(&Version::new("9")));
     }
@@ -286,11 +299,12 @@ mod tests {
     #[test]
     fn body_that_is_neither_object_nor_status_is_rejected() {
         for body in [json!("ok"), json!([]), json!({}), json!({"metadata": 7}), json!({"kind": "Pod"})] {
-            assert!(read(200, &body).is_none(), "{body}");
+            assert!(matches!(read(200, &body), Err(NotADeletion::Unrecognized)), "{body}");
         }
-        assert!(Deletion::read(200, b"<html>", serde_json::from_slice::<Value>).is_none());
+        let html = Deletion::read(200, b"<html>", serde_json::from_slice::<Value>);
+        assert!(matches!(html, Err(NotADeletion::Unrecognized)));
         let failed =
             json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 409, "reason": "Conflict"});
-        assert_eq!(read(200, &failed).unwrap().unwrap_err().code, 409);
+        assert!(matches!(read(200, &failed), Err(NotADeletion::Failure(status)) if status.code == 409));
     }
 }

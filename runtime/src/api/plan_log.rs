@@ -32,19 +32,23 @@ pub struct PlanEntry {
 }
 
 impl PlanEntry {
-    pub(crate) fn write(&self, object: &ObjectName, effect: Effect<'_>) {
+    /// Records the effect of a write to `object`.
+    pub(crate) fn record_write(&self, object: &ObjectName, effect: Effect<'_>) {
         self.log.with(|planner| planner.write(self.parent.as_ref(), object, effect));
     }
 
+    /// True if this entry already lists a change to `object`.
     pub(crate) fn has_change(&self, object: &ObjectName) -> bool {
         self.log.with(|planner| planner.has_change(self.parent.as_ref(), object)) == Some(true)
     }
 
-    pub(crate) fn incomplete(&self, reason: &str) {
+    /// Records why a real run may make changes that this entry does not list.
+    pub(crate) fn mark_incomplete(&self, reason: &str) {
         self.log.with(|planner| planner.incomplete(self.parent.as_ref(), reason));
     }
 
-    pub(crate) fn held(&self) {
+    /// Records that the rollout of the parent is held.
+    pub(crate) fn mark_rollout_held(&self) {
         if let Some(parent) = &self.parent {
             self.log.with(|planner| planner.held(parent));
         }

@@ -30,7 +30,7 @@ pub(super) fn refuse(plan: &PlanEntry, request: &ApiRequest, why: &str) -> Error
     // A query can have values, such as the command of an exec.
     let path = request.target.split('?').next().unwrap_or_default();
     let request = format!("{} {path}", request.verb.method());
-    plan.incomplete(&format!("{request} was not sent: {why}"));
+    plan.mark_incomplete(&format!("{request} was not sent: {why}"));
     Error::not_sent(request, format_args!("a plan never writes, and {why}"), None)
 }
 
@@ -88,14 +88,14 @@ impl PlannedWrite {
             Some(before) if self.write.subresource == "status" => Effect::Status { before, after },
             Some(before) => Effect::Change { before, after },
         };
-        self.plan.write(&self.object(), effect);
+        self.plan.record_write(&self.object(), effect);
     }
 
     fn record_collection(&self, list: &Value) {
         let Some(items) = list.get("items") else { return self.record_unknown("the response is not a list") };
         for item in items.as_array().into_iter().flatten() {
             let key = Key::new(&self.write.namespace, item["metadata"]["name"].as_str().unwrap_or_default());
-            self.plan.write(&ObjectName::new(&self.write.resource, key), Effect::Delete);
+            self.plan.record_write(&ObjectName::new(&self.write.resource, key), Effect::Delete);
         }
     }
 
@@ -108,23 +108,23 @@ impl PlannedWrite {
         if error.status.code == 403 {
             return self.record_unknown(&error.status.to_string());
         }
-        self.incomplete(&error.status.to_string());
+        self.mark_incomplete(&error.status.to_string());
     }
 
     /// Lists the write without knowing its result.
     fn record_unknown(&self, why: &str) {
-        self.incomplete(why);
+        self.mark_incomplete(why);
         let effect = match &self.before {
             _ if self.write.subresource == "status" => return,
             _ if self.is_delete() => Effect::Delete,
             Some(Value::Null) => Effect::Create,
             Some(_) | None => Effect::UnknownChange,
         };
-        self.plan.write(&self.object(), effect);
+        self.plan.record_write(&self.object(), effect);
     }
 
-    fn incomplete(&self, why: &str) {
-        self.plan.incomplete(&format!("cannot plan the {} of {}: {why}", self.write.verb, self.object()));
+    fn mark_incomplete(&self, why: &str) {
+        self.plan.mark_incomplete(&format!("cannot plan the {} of {}: {why}", self.write.verb, self.object()));
     }
 
     fn object(&self) -> ObjectName {
@@ -147,7 +147,7 @@ impl PlannedWrite {
 impl Drop for PlannedWrite {
     fn drop(&mut self) {
         if self.stage != Stage::Recorded {
-            self.incomplete("no response arrived");
+            self.mark_incomplete("no response arrived");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Turns the response to an [`ApiRequest`] into a value or an error.
 
 use super::deletion::Deletion;
+use super::deletion::NotADeletion;
 use super::request::ApiRequest;
 use crate::error::{ApiError, Error};
 use informer_core::__private::decode_json;
@@ -34,9 +35,9 @@ impl ApiRequest {
     /// [`Error::Api`] for any code but 2xx, and [`Error::Transport`] if the body is neither an object nor a Status.
     pub fn read_deletion<T: Object>(&self, code: u16, body: &[u8]) -> Result<Deletion<T>, Error> {
         match Deletion::read(code, self.read(code, body)?, |body| T::decode(body, &self.resource)) {
-            Some(Ok(deletion)) => Ok(if self.dry_run { deletion.into_dry_run() } else { deletion }),
-            Some(Err(status)) => Err(ApiError::new(self, status).into()),
-            None => Err(Error::Transport {
+            Ok(deletion) => Ok(if self.dry_run { deletion.into_dry_run() } else { deletion }),
+            Err(NotADeletion::Failure(status)) => Err(ApiError::new(self, status).into()),
+            Err(NotADeletion::Unrecognized) => Err(Error::Transport {
                 request: self.describe(),
                 reason: "the response is neither an object nor a Status; the object may or may not have been deleted"
                     .into(),

@@ -27,7 +27,7 @@
 //! # drop(spec);
 //! ```
 
-use crate::guard::{self, Quiet, drop_each, drop_quietly};
+use crate::guard::{self, Quiet, drop_catching_panic, drop_each};
 use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::Arc;
 use informer_core::listener::Notification;
@@ -184,7 +184,7 @@ impl<T> Detector<T> {
         for object in objects.by_ref().take(SLICE) {
             if let Some(old) = self.track(object) {
                 self.compare(&old, subject, observer);
-                drop_quietly(old);
+                drop_catching_panic(old);
             }
         }
         objects.next().is_some()
@@ -256,7 +256,7 @@ impl<T> Detector<T> {
             };
             if !Obj::ptr_eq(&object, &tracked.object) {
                 // A list delivered an unchanged object, and the store kept its existing copy.
-                drop_quietly(self.track(&object));
+                drop_catching_panic(self.track(&object));
                 continue;
             }
             // Store the new hash, so that each mutation is reported once.
@@ -274,7 +274,7 @@ impl<T> Detector<T> {
     fn compare_gone(&mut self, key: &str, subject: &str, observer: Option<&Observer>) {
         if let Some(tracked) = self.tracked.remove(key) {
             self.compare(&tracked, subject, observer);
-            drop_quietly(tracked);
+            drop_catching_panic(tracked);
         }
     }
 

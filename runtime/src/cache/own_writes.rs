@@ -8,7 +8,7 @@ mod schedules;
 
 use crate::api::Deletion;
 use crate::cache::store::SharedStore;
-use crate::guard::{drop_each, drop_quietly};
+use crate::guard::{drop_catching_panic, drop_each};
 use crate::sync::{Arc, Mutex};
 use informer_core::lister::overlay::{Overlay, OverlayError, Settled, Standing};
 use informer_core::lister::{Detached, Lister};
@@ -97,7 +97,7 @@ impl<T> OwnWrites<T> {
         let passed = overlay.take_passed();
         drop(overlay);
         // Dropping an object may run user code, so it happens outside the lock.
-        before.into_iter().chain(passed).for_each(drop_quietly);
+        before.into_iter().chain(passed).for_each(drop_catching_panic);
         written
     }
 

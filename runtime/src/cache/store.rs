@@ -15,8 +15,8 @@ use crate::cache::page_views::Views;
 use crate::clock::random_seed;
 use crate::error::Error;
 use crate::guard::lock_order::{self, Held, Level, Section};
-use crate::guard::{CatchUnwind, refuse_held};
-use crate::guard::{drop_each, drop_quietly};
+use crate::guard::{CatchUnwind, refuse_if_holding};
+use crate::guard::{drop_catching_panic, drop_each};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard};
 use informer_core::store::checkpoint::Saved;
@@ -115,7 +115,7 @@ impl<T> SharedStore<T> {
         let store = SharedStore::new(&Arc::from("fixed objects"), random_seed(), []);
         let store = if cluster_scoped { store.cluster_scoped() } else { store };
         let duplicates = store.store.write().preload(objects, Version::default());
-        duplicates.into_iter().for_each(drop_quietly);
+        duplicates.into_iter().for_each(drop_catching_panic);
         store
     }
 
@@ -285,7 +285,7 @@ impl<T> SharedStore<T> {
     ///
     /// [`Error::WouldDeadlock`] if this thread is already changing a cache, or [`Error::Index`].
     pub(crate) fn add_index(&self, def: IndexDef<T>) -> Result<(), Error> {
-        refuse_held(Level::Changing, "adding an index")?;
+        refuse_if_holding(Level::Changing, "adding an index")?;
         let _dropped_last = def.clone(); // so that the user's closure is dropped outside the locks
         let _writer = self.lock_writer("an index is filled");
         let begun = self.inspect(|store| store.begin_index(def))?;
@@ -299,7 +299,7 @@ impl<T> SharedStore<T> {
     ///
     /// As [`add_index`](Self::add_index).
     pub(crate) fn remove_index(&self, name: &str) -> Result<(), Error> {
-        refuse_held(Level::Changing, "remove_index()")?;
+        refuse_if_holding(Level::Changing, "remove_index()")?;
         let removed = {
             let _writer = self.lock_writer("an index is taken away");
             self.store.write().remove_index(name)?

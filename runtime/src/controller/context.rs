@@ -168,8 +168,8 @@ pub fn context_controller<T, F: Any + Send + Sync>(
     cx: &Context<T>,
 ) -> Option<(Arc<ControllerCore>, Arc<Lives>, Arc<F>)> {
     let core = cx.scope.as_ref()?.controller.upgrade()?;
-    let (factory, lives) = core.adapter.get()?.clone();
-    Some((core, lives, factory.upgrade()?.downcast().ok()?))
+    let (factory, wait_group) = core.adapter.get()?.clone();
+    Some((core, wait_group, factory.upgrade()?.downcast().ok()?))
 }
 
 /// Implements `ContextExt::with_client`.

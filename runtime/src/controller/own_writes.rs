@@ -35,7 +35,7 @@ impl ExpectedWrite {
             return None;
         }
         // A manually populated cache has caught up with every round, so it gets none before the timeout.
-        let round = (!status.fed).then(Round::now);
+        let round = (!status.is_manual).then(Round::now);
         let key = Key::new(&target.namespace, "");
         let expected = ExpectedWrite { cache: Arc::downgrade(cache), key, version: None, absence: None, round };
         let written = match outcome {
@@ -76,7 +76,7 @@ impl ExpectedWrite {
             || self.round.is_some_and(|round| cache.has_caught_up_in(namespace, round))
             || !cache.covers(namespace)
             || cache.status().cannot_sync()
-            || cache.status().leaving.load(Ordering::Acquire)
+            || cache.status().stop_requested.load(Ordering::Acquire)
     }
 
     pub(super) fn catch_up(&mut self) {

@@ -12,7 +12,7 @@ use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
 use crate::factory::registry::InformerRegistry;
-use crate::guard::{self, Quiet, drop_quietly};
+use crate::guard::{self, Quiet, drop_catching_panic};
 use crate::handler::Registration;
 use crate::informer::AnyCache;
 use crate::informer::namespaces::NamespaceGuard;
@@ -481,7 +481,7 @@ impl ControllerCore {
         let caches = std::mem::take(&mut state.caches.all);
         let declarative = if state.machine.is_stopped() { state.declarative.take() } else { None };
         drop(state);
-        drop_quietly((caches, declarative)); // may have the last handle of a cache
+        drop_catching_panic((caches, declarative)); // may have the last handle of a cache
         // Removing a handler drops its pending objects, which may run user code, so no lock is held.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);

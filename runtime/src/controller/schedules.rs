@@ -1,11 +1,14 @@
-//! [`ControllerCore`]: a key runs on one worker at a time, its last change is seen, and every worker ends with the factory.
+//! Shuttle tests of [`ControllerCore`]: a key runs on one worker at a time, its last change is seen, and every worker
+//! ends with the factory.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{ControllerBuilder, ControllerCore, Work};
 use crate::factory::FactoryCore;
 use crate::handler::HandlerLoop;
 use crate::informer::InformerHandle;
 use crate::informer::manual::{FedSpec, Feeder};
-use crate::schedules::{factory, finds, seldom};
+use crate::schedules::{assert_finds_bug, check_small_sample, factory};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use informer_core::controller::Verdict;
@@ -22,7 +25,7 @@ fn nodes() -> Resource {
     Resource::cluster("", "v1", "nodes", "Node")
 }
 
-fn fed() -> (Arc<FactoryCore>, InformerHandle<DynamicObject>, Feeder<DynamicObject>) {
+fn manual_informer() -> (Arc<FactoryCore>, InformerHandle<DynamicObject>, Feeder<DynamicObject>) {
     let factory = factory();
     let (informer, feeder) = factory.fed(FedSpec::of(nodes())).unwrap();
     feeder.list([node(1)], Version::new("1")).unwrap();
@@ -50,8 +53,8 @@ fn work(core: &ControllerCore, mut reconcile: impl FnMut(&Key)) {
 
 #[test]
 fn key_runs_on_one_worker_at_a_time_and_sees_its_last_change() {
-    seldom(|| {
-        let (factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (factory, informer, feeder) = manual_informer();
         let (core, sources) = ControllerBuilder::new(informer.clone()).workers(2).build(&factory);
         let sources = run(sources);
         let is_busy = Arc::new(AtomicBool::new(false));
@@ -81,8 +84,8 @@ fn key_runs_on_one_worker_at_a_time_and_sees_its_last_change() {
 
 #[test]
 fn controller_built_during_stop_ends() {
-    seldom(|| {
-        let (factory, informer, _feeder) = fed();
+    check_small_sample(|| {
+        let (factory, informer, _feeder) = manual_informer();
         let stops = Arc::clone(&factory);
         let stops = spawn(move || stops.request_stop());
         let (core, sources) = ControllerBuilder::new(informer).build(&factory);
@@ -95,7 +98,7 @@ fn controller_built_during_stop_ends() {
 
 /// Races `enqueue` with a worker that stops once it has received the key.
 fn race_enqueue_with_worker(enqueue: fn(&ControllerCore, Key)) {
-    let (factory, informer, feeder) = fed();
+    let (factory, informer, feeder) = manual_informer();
     let (core, sources) = ControllerBuilder::new(informer).build(&factory);
     let sources = run(sources);
     // This runs the driver, which attaches the sources.
@@ -115,12 +118,12 @@ fn race_enqueue_with_worker(enqueue: fn(&ControllerCore, Key)) {
 
 #[test]
 fn enqueue_wakes_a_worker_that_is_about_to_sleep() {
-    seldom(|| race_enqueue_with_worker(ControllerCore::enqueue));
+    check_small_sample(|| race_enqueue_with_worker(ControllerCore::enqueue));
 }
 
 #[test]
 fn detects_notify_before_enqueue() {
-    finds(|| {
+    assert_finds_bug(|| {
         race_enqueue_with_worker(|core, key| {
             core.signal.notify();
             _ = core.state.lock().machine.enqueue(core.clock.now(), key);

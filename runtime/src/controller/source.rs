@@ -151,7 +151,7 @@ fn selects<T: Object>(predicates: &Predicates<T>, metadata: &LossyObjectMeta) ->
 
 /// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
 pub(super) fn options<T: Object>(informer: &InformerHandle<T>, sink: &Sink) -> HandlerOptions {
-    let limit = if informer.0.status.fed { FED_LIMIT } else { DEFAULT_LIMIT };
+    let limit = if informer.0.status.is_manual { FED_LIMIT } else { DEFAULT_LIMIT };
     let mut options = HandlerOptions::named(&format!("controller source {}", informer.resource()))
         .with_overflow(Overflow::Pause { limit });
     let Sink { core, trigger, added, .. } = sink.clone();

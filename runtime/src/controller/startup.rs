@@ -79,8 +79,8 @@ pub(super) struct Gate {
 
 impl Source {
     pub(super) fn new<T: Send + Sync + 'static>(informer: &InformerHandle<T>, registration: Registration) -> Self {
-        let owner = Weak::clone(&informer.0.owner);
-        let factory_is_stopping = Box::new(move || owner.upgrade().is_none_or(|owner| owner.is_stopping()));
+        let registry = Weak::clone(&informer.0.registry);
+        let factory_is_stopping = Box::new(move || registry.upgrade().is_none_or(|registry| registry.is_stopping()));
         let cache = Arc::downgrade(&(Arc::clone(&informer.0) as Arc<dyn AnyCache>));
         Source { registration, status: Arc::clone(&informer.0.status), cache, factory_is_stopping }
     }
@@ -94,7 +94,7 @@ impl Source {
     }
 
     fn ended(&self) -> Ended {
-        let stop_requested = self.status.leaving.load(Ordering::Acquire) || (self.factory_is_stopping)();
+        let stop_requested = self.status.stop_requested.load(Ordering::Acquire) || (self.factory_is_stopping)();
         // A source is never disconnected for being slow, so the only other cause is the death of its driver.
         Ended { subject: Arc::clone(&self.status.subject), died: !stop_requested }
     }
@@ -160,7 +160,7 @@ impl Gate {
         };
         // No handler runs before the start, so an undelivered initial state is not reported as a reason.
         let lagging = self.sources.iter().filter_map(|source| source.status.lagging(false).map(Awaited::Informer));
-        let awaited = lagging.chain(own.status.fed.then_some(Awaited::Start)).collect();
+        let awaited = lagging.chain(own.status.is_manual.then_some(Awaited::Start)).collect();
         self.wait(now, awaited)
     }
 

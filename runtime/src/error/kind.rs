@@ -76,6 +76,7 @@ impl Error {
             Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
             Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,
             Error::NotSynced(_) | Error::Behind(_) | Error::ConditionNotMet { .. } => ErrorKind::NotSynced,
+            // `Error::Conflict` means conflicting options of a shared informer, not a 409.
             Error::WouldDeadlock { .. }
             | Error::Conflict(_)
             | Error::Index(_)

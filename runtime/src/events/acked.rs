@@ -32,7 +32,7 @@ use crate::clock::{Clock, random_seed};
 use crate::events::Filtering;
 use crate::guard::lock_order::{self, Held, Level};
 use crate::guard::{self, Quiet};
-use crate::guard::{drop_each, drop_quietly};
+use crate::guard::{drop_catching_panic, drop_each};
 use crate::handler::{Channel, Deliveries, HandlerOptions, Lent, Next, OnSynced, Passed, Registration};
 use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
@@ -179,13 +179,13 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let seen = shared.channel.signal().generation();
             // Declared before the guards, so that they are dropped after the locks are released.
             let mut passed = Passed::default();
-            let mut made = Passed::default();
+            let mut owned = Passed::default();
             let mut filter = shared.lock_filter();
             let mut deliveries = shared.deliveries.lock();
             let next = deliveries.next_keeping(&mut passed);
             let filtered = match (&next, &mut filter) {
                 (Next::Delivery(Lent::Notification(notification)), Some(filter)) => {
-                    shared.apply_filter(filter, notification, &mut made)
+                    shared.apply_filter(filter, notification, &mut owned)
                 }
                 (Next::Delivery(Lent::Notification(notification)), None) => Some(*notification),
                 (Next::Delivery(Lent::Synced) | Next::Empty(_) | Next::Closed, _) => None,
@@ -228,7 +228,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let until = machine.next_deadline();
             drop(machine);
             drop(filter);
-            drop((passed, made));
+            drop((passed, owned));
             if synced {
                 shared.report_synced();
             }
@@ -279,24 +279,24 @@ impl<T> Shared<T> {
     /// Locks the filter, if there is one. Panics where waiting for that lock could deadlock.
     fn lock_filter(&self) -> Option<MutexGuard<'_, Filtering<T>>> {
         let filter = self.filter.as_ref()?;
-        if let Err(error) = guard::refuse_held(Level::Taking, "taking an item of a filtered stream") {
+        if let Err(error) = guard::refuse_if_holding(Level::Taking, "taking an item of a filtered stream") {
             panic!("{error}");
         }
         Some(filter.lock())
     }
 
-    /// Returns the notification to pass to the machine, if any. If the filter creates a new one, `made` owns it.
+    /// Returns the notification to pass to the machine, if any. If the filter creates a new one, `owned` owns it.
     fn apply_filter<'a>(
         &self,
         filter: &mut Filtering<T>,
         notification: &'a Notification<T>,
-        made: &'a mut Passed<T>,
+        owned: &'a mut Passed<T>,
     ) -> Option<&'a Notification<T>> {
         let _others_wait = lock_order::enter(Held::Filter);
         match guard::call(|| filter.apply(notification)) {
             Ok(filtered) => filtered.map(|filtered| match filtered {
                 Cow::Borrowed(filtered) => filtered,
-                Cow::Owned(filtered) => made.keep(filtered),
+                Cow::Owned(filtered) => owned.keep(filtered),
             }),
             Err(text) => {
                 let call = HandlerCall::of(notification);
@@ -314,7 +314,7 @@ impl<T> Shared<T> {
         let ready = machine.ready() > 0;
         let synced = machine.poll_synced();
         drop(machine);
-        objects.into_iter().for_each(drop_quietly);
+        objects.into_iter().for_each(drop_catching_panic);
         if ready || finished.due.is_some() {
             // Another consumer can take a key, or must shorten its timeout.
             self.channel.signal().notify();

@@ -52,9 +52,9 @@ impl AsyncFactory {
         let on_synced = options.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = informer.channel(options);
         let factory = Arc::clone(self);
-        let life = informer.lives().enter();
+        let wait_guard = informer.lives().enter();
         let handler = registration.clone();
-        self.spawn(Some(life), move || handler.is_closed(), async move {
+        self.spawn(Some(wait_guard), move || handler.is_closed(), async move {
             // A task that never runs drops its captures in this order.
             let mut function = function;
             let mut on_synced = on_synced;

@@ -37,20 +37,20 @@ pub struct AsyncFactory {
 struct Deferred {
     work: BoxFuture<'static>,
     /// Declared after `work`, so that it is dropped after it.
-    life: Option<Life>,
+    wait_guard: Option<Life>,
     is_over: Box<dyn Fn() -> bool + Send>,
 }
 
 impl Deferred {
     fn spawn(self, spawner: &Spawner, of_factory: Life) {
-        spawner(Box::pin(Counted { work: self.work, _lives: (self.life, of_factory) }));
+        spawner(Box::pin(Counted { work: self.work, _wait_guards: (self.wait_guard, of_factory) }));
     }
 }
 
 /// A running task. Whatever `work` holds is dropped before the task stops being counted.
 struct Counted {
     work: BoxFuture<'static>,
-    _lives: (Option<Life>, Life),
+    _wait_guards: (Option<Life>, Life),
 }
 
 impl Future for Counted {
@@ -67,17 +67,17 @@ impl AsyncFactory {
         AsyncFactory { core, executor, transport, tasks: Launch::default() }
     }
 
-    /// Spawns a task that is counted by the factory and by the wait group of `life`.
+    /// Spawns a task that is counted by the factory and by the wait group of `wait_guard`.
     ///
     /// Before the factory starts, the task is queued, and is discarded if `is_over` becomes true. After a stop it is dropped.
     pub fn spawn(
         &self,
-        life: Option<Life>,
+        wait_guard: Option<Life>,
         is_over: impl Fn() -> bool + Send + 'static,
         work: impl Future<Output = ()> + Send + 'static,
     ) {
         self.discard_obsolete();
-        let task = Deferred { work: Box::pin(work), life, is_over: Box::new(is_over) };
+        let task = Deferred { work: Box::pin(work), wait_guard, is_over: Box::new(is_over) };
         if let Some((spawner, task, counted)) = self.tasks.run(task, self.core.lives()) {
             task.spawn(&spawner, counted);
         }

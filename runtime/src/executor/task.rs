@@ -80,14 +80,14 @@ impl dyn Executor {
     /// # Errors
     ///
     /// [`Error::StillRunning`] after `timeout`.
-    pub async fn wait_none(&self, lives: &Lives, timeout: Duration) -> Result<(), Error> {
+    pub async fn wait_none(&self, wait_group: &Lives, timeout: Duration) -> Result<(), Error> {
         let deadline = self.deadline(timeout);
         loop {
-            let seen = lives.signal().generation();
-            match lives.count() {
+            let seen = wait_group.signal().generation();
+            match wait_group.count() {
                 0 => return Ok(()),
                 left if self.now() >= deadline => return Err(Error::StillRunning(left)),
-                _ => _ = self.timeout_at(deadline, lives.signal().past(seen)).await,
+                _ => _ = self.timeout_at(deadline, wait_group.signal().past(seen)).await,
             }
         }
     }

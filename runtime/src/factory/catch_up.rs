@@ -14,7 +14,7 @@ pub struct FactoryCatchUp<'a> {
 impl<'a> FactoryCatchUp<'a> {
     /// Starts a wait for the writes made until now.
     pub fn new(factory: &'a FactoryCore) -> Result<Self, Error> {
-        guard::refuse_held(Level::Driven, "catch_up()")?;
+        guard::refuse_if_holding(Level::Driven, "catch_up()")?;
         Ok(FactoryCatchUp { factory, round: Round::now() })
     }
 

@@ -16,14 +16,14 @@ pub(super) trait Leasable {
 
 impl<T: Send + Sync + 'static> Leasable for Inner<T> {
     fn add(self: Arc<Self>) {
-        if let Some(owner) = self.owner.upgrade() {
-            owner.retain(&self);
+        if let Some(registry) = self.registry.upgrade() {
+            registry.retain(&self);
         }
     }
 
     fn release(self: Arc<Self>) {
-        if let Some(owner) = self.owner.upgrade() {
-            owner.release(&self);
+        if let Some(registry) = self.registry.upgrade() {
+            registry.release(&self);
         }
     }
 }

@@ -15,11 +15,11 @@ mod schedules;
 
 use crate::cache::mutation_detector::MutationCheck;
 use crate::error::Error;
-use crate::guard::drop_quietly;
+use crate::guard::drop_catching_panic;
 use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::source::Source;
-use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, Owner, Round, Shared, Status};
+use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, RegistryRef, Round, Shared, Status};
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
@@ -180,7 +180,7 @@ impl InformerRegistry {
         let handle = member.handle.downcast_ref::<InformerHandle<T>>().expect("the registry keeps types apart").clone();
         drop(members);
         drop(dead);
-        duplicates.into_iter().for_each(drop_quietly);
+        duplicates.into_iter().for_each(drop_catching_panic);
         for setting in ignored.into_iter().chain(unused_spec.iter().flat_map(InformerSpec::ignored_if_shared)) {
             shared.observe(&Observed::Ignored(&format!("{}: {setting}", handle.0.status.subject)));
         }
@@ -272,12 +272,12 @@ impl InformerRegistry {
         let at = members.unstarted.iter().position(|other| Arc::ptr_eq(&other.status, &inner.status));
         let unstarted = at.map(|at| members.unstarted.remove(at));
         drop(members);
-        inner.leave();
+        inner.request_stop();
         drop((member, unstarted)); // outside the lock, because they hold user values
     }
 }
 
-impl<T: Send + Sync + 'static> Owner<T> for InformerRegistry {
+impl<T: Send + Sync + 'static> RegistryRef<T> for InformerRegistry {
     fn stop(&self, inner: &Arc<Inner<T>>) {
         self.remove(inner, |_| true);
     }

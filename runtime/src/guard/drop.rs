@@ -10,7 +10,7 @@ pub(crate) fn drop_each<T>(mut dropped: impl Iterator<Item = T>) {
 }
 
 /// Drops a value and catches a panic in its destructor, which is user code.
-pub(crate) fn drop_quietly<T>(dropped: T) {
+pub(crate) fn drop_catching_panic<T>(dropped: T) {
     // There is no caller to report the panic to, and the value is gone either way.
     let _ = crate::guard::call(|| drop(dropped));
 }
@@ -72,6 +72,6 @@ impl<F> DerefMut for Quiet<F> {
 
 impl<F> Drop for Quiet<F> {
     fn drop(&mut self) {
-        drop_quietly(self.0.take());
+        drop_catching_panic(self.0.take());
     }
 }

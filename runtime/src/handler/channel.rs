@@ -13,7 +13,7 @@ use informer_core::store::{QuarantineChange, Snapshot};
 /// One handler's ring, filled by the driver and emptied by the handler's thread or task.
 pub struct Channel<T> {
     pub(super) buffer: Mutex<Buffer<T>>,
-    /// The end of what the handler has claimed in its borrowed batch or snapshot, or [`NOTHING_LENT`] if it must return
+    /// The end of what the handler has claimed in its borrowed batch or snapshot, or [`NOTHING_BORROWED`] if it must return
     /// to the ring. Only the handler's claims change it without the lock on `buffer`.
     pub(super) position: AtomicUsize,
     /// How many notifications the handler claims at once.
@@ -67,7 +67,7 @@ const MAX_CLAIM: usize = 8;
 const LIMIT_PER_CLAIM: usize = 128;
 
 /// A position beyond any batch or snapshot, which means that the handler has nothing to claim.
-pub(super) const NOTHING_LENT: usize = usize::MAX;
+pub(super) const NOTHING_BORROWED: usize = usize::MAX;
 
 /// The result of pushing a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +106,7 @@ impl<T> Channel<T> {
                 on_quarantine: options.on_quarantine.clone(),
                 on_install_change: options.on_install_change.clone(),
             }),
-            position: AtomicUsize::new(NOTHING_LENT),
+            position: AtomicUsize::new(NOTHING_BORROWED),
             claim_size: (limit / LIMIT_PER_CLAIM).clamp(1, MAX_CLAIM),
             wake_after: WAKE_AFTER.min(limit / 2),
             driver,
@@ -230,15 +230,15 @@ impl<T> Channel<T> {
     /// Updates the ring with the handler's position.
     pub(super) fn sync_position(&self, ring: &mut Ring<T>) {
         let position = self.position.load(Ordering::Acquire);
-        if position != NOTHING_LENT {
+        if position != NOTHING_BORROWED {
             ring.walked(position);
         }
     }
 
     /// Takes back the notifications that the handler has borrowed but not claimed.
     pub(super) fn recall(&self, ring: &mut Ring<T>) {
-        let position = self.position.swap(NOTHING_LENT, Ordering::AcqRel);
-        if position != NOTHING_LENT {
+        let position = self.position.swap(NOTHING_BORROWED, Ordering::AcqRel);
+        if position != NOTHING_BORROWED {
             ring.recall(position);
         }
     }
@@ -290,7 +290,7 @@ impl<T> Channel<T> {
         let nothing_runs = buffer.unacknowledged == Some(0);
         let callbacks = (buffer.on_quarantine.take(), buffer.on_install_change.take());
         drop(buffer);
-        crate::guard::drop_quietly(callbacks);
+        crate::guard::drop_catching_panic(callbacks);
         self.signal.notify();
         // Wake sync waiters now: no more of the initial state will be delivered, so the running call is irrelevant.
         self.shared.changed.notify();

@@ -83,7 +83,7 @@ impl<T> Deliveries<T> {
             return Found::Notification;
         }
         if let Some(walk) = &mut self.walk {
-            passed.made = walk.take_made();
+            passed.owned = walk.take_made();
             let from = walk.place();
             if from >= self.claimed && walk.advance().is_some() {
                 let to = walk.reach(self.channel.claim_size - 1);
@@ -185,7 +185,9 @@ impl<T> Deliveries<T> {
             // A separate statement, so that `Passed` is dropped before the wait.
             let found = self.find(&mut Passed::default());
             match found {
-                Found::Empty(seen) => _ = self.channel.signal.wait_past(seen, None),
+                Found::Empty(seen) => {
+                    self.channel.signal.wait_past(seen, None);
+                }
                 Found::Closed => return None,
                 found @ (Found::Notification | Found::Synced) => return Some(self.delivery(found)),
             }
@@ -223,28 +225,28 @@ impl<T> Deliveries<T> {
 /// Delivered objects whose drop is deferred. Dropping this drops them and catches their panics.
 pub(crate) struct Passed<T> {
     /// The last notification, if it was not part of a batch.
-    made: Option<Notification<T>>,
+    owned: Option<Notification<T>>,
     /// A cursor that has reached its end or was recalled.
     walk: Option<Walk<T>>,
 }
 
 impl<T> Default for Passed<T> {
     fn default() -> Self {
-        Passed { made: None, walk: None }
+        Passed { owned: None, walk: None }
     }
 }
 
 impl<T> Passed<T> {
     /// Keeps a notification that a filter created, so that its drop is deferred too.
-    pub(crate) fn keep(&mut self, made: Notification<T>) -> &Notification<T> {
-        self.made.insert(made)
+    pub(crate) fn keep(&mut self, owned: Notification<T>) -> &Notification<T> {
+        self.owned.insert(owned)
     }
 }
 
 impl<T> Drop for Passed<T> {
     fn drop(&mut self) {
-        if let Some(made) = self.made.take() {
-            drop_each(made.into_objects());
+        if let Some(owned) = self.owned.take() {
+            drop_each(owned.into_objects());
         }
         match self.walk.take().map(Walk::try_into_batch) {
             Some(Ok(batch)) => drop_each(batch.into_objects()),
@@ -261,7 +263,7 @@ impl<T> Drop for Deliveries<T> {
             self.channel.close();
             (self.channel.driver)(Report::Closed);
         }
-        drop(Passed { made: None, walk: self.walk.take() });
+        drop(Passed { owned: None, walk: self.walk.take() });
         self.channel.shared.finish();
     }
 }

@@ -50,7 +50,7 @@ pub(crate) struct FunctionLoop<T, F> {
     on_synced: Option<OnSynced>,
     deliveries: Deliveries<T>,
     observer: Option<Observer>,
-    _life: Life,
+    _wait_guard: Life,
 }
 
 impl<T, F> FunctionLoop<T, F> {
@@ -59,9 +59,9 @@ impl<T, F> FunctionLoop<T, F> {
         function: Quiet<F>,
         on_synced: Option<OnSynced>,
         observer: Option<Observer>,
-        life: Life,
+        wait_guard: Life,
     ) -> Self {
-        FunctionLoop { function, on_synced, deliveries, observer, _life: life }
+        FunctionLoop { function, on_synced, deliveries, observer, _wait_guard: wait_guard }
     }
 
     fn panicked(&self, text: &str) {

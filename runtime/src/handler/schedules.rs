@@ -1,9 +1,11 @@
-//! [`Channel`]: nothing is delivered twice, out of order or after a removal, and no wait hangs.
+//! Shuttle tests of [`Channel`]: nothing is delivered twice, out of order or after a removal, and no wait hangs.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
-use super::channel::NOTHING_LENT;
+use super::channel::NOTHING_BORROWED;
 use super::{Channel, Deliveries, HandlerOptions, Lent, Next, Pushed, Registration};
 use crate::cache::store::SharedStore;
-use crate::schedules::{finds, often};
+use crate::schedules::{assert_finds_bug, check_sampled};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Signal};
 use informer_core::fifo::InOrderQueue;
@@ -72,7 +74,7 @@ fn all(deliveries: &mut Deliveries<u32>) -> Vec<u32> {
 
 #[test]
 fn pushed_notifications_are_delivered_once_and_in_order() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
             assert_eq!(feed(&channel, &added([1])), Pushed::Kept);
@@ -89,7 +91,7 @@ fn pushed_notifications_are_delivered_once_and_in_order() {
 /// The ring recalls the borrowed batch and coalesces it with new ones. Each `old` must be the last delivered object.
 #[test]
 fn coalescing_during_delivery_neither_loses_nor_repeats_a_change() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Coalesce { limit: 1 }, Arc::default());
         let driver = spawn(move || {
             feed(&channel, &updated([("a", 1), ("b", 1)]));
@@ -125,7 +127,7 @@ fn flagged_recreation_stays_one_update_when_recalled_and_coalesced() {
         Batch::from(steps.into_iter().flat_map(recreated).collect::<Vec<_>>())
     }
 
-    often(|| {
+    check_sampled(|| {
         let overflow = Overflow::Coalesce { limit: 2 };
         let options = HandlerOptions { overflow, ..HandlerOptions::named("h") }.with_recreated(Recreated::Flagged);
         let channel = Arc::new(Channel::new(HandlerId(1), &options, Arc::default(), Box::new(|_| {})));
@@ -154,7 +156,7 @@ fn flagged_recreation_stays_one_update_when_recalled_and_coalesced() {
 
 #[test]
 fn reading_pending_does_not_disturb_delivery() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2, 3]));
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
@@ -184,7 +186,7 @@ fn wait_for_room(channel: &Channel<u32>, room: &Signal) {
 
 #[test]
 fn paused_driver_is_notified_of_room_and_nothing_is_lost() {
-    often(|| {
+    check_sampled(|| {
         let room = Arc::new(Signal::new());
         let (channel, mut deliveries) = channel_with(Overflow::Pause { limit: 1 }, Arc::clone(&room));
         let driver = spawn(move || {
@@ -204,7 +206,7 @@ fn paused_driver_is_notified_of_room_and_nothing_is_lost() {
 
 #[test]
 fn disconnected_handler_receives_a_prefix() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Disconnect { limit: 1 }, Arc::default());
         let driver = spawn(move || {
             let fallen =
@@ -224,7 +226,7 @@ fn disconnected_handler_receives_a_prefix() {
 
 #[test]
 fn handler_closed_during_pushes_receives_a_prefix() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel();
         let closer = Arc::clone(&channel);
         let driver = spawn(move || {
@@ -244,7 +246,7 @@ fn handler_closed_during_pushes_receives_a_prefix() {
 /// This covers both the ring and the borrowed batch.
 #[test]
 fn nothing_is_delivered_after_close_returns() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2, 3]));
         feed(&channel, &added([4]));
@@ -269,7 +271,7 @@ fn nothing_is_delivered_after_close_returns() {
 /// The removal may happen in the middle of a batch.
 #[test]
 fn handler_can_remove_itself() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel();
         let held = Arc::downgrade(&channel);
         let driver = Arc::clone(&channel);
@@ -295,7 +297,7 @@ fn handler_can_remove_itself() {
 /// The handler is attached between two commits. It sees each object once, from the snapshot or from a later commit.
 #[test]
 fn handler_added_after_sync_gets_the_snapshot_and_later_changes() {
-    often(|| {
+    check_sampled(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
             let store = SharedStore::new(&"numbers".into(), 7, []);
@@ -334,7 +336,7 @@ fn wait(registration: &Registration, signal: &Signal) {
 
 #[test]
 fn listener_is_notified_when_the_handler_syncs() {
-    often(|| {
+    check_sampled(|| {
         let (channel, deliveries) = channel();
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
         let handler = spawn(move || deliveries.synced(None, |_| {}));
@@ -347,7 +349,7 @@ fn listener_is_notified_when_the_handler_syncs() {
 
 #[test]
 fn listener_is_notified_when_the_handler_ends_unsynced() {
-    often(|| {
+    check_sampled(|| {
         let (channel, deliveries) = channel();
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
         let handler = spawn(move || drop(deliveries));
@@ -360,7 +362,7 @@ fn listener_is_notified_when_the_handler_ends_unsynced() {
 
 #[test]
 fn detects_generation_read_after_the_empty_check() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || feed(&channel, &added([1])));
         while !matches!(deliveries.try_next(), Next::Delivery(_)) {
@@ -373,7 +375,7 @@ fn detects_generation_read_after_the_empty_check() {
 
 #[test]
 fn detects_wake_before_push() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
             channel.wake();
@@ -387,7 +389,7 @@ fn detects_wake_before_push() {
 /// Reading the generation early does not help, because the driver notifies only a parked handler.
 #[test]
 fn detects_parking_after_releasing_the_lock() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, deliveries) = channel();
         let driver = spawn(move || feed(&channel, &added([1])));
         let channel = &deliveries.channel;
@@ -405,7 +407,7 @@ fn detects_parking_after_releasing_the_lock() {
 
 #[test]
 fn detects_non_atomic_claim() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Coalesce { limit: 1 }, Arc::default());
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
@@ -429,14 +431,14 @@ fn detects_non_atomic_claim() {
 
 #[test]
 fn detects_non_atomic_recall() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
         let driver = spawn(move || {
             let mut buffer = channel.buffer.lock();
             let place = channel.position.load(Ordering::Acquire);
-            channel.position.store(NOTHING_LENT, Ordering::Release);
+            channel.position.store(NOTHING_BORROWED, Ordering::Release);
             buffer.ring.recall(place);
         });
         assert_eq!(next(&mut deliveries), Some(2));
@@ -447,7 +449,7 @@ fn detects_non_atomic_recall() {
 
 #[test]
 fn detects_room_reported_too_early() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel_with(Overflow::Pause { limit: 1 }, Arc::default());
         assert_eq!(feed(&channel, &added([1, 2, 3])), Pushed::Full);
         let room = Arc::new(Signal::new());
@@ -463,7 +465,7 @@ fn detects_room_reported_too_early() {
 
 #[test]
 fn detects_close_without_notify() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel();
         let closer = spawn(move || {
             let _buffer = channel.buffer.lock();
@@ -476,7 +478,7 @@ fn detects_close_without_notify() {
 
 #[test]
 fn detects_close_without_the_lock() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, deliveries) = channel();
         feed(&channel, &added([1]));
         let returned = Arc::new(AtomicBool::new(false));
@@ -496,7 +498,7 @@ fn detects_close_without_the_lock() {
 
 #[test]
 fn detects_close_without_recall() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, mut deliveries) = channel();
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
@@ -517,7 +519,7 @@ fn detects_close_without_recall() {
 
 #[test]
 fn detects_sync_check_before_listener_registration() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (channel, deliveries) = channel();
         let registration = Registration::new(channel, Arc::new(|_| {}), None);
         // Return `deliveries`, because dropping it would notify a second time.

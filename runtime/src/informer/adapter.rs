@@ -53,7 +53,7 @@ pub trait ForAdapters<T> {
 
 impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
     fn lives(&self) -> &Arc<Lives> {
-        &self.0.status.lives
+        &self.0.status.wait_group
     }
 
     fn channel(&self, options: HandlerOptions) -> (Registration, Deliveries<T>) {
@@ -100,8 +100,8 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
         let function = Quiet::new(function);
         let on_synced = options.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = self.channel(options);
-        let life = self.lives().enter();
-        (registration, Box::new(FunctionLoop::new(deliveries, function, on_synced, self.observer(), life)))
+        let wait_guard = self.lives().enter();
+        (registration, Box::new(FunctionLoop::new(deliveries, function, on_synced, self.observer(), wait_guard)))
     }
 
     fn catch_up_to(&self, version: &Version) -> CatchUp<T> {

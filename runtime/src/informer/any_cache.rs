@@ -47,14 +47,14 @@ impl dyn AnyCache {
     }
 
     pub(crate) fn request_catch_up(&self, round: Round) {
-        if !self.status().fed && self.status().freshness.request(round) {
+        if !self.status().is_manual && self.status().freshness.request(round) {
             self.shared().wake.notify();
         }
     }
 
     /// A manually populated cache has no server to compare with, so it always counts as current.
     pub(crate) fn has_caught_up(&self, round: Round) -> bool {
-        self.status().fed || self.status().freshness.has_reached(round)
+        self.status().is_manual || self.status().freshness.has_reached(round)
     }
 
     /// Asks for the writes in one namespace. The other namespaces of a multi-namespace informer send no request.

@@ -44,7 +44,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         let inner = Arc::clone(&informer.0);
         let key = inner.store.key(key.clone());
         let is_elsewhere = inner.scope.namespace.as_ref().is_some_and(|own| own != key.namespace());
-        let lacks_namespace = inner.resource.namespaced && !inner.status.fed && key.namespace().is_empty();
+        let lacks_namespace = inner.resource.namespaced && !inner.status.is_manual && key.namespace().is_empty();
         if (is_elsewhere && inner.namespaces.is_none()) || lacks_namespace {
             let key = informer_core::Escaped(&key);
             let subject = &inner.status.subject;
@@ -108,7 +108,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
 
     /// The informer's own signal is notified by commits and namespaces, and its factory's by the sync.
     fn signal(inner: &Inner<T>, is_synced: bool) -> &Signal {
-        if is_synced || inner.namespaces.is_some() { &inner.status.moved } else { &inner.shared.changed }
+        if is_synced || inner.namespaces.is_some() { &inner.status.store_changed } else { &inner.shared.changed }
     }
 
     fn check(&mut self, timed_out: bool) -> Result<Progress<T>, Error> {
@@ -126,12 +126,12 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         }
         let why = if is_stopped {
             Why::Stopped
-        } else if !inner.status.started.load(Ordering::Acquire) && !inner.status.fed {
+        } else if !inner.status.started.load(Ordering::Acquire) && !inner.status.is_manual {
             Why::NotStarted
         } else if timed_out {
             Why::Late
         } else {
-            guard::refuse_held(Level::Driven, "wait_until()")?;
+            guard::refuse_if_holding(Level::Driven, "wait_until()")?;
             return Ok(Progress::Pending { is_synced, seen: generations[usize::from(is_synced)] });
         };
         Err(self.not_met(why))

@@ -16,7 +16,7 @@ mod schedules;
 
 use crate::guard::CatchUnwind;
 use crate::guard::lock_order::{self, Held};
-use crate::guard::{Quiet, drop_quietly};
+use crate::guard::{Quiet, drop_catching_panic};
 use crate::sync::atomic::{AtomicUsize, Ordering};
 use crate::sync::{Arc, Condvar, Mutex, thread};
 use crate::sync::{Life, Lives};
@@ -63,7 +63,7 @@ pub(crate) struct DecodePool {
     /// Drivers are tasks that migrate between threads. Objects that such a driver decodes would be freed on another
     /// thread, which slows both, so it leaves large batches to the pool's threads if there are any.
     drivers_are_tasks: bool,
-    lives: Arc<Lives>,
+    wait_group: Arc<Lives>,
     state: Mutex<State>,
     offered: Condvar,
 }
@@ -86,20 +86,20 @@ struct Offered {
 }
 
 impl DecodePool {
-    /// Creates a pool of up to `max_threads` threads, capped at 255. Each thread joins the wait group `lives`.
-    pub(crate) fn new(max_threads: usize, lives: Arc<Lives>) -> Self {
+    /// Creates a pool of up to `max_threads` threads, capped at 255. Each thread joins the wait group `wait_group`.
+    pub(crate) fn new(max_threads: usize, wait_group: Arc<Lives>) -> Self {
         DecodePool {
             max_threads: max_threads.min(usize::from(u8::MAX)),
             drivers_are_tasks: false,
-            lives,
+            wait_group,
             state: Mutex::default(),
             offered: Condvar::new(),
         }
     }
 
     /// Like [`new`](Self::new), for drivers that are async tasks.
-    pub(crate) fn for_tasks(max_threads: usize, lives: Arc<Lives>) -> Self {
-        DecodePool { drivers_are_tasks: true, ..DecodePool::new(max_threads, lives) }
+    pub(crate) fn for_tasks(max_threads: usize, wait_group: Arc<Lives>) -> Self {
+        DecodePool { drivers_are_tasks: true, ..DecodePool::new(max_threads, wait_group) }
     }
 
     /// The default pool size: one thread per processor besides the driver's, and one more if drivers do not decode.
@@ -118,7 +118,7 @@ impl DecodePool {
         replaced: Vec<Obj<T>>,
     ) -> Decoded<T> {
         if self.max_threads == 0 || job.unbuilt() < 2 || job.unbuilt_bytes() < MIN_SHARED_BYTES {
-            replaced.into_iter().for_each(drop_quietly);
+            replaced.into_iter().for_each(drop_catching_panic);
             pregrow_heap(&job, job.unbuilt());
             return job.decode(codec, indexers, &CatchUnwind);
         }
@@ -165,9 +165,9 @@ impl DecodePool {
     /// Spawns a thread, or returns false. Other threads or the driver then decode, and the next batch tries again.
     fn start(self: &Arc<Self>, worker: usize) -> bool {
         let pool = Arc::clone(self);
-        let life = self.lives.enter();
+        let wait_guard = self.wait_group.enter();
         let run = move || {
-            let exit = ThreadExit { pool: &pool, life: Some(life) };
+            let exit = ThreadExit { pool: &pool, wait_guard: Some(wait_guard) };
             while let Some(Offered { number, batch }) = pool.next() {
                 batch.decode_parts(worker);
                 pool.withdraw(number);
@@ -224,7 +224,7 @@ impl Drop for Offer<'_> {
 /// Accounts for a thread's exit when dropped, even after a panic.
 struct ThreadExit<'a> {
     pool: &'a DecodePool,
-    life: Option<Life>,
+    wait_guard: Option<Life>,
 }
 
 impl Drop for ThreadExit<'_> {
@@ -237,7 +237,7 @@ impl Drop for ThreadExit<'_> {
         for offered in &abandoned {
             offered.batch.abandon();
         }
-        drop(self.life.take());
+        drop(self.wait_guard.take());
     }
 }
 
@@ -324,7 +324,7 @@ impl<T: Send + Sync + 'static> SharedJob<T> {
             let left = mine.len().saturating_sub(limit);
             mine.split_off(left)
         };
-        replaced.into_iter().for_each(drop_quietly);
+        replaced.into_iter().for_each(drop_catching_panic);
     }
 
     /// Waits for the parts that other threads have claimed, and assembles the batch.
@@ -455,10 +455,10 @@ mod tests {
 
     fn close_and_wait(pool: &DecodePool) {
         pool.close();
-        let mut seen = pool.lives.signal().generation();
-        while pool.lives.count() > 0 {
-            pool.lives.signal().wait_past(seen, None);
-            seen = pool.lives.signal().generation();
+        let mut seen = pool.wait_group.signal().generation();
+        while pool.wait_group.count() > 0 {
+            pool.wait_group.signal().wait_past(seen, None);
+            seen = pool.wait_group.signal().generation();
         }
     }
 
@@ -501,7 +501,7 @@ mod tests {
     fn a_small_batch_starts_no_thread() {
         let pool = Arc::new(DecodePool::new(3, Arc::default()));
         assert_eq!(on_which_threads(10, &pool), [format!("{:?}", current().id())].into());
-        assert_eq!(pool.lives.count(), 0);
+        assert_eq!(pool.wait_group.count(), 0);
     }
 
     #[test]
@@ -511,10 +511,10 @@ mod tests {
         for pool in [DecodePool::new(3, Arc::default()), DecodePool::for_tasks(3, Arc::default())] {
             let pool = Arc::new(pool);
             let store = relist(preloaded(&list(200, &codec, &none)), 210, &codec, &pool);
-            assert_eq!((store.len(), pool.lives.count()), (210, 0));
+            assert_eq!((store.len(), pool.wait_group.count()), (210, 0));
             // Two hundred new objects are enough to start a thread.
             assert_eq!(relist(preloaded(&store), 410, &codec, &pool).len(), 410);
-            assert_ne!(pool.lives.count(), 0);
+            assert_ne!(pool.wait_group.count(), 0);
             close_and_wait(&pool);
         }
     }
@@ -542,13 +542,13 @@ mod tests {
         let alone: BTreeSet<String> = [format!("{:?}", current().id())].into();
         let none = Arc::new(DecodePool::new(0, Arc::default()));
         assert_eq!(on_which_threads(200, &none), alone);
-        assert_eq!(none.lives.count(), 0);
+        assert_eq!(none.wait_group.count(), 0);
 
         let closed = Arc::new(DecodePool::new(3, Arc::default()));
         assert!(!on_which_threads(200, &closed).is_empty());
         close_and_wait(&closed);
         assert_eq!(on_which_threads(200, &closed), alone);
-        assert_eq!(closed.lives.count(), 0);
+        assert_eq!(closed.wait_group.count(), 0);
         assert!(closed.state.lock().batches.is_empty());
     }
 

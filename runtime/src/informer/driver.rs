@@ -51,7 +51,7 @@ use crate::clock::random_seed;
 use crate::error::Refusal;
 use crate::guard;
 use crate::guard::lock_order::{self, Held, Section};
-use crate::guard::{Quiet, drop_each, drop_quietly};
+use crate::guard::{Quiet, drop_catching_panic, drop_each};
 use crate::handler::{Channel, Pushed};
 use crate::informer::machine::Machine;
 use crate::informer::reclaim::Replaced;
@@ -178,7 +178,7 @@ pub(crate) struct InformerDriver<T> {
     /// The last round of catching up that was passed to the machine.
     round: u64,
     is_optional: bool,
-    life: Option<Life>,
+    wait_guard: Option<Life>,
     pub(crate) source: Option<Source>,
 }
 
@@ -188,7 +188,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         let mut machine =
             Machine::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed), inner.namespaces.clone());
         machine.share_discovery(shared.discovery.clone());
-        let life = inner.status.lives.enter();
+        let wait_guard = inner.status.wait_group.enter();
         let codec = Quiet::new(spec.codec);
         let detector = spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check))));
         InformerDriver {
@@ -207,7 +207,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             delayed: None,
             round: 0,
             is_optional,
-            life: Some(life),
+            wait_guard: Some(wait_guard),
             source: None,
         }
     }
@@ -270,7 +270,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Command::Refresh => self.machine.handle(now, Input::Refresh),
             }
         }
-        if self.inner.status.leaving.load(Ordering::Acquire) && self.machine.phase() != Phase::Stopped {
+        if self.inner.status.stop_requested.load(Ordering::Acquire) && self.machine.phase() != Phase::Stopped {
             self.machine.handle(now, Input::Stop);
         }
     }
@@ -352,7 +352,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
     /// Notifies observers when backpressure starts or ends. It is called only when the driver is idle, so a handler that has
     /// room for a moment and fills up again counts as blocking throughout.
     fn report_backpressure(&mut self) {
-        let blocked = self.machine.is_held_up();
+        let blocked = self.machine.is_blocked_by_handler();
         if blocked == self.reported_blocked || self.machine.phase() == Phase::Stopped {
             return;
         }
@@ -390,7 +390,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         let Inner { status, resource, store, mailbox, .. } = &*self.inner;
         let Some(reply) = status.probes.take() else { return };
         let all_attached = self.waiting.is_empty() && mailbox.lock().is_empty();
-        let from_server = !status.fed && self.source.is_none();
+        let from_server = !status.is_manual && self.source.is_none();
         _ = reply.set(Progress {
             resource: from_server.then(|| resource.clone()),
             version: store.read(|store| store.version().to_string()),
@@ -408,8 +408,8 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
     }
 
     /// Takes the wait-group guard. The driver of a manually populated informer can outlive the stop, which must not wait for it.
-    pub(crate) fn take_life(&mut self) -> Option<Life> {
-        self.life.take()
+    pub(crate) fn take_wait_guard(&mut self) -> Option<Life> {
+        self.wait_guard.take()
     }
 
     /// Collects changes for [`feed`](Self::feed), reusing the memory of earlier ones.
@@ -444,7 +444,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         if self.machine.phase() == Phase::Stopped {
             return Some(Refusal::Stopped);
         }
-        if self.machine.is_held_up() {
+        if self.machine.is_blocked_by_handler() {
             // A handler may have room already, with its `Command::Room` still in the mailbox.
             let mut handler = None;
             for channel in &self.attached {
@@ -520,7 +520,7 @@ impl<T: Send + Sync + 'static> Drive for InformerDriver<T> {
     }
 
     fn enter(&self) -> Option<Life> {
-        Some(self.inner.status.lives.enter())
+        Some(self.inner.status.wait_group.enter())
     }
 
     fn is_streaming_list(&self) -> bool {
@@ -608,7 +608,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                         channel.resync(self.inner.store.snapshot());
                     }
                 }
-                Output::Unwanted(objects) => objects.into_iter().for_each(drop_quietly),
+                Output::Unwanted(objects) => objects.into_iter().for_each(drop_catching_panic),
                 Output::Notice(notice) => self.notice(&notice),
             }
         }
@@ -658,7 +658,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             // Frees the objects of a list if no handler holds the batch.
             drop_each(batch.into_objects());
         }
-        committed.dropped.drain(..).for_each(drop_quietly);
+        committed.dropped.drain(..).for_each(drop_catching_panic);
         self.machine.handle(now, Input::Committed(committed.into_receipt()));
         None
     }

@@ -196,8 +196,8 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// driver sees the stop. Controllers that use it as a source stop too. Requesting it from the factory again creates
     /// a new informer.
     pub fn request_stop(&self) {
-        if let Some(owner) = self.0.owner.upgrade() {
-            owner.stop(&self.0);
+        if let Some(registry) = self.0.registry.upgrade() {
+            registry.stop(&self.0);
         }
     }
 

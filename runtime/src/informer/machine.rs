@@ -92,7 +92,7 @@ impl<T> Machine<T> {
         either!(self.is_catching_up())
     }
 
-    pub(super) fn is_held_up(&self) -> bool {
+    pub(super) fn is_blocked_by_handler(&self) -> bool {
         either!(self.is_held_up())
     }
 }

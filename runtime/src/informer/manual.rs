@@ -61,7 +61,7 @@ use crate::guard;
 use crate::informer::driver::InformerDriver;
 use crate::informer::{InformerHandle, Inner, Shared};
 use crate::sync::{Arc, deadline};
-use driver::{DriverSlot, FedDrive};
+use driver::{DriverSlot, ManualDrive};
 use informer_core::fifo::COMMIT_EVENTS;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Duration;
@@ -86,7 +86,7 @@ pub struct Feeder<T> {
 
 impl<T: Send + Sync + 'static> Feeder<T> {
     /// Shares a new driver between a feeder and the handle that the adapter runs.
-    pub(crate) fn new(driver: InformerDriver<T>, inner: Arc<Inner<T>>, shared: &Arc<Shared>) -> (Self, FedDrive<T>) {
+    pub(crate) fn new(driver: InformerDriver<T>, inner: Arc<Inner<T>>, shared: &Arc<Shared>) -> (Self, ManualDrive<T>) {
         let (slot, drive) = DriverSlot::new(driver, &inner, shared);
         (Feeder { slot, inner }, drive)
     }

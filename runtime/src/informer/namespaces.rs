@@ -256,7 +256,7 @@ impl NamespaceSet {
         drop(state);
         *self.status.failure.lock() = failure;
         self.generation.fetch_add(1, Ordering::Release);
-        self.status.moved.notify();
+        self.status.store_changed.notify();
         self.status.freshness.notify();
         listeners.iter().for_each(|listener| listener.notify());
     }

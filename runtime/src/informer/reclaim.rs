@@ -9,7 +9,7 @@
 //! nothing. A busy one keeps a few batches, plus those that handlers have not reached, so that a slow handler is not
 //! slowed further by dropping them.
 
-use crate::guard::{drop_each, drop_quietly};
+use crate::guard::{drop_catching_panic, drop_each};
 use informer_core::Obj;
 use informer_core::decode::DecodeJob;
 use informer_core::listener::{Batch, Batches, Notification};
@@ -80,7 +80,7 @@ impl<T> Replaced<T> {
 
     fn truncate(&mut self, most: usize) {
         let surplus = self.objects.len().saturating_sub(most);
-        self.objects.drain(..surplus).for_each(drop_quietly);
+        self.objects.drain(..surplus).for_each(drop_catching_panic);
     }
 }
 
@@ -89,7 +89,7 @@ impl<T> Replaced<T> {
 fn replaced_by<T>(notification: Notification<T>) -> Option<Obj<T>> {
     // The other object is in the store, or is the `old` of a later notification, or is the final state of a deletion.
     let (object, replaced) = notification.into_parts();
-    drop_quietly(object);
+    drop_catching_panic(object);
     replaced
 }
 

@@ -1,10 +1,12 @@
-//! The informer's mailbox: no command that races with a stop leaves a handler waiting.
+//! Shuttle tests of the informer's mailbox: no command that races with a stop leaves a handler waiting.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Command, ForAdapters, InformerHandle, InformerSpec};
 use crate::factory::FactoryCore;
 use crate::handler::{Deliveries, HandlerOptions, Lent};
 use crate::informer::driver::{Drive, IoAction, IoEvent};
-use crate::schedules::{self, finds, seldom};
+use crate::schedules::{self, assert_finds_bug, check_small_sample};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use informer_core::listener::Cause;
@@ -35,7 +37,7 @@ fn run(mut deliveries: Deliveries<DynamicObject>) {
 
 #[test]
 fn handler_added_during_stop_is_closed() {
-    seldom(|| {
+    check_small_sample(|| {
         let (factory, pods) = factory();
         let driver = factory.take_unstarted().remove(0);
         let stop = spawn(move || {
@@ -57,11 +59,12 @@ fn handler_added_during_stop_is_closed() {
 /// marker, and each object again at its resync.
 #[test]
 fn handler_added_during_start_and_first_list_gets_every_object() {
-    seldom(|| {
+    check_small_sample(|| {
         let (factory, pods) = factory();
         let mut driver = factory.take_unstarted().remove(0);
-        let received_all = Arc::new((AtomicBool::new(false), Arc::clone(&factory)));
-        let notifier = Arc::clone(&received_all);
+        let received_all = Arc::new(AtomicBool::new(false));
+        let handler_flag = Arc::clone(&received_all);
+        let handler_factory = Arc::clone(&factory);
         let handler = spawn(move || {
             let options = HandlerOptions { resync: Some(Duration::from_secs(1)), ..HandlerOptions::default() };
             let (registration, mut deliveries) = pods.channel(options);
@@ -71,8 +74,8 @@ fn handler_added_during_start_and_first_list_gets_every_object() {
                 None => panic!("it was not removed"),
             };
             let first: Vec<_> = (0..4).map(&mut take).collect();
-            notifier.0.store(true, Ordering::Release);
-            notifier.1.wake().notify();
+            handler_flag.store(true, Ordering::Release);
+            handler_factory.wake().notify();
             let again: Vec<_> = (0..3).map(take).collect();
             registration.remove();
             run(deliveries);
@@ -94,7 +97,7 @@ fn handler_added_during_start_and_first_list_gets_every_object() {
         while now == Time::ZERO {
             let seen = factory.wake().generation();
             drive(&mut *driver, IoEvent::Tick);
-            if received_all.0.load(Ordering::Acquire) {
+            if received_all.load(Ordering::Acquire) {
                 now = Time::from_millis(2_000);
                 driver.handle(now, IoEvent::Tick);
                 while !matches!(driver.poll(now), IoAction::Wait(_)) {}
@@ -113,8 +116,8 @@ fn handler_added_during_start_and_first_list_gets_every_object() {
 }
 
 #[test]
-fn removal_during_stop_closes_the_handler_once() {
-    seldom(|| {
+fn removal_during_stop_closes_the_handler() {
+    check_small_sample(|| {
         let (factory, pods) = factory();
         let driver = factory.take_unstarted().remove(0);
         let (registration, deliveries) = pods.channel(HandlerOptions::default());
@@ -128,6 +131,7 @@ fn removal_during_stop_closes_the_handler_once() {
         remover.join().unwrap();
         handler.join().unwrap();
         assert!(registration.is_finished() && registration.was_removed());
+        // A stopped driver must tolerate a tick after a removal that raced with the stop.
         drive(&mut *driver, IoEvent::Tick);
     });
 }
@@ -135,7 +139,7 @@ fn removal_during_stop_closes_the_handler_once() {
 /// Stopping the factory drops the driver of an informer that was never started.
 #[test]
 fn a_handler_of_an_informer_that_never_started_ends_with_the_factory() {
-    seldom(|| {
+    check_small_sample(|| {
         let (factory, pods) = factory();
         let stop = Arc::clone(&factory);
         let stop = spawn(move || stop.request_stop());
@@ -147,7 +151,7 @@ fn a_handler_of_an_informer_that_never_started_ends_with_the_factory() {
 
 #[test]
 fn informer_requested_during_stop_is_refused_or_stops() {
-    seldom(|| {
+    check_small_sample(|| {
         let (factory, _) = factory();
         let stop = Arc::clone(&factory);
         let stop = spawn(move || stop.request_stop());
@@ -161,10 +165,10 @@ fn informer_requested_during_stop_is_refused_or_stops() {
     });
 }
 
-/// Only this informer is stopped, before or during its start.
+/// The informer is stopped on its own, without its factory, before or during its start.
 #[test]
 fn informer_stopped_during_its_start_closes_its_handlers() {
-    seldom(|| {
+    check_small_sample(|| {
         let (factory, pods) = factory();
         let (_, deliveries) = pods.channel(HandlerOptions::default());
         let stopped = pods.clone();
@@ -174,7 +178,7 @@ fn informer_stopped_during_its_start_closes_its_handlers() {
             let mut event = IoEvent::Start;
             loop {
                 let seen = factory.wake().generation();
-                let leaving = pods.0.status.leaving.load(Ordering::Acquire);
+                let leaving = pods.0.status.stop_requested.load(Ordering::Acquire);
                 drive(&mut *driver, if leaving { IoEvent::Stop } else { event });
                 if driver.is_stopped() {
                     break;
@@ -191,7 +195,7 @@ fn informer_stopped_during_its_start_closes_its_handlers() {
 
 #[test]
 fn a_command_wakes_a_driver_that_is_about_to_sleep() {
-    seldom(|| {
+    check_small_sample(|| {
         let (factory, pods) = factory();
         let mut driver = factory.take_unstarted().remove(0);
         let id = RequestId(1);
@@ -201,19 +205,20 @@ fn a_command_wakes_a_driver_that_is_about_to_sleep() {
         drive(&mut *driver, IoEvent::Body(id, br#"{"kind":"PodList","metadata":{"resourceVersion":"5"},"items":[]}"#));
         drive(&mut *driver, IoEvent::End(id, &End::Closed));
         assert!(pods.has_synced());
-        let received = Arc::new((AtomicBool::new(false), Arc::clone(&factory)));
-        let notifier = Arc::clone(&received);
+        let received = Arc::new(AtomicBool::new(false));
+        let handler_flag = Arc::clone(&received);
+        let handler_factory = Arc::clone(&factory);
         let handler = spawn(move || {
             let (_, mut deliveries) = pods.channel(HandlerOptions::default());
             assert!(matches!(deliveries.next_blocking(), Some(Lent::Synced)));
-            notifier.0.store(true, Ordering::Release);
-            notifier.1.wake().notify();
+            handler_flag.store(true, Ordering::Release);
+            handler_factory.wake().notify();
         });
         // An adapter's loop, which reads the generation before it polls.
         loop {
             let seen = factory.wake().generation();
             drive(&mut *driver, IoEvent::Tick);
-            if received.0.load(Ordering::Acquire) {
+            if received.load(Ordering::Acquire) {
                 break;
             }
             factory.wake().wait_past(seen, None);
@@ -222,9 +227,10 @@ fn a_command_wakes_a_driver_that_is_about_to_sleep() {
     });
 }
 
+/// The planted bug: a handler that is added between the two steps is never closed, so its loop deadlocks.
 #[test]
 fn detects_mailbox_drained_before_the_stopped_flag_is_set() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (factory, pods) = factory();
         let inner = Arc::clone(&pods.0);
         let stop = spawn(move || {

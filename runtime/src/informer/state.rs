@@ -18,18 +18,18 @@ use informer_core::time::Duration;
 
 /// A command to an informer's driver.
 pub(crate) enum Command<T> {
-    Add {
-        channel: Arc<Channel<T>>,
-        resync: Option<Duration>,
-    },
+    /// Attach a new handler.
+    Add { channel: Arc<Channel<T>>, resync: Option<Duration> },
+    /// Detach a handler.
     Remove(HandlerId),
     /// The handler's ring was full and now has room.
     Room(HandlerId),
+    /// List and decode every object again, and deliver each as an update.
     Refresh,
 }
 
 /// The registry that an informer belongs to, as seen from the informer.
-pub(crate) trait Owner<T>: Send + Sync {
+pub(crate) trait RegistryRef<T>: Send + Sync {
     /// Removes the informer from the registry and stops it.
     fn stop(&self, inner: &Arc<Inner<T>>);
     /// Counts one more reference-counted handle.
@@ -56,7 +56,7 @@ pub(crate) struct Inner<T> {
     pub(crate) shard: Option<Shard>,
     /// Set if each namespace has its own watch.
     pub(crate) namespaces: Option<Arc<NamespaceSet>>,
-    pub(crate) owner: Weak<dyn Owner<T>>,
+    pub(crate) registry: Weak<dyn RegistryRef<T>>,
     /// The name of the format of saved objects.
     pub(super) schema: String,
     pub(super) next_handler: AtomicU64,
@@ -69,7 +69,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
         scope: Scope,
         status: Arc<Status>,
         shared: &Arc<Shared>,
-        owner: Weak<dyn Owner<T>>,
+        registry: Weak<dyn RegistryRef<T>>,
     ) -> Self {
         let resource = spec.config.reflector.resource.clone();
         let store = if resource.namespaced {
@@ -78,9 +78,11 @@ impl<T: Send + Sync + 'static> Inner<T> {
             SharedStore::new(&status.subject, shared.seed, []).cluster_scoped()
         };
         let store = Arc::new(store);
-        let counted = Arc::downgrade(&store);
-        _ = status.sizes.set(Box::new(move || counted.upgrade().map_or((0, 0), |store| store.sizes())));
-        if !status.fed && spec.saved.is_none() {
+        let weak_store = Arc::downgrade(&store);
+        _ = status.sizes.set(Box::new(move || weak_store.upgrade().map_or((0, 0), |store| store.sizes())));
+        // A read before the start finds an empty cache, which is usually a mistake, so report it. Manually populated and
+        // preloaded informers can have objects by then.
+        if !status.is_manual && spec.saved.is_none() {
             let status = Arc::clone(&status);
             let shared = Arc::downgrade(shared);
             store.on_first_read(Box::new(move || {
@@ -101,7 +103,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
             resync: spec.resync,
             scope,
             shard: spec.config.reflector.shard,
-            owner,
+            registry,
             schema: spec.saved_as().to_string(),
             next_handler: AtomicU64::new(1),
             shared: Arc::clone(shared),
@@ -150,15 +152,15 @@ impl<T> Inner<T> {
             Command::Remove(_) | Command::Room(_) | Command::Refresh => None,
         });
         added.chain(attached).for_each(|channel| channel.close());
-        self.status.full.lock().clear();
-        self.status.moved.notify();
+        self.status.blocking_handlers.lock().clear();
+        self.status.store_changed.notify();
         self.status.freshness.notify();
         self.shared.changed.notify();
     }
 
     /// Asks the driver to stop this informer.
-    pub(crate) fn leave(&self) {
-        self.status.leaving.store(true, Ordering::Release);
+    pub(crate) fn request_stop(&self) {
+        self.status.stop_requested.store(true, Ordering::Release);
         self.shared.wake.notify();
         self.shared.changed.notify();
     }

@@ -11,9 +11,10 @@ use informer_core::time::Time;
 
 /// The part of an informer that does not depend on its type.
 pub(crate) struct Status {
+    /// The resource and scope, for messages.
     pub(crate) subject: Arc<str>,
     /// The informer is manually populated.
-    pub(crate) fed: bool,
+    pub(crate) is_manual: bool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     pub(crate) stopped: AtomicBool,
@@ -26,15 +27,15 @@ pub(crate) struct Status {
     pub(crate) install_changes: AtomicU64,
     pub(super) sizes: OnceLock<Sizes>,
     /// The handlers that are blocking the informer, in the order in which their buffers filled.
-    pub(super) full: Mutex<Vec<Blocker>>,
+    pub(super) blocking_handlers: Mutex<Vec<Blocker>>,
     /// This informer was asked to stop on its own, without its factory.
-    pub(crate) leaving: AtomicBool,
+    pub(crate) stop_requested: AtomicBool,
     /// Notified when the informer stops, and at each change of the store while `waiters` is not zero.
-    pub(crate) moved: Signal,
+    pub(crate) store_changed: Signal,
     /// The number of waits for a change of the store.
     pub(crate) waiters: AtomicUsize,
     /// The wait group of the driver, requests and handlers.
-    pub(crate) lives: Arc<Lives>,
+    pub(crate) wait_group: Arc<Lives>,
     pub(crate) probes: Probes,
     pub(crate) freshness: Freshness,
 }
@@ -81,10 +82,10 @@ impl SharedHealth {
 }
 
 impl Status {
-    pub(crate) fn new(subject: &str, fed: bool) -> Self {
+    pub(crate) fn new(subject: &str, is_manual: bool) -> Self {
         Status {
             subject: subject.into(),
-            fed,
+            is_manual,
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
@@ -94,11 +95,11 @@ impl Status {
             lists: AtomicU64::new(0),
             install_changes: AtomicU64::new(0),
             sizes: OnceLock::new(),
-            full: Mutex::default(),
-            leaving: AtomicBool::new(false),
-            moved: Signal::new(),
+            blocking_handlers: Mutex::default(),
+            stop_requested: AtomicBool::new(false),
+            store_changed: Signal::new(),
             waiters: AtomicUsize::new(0),
-            lives: Arc::default(),
+            wait_group: Arc::default(),
             probes: Probes::default(),
             freshness: Freshness::default(),
         }
@@ -119,25 +120,25 @@ impl Status {
     pub(crate) fn notify_store_changed(&self) {
         self.freshness.notify();
         if self.waiters.load(Ordering::Relaxed) > 0 {
-            self.moved.notify();
+            self.store_changed.notify();
         }
     }
 
     /// Adds the handler to those that are blocking this informer.
     pub(crate) fn add_blocker(&self, id: HandlerId, name: &str) {
-        let mut full = self.full.lock();
-        if full.iter().all(|blocker| blocker.id != id) {
-            full.push(Blocker { id, name: name.to_string() });
+        let mut blocking_handlers = self.blocking_handlers.lock();
+        if blocking_handlers.iter().all(|blocker| blocker.id != id) {
+            blocking_handlers.push(Blocker { id, name: name.to_string() });
         }
     }
 
     /// Removes the handler from those that are blocking this informer.
     pub(crate) fn remove_blocker(&self, id: HandlerId) {
-        self.full.lock().retain(|blocker| blocker.id != id);
+        self.blocking_handlers.lock().retain(|blocker| blocker.id != id);
     }
 
     pub(crate) fn blockers(&self) -> Vec<String> {
-        self.full.lock().iter().map(|blocker| blocker.name.clone()).collect()
+        self.blocking_handlers.lock().iter().map(|blocker| blocker.name.clone()).collect()
     }
 
     /// Describes the informer if it has not synced, or if it is `dead`: its driver has ended unexpectedly.
@@ -150,7 +151,7 @@ impl Status {
         let started = self.started.load(Ordering::Acquire);
         Lagging {
             subject: self.subject.to_string(),
-            fed: self.fed,
+            fed: self.is_manual,
             started,
             dead,
             failure,

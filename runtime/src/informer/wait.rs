@@ -71,7 +71,7 @@ impl<T, R> CatchUp<T, R> {
     /// [`Error::Behind`] if waiting cannot help, and [`Error::WouldDeadlock`] inside code that an informer waits for.
     pub fn check(&mut self) -> Result<Result<R, u64>, Error> {
         let status = &self.inner.status;
-        let seen = status.moved.generation();
+        let seen = status.store_changed.generation();
         // Read before the store, because a stop comes after the last change.
         let stopped = status.stopped.load(Ordering::Acquire);
         let started = status.started.load(Ordering::Acquire);
@@ -80,9 +80,9 @@ impl<T, R> CatchUp<T, R> {
             Err(unreachable) => Why::Unreachable(unreachable),
             Ok(None) if stopped => Why::Stopped,
             // A manually populated informer changes without being started.
-            Ok(None) if !started && !status.fed => Why::NotStarted,
+            Ok(None) if !started && !status.is_manual => Why::NotStarted,
             Ok(None) => {
-                guard::refuse_held(Level::Driven, "a wait for a version")?;
+                guard::refuse_if_holding(Level::Driven, "a wait for a version")?;
                 return Ok(Err(seen));
             }
         };
@@ -132,7 +132,7 @@ impl<T, R> CatchUp<T, R> {
             match self.check()? {
                 Ok(found) => return Ok(found),
                 Err(seen) => {
-                    if !self.inner.status.moved.wait_past(seen, Some(deadline)) {
+                    if !self.inner.status.store_changed.wait_past(seen, Some(deadline)) {
                         return self.late();
                     }
                 }
@@ -150,7 +150,7 @@ impl<T, R> CatchUp<T, R> {
         loop {
             match self.check()? {
                 Ok(found) => return Ok(found),
-                Err(seen) => self.inner.status.moved.past(seen).await,
+                Err(seen) => self.inner.status.store_changed.past(seen).await,
             }
         }
     }

@@ -72,7 +72,7 @@ enum Permission {
     Unknown,
     DryRunDue,
     /// This is final. A server that restarts responds with 403 for a moment, and that must not take Pods out of their Service.
-    Shown,
+    Confirmed,
 }
 
 /// What the request loop does next.
@@ -219,7 +219,9 @@ impl Elector {
         };
         let is_write = kind != CallKind::Read;
         match &response {
-            Ok(_) => _ = state.error.take_if(|error| is_write || !error.is_write),
+            Ok(_) => {
+                state.error.take_if(|error| is_write || !error.is_write);
+            }
             Err(error) => state.error = Some(CallError { message: error.clone(), is_write }),
         }
         let has_shown_permission = state.permission.record(kind, response.as_ref().ok());
@@ -269,7 +271,7 @@ impl Elector {
 
     /// True once the server has accepted an update of the Lease, or a dry run of one.
     pub(crate) fn can_take_part(&self) -> bool {
-        self.state.lock().permission == Permission::Shown
+        self.state.lock().permission == Permission::Confirmed
     }
 
     pub(crate) fn holder(&self) -> Option<String> {
@@ -320,15 +322,17 @@ impl Elector {
 impl Permission {
     /// Takes the response to a call, or `None` if it has failed. Returns true if that has shown the permission.
     fn record(&mut self, kind: CallKind, response: Option<&Response>) -> bool {
-        if matches!(self, Permission::NotChecked | Permission::Shown) {
+        if matches!(self, Permission::NotChecked | Permission::Confirmed) {
             return false;
         }
         // The server checks the permission before it looks for a conflict.
         *self = match (kind, response) {
-            (CallKind::Update | CallKind::DryRun, Some(Response::Lease(_) | Response::Conflict)) => Permission::Shown,
+            (CallKind::Update | CallKind::DryRun, Some(Response::Lease(_) | Response::Conflict)) => {
+                Permission::Confirmed
+            }
             (CallKind::Read | CallKind::Create, Some(Response::Lease(_))) => Permission::DryRunDue,
             _ => Permission::Unknown,
         };
-        *self == Permission::Shown
+        *self == Permission::Confirmed
     }
 }

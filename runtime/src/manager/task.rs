@@ -241,7 +241,7 @@ impl Run {
 impl Drop for Run {
     fn drop(&mut self) {
         // The task has ended only once what it holds is dropped.
-        guard::drop_quietly(self.body.take());
+        guard::drop_catching_panic(self.body.take());
         let task = &self.task;
         let (state, failure) = match self.result.take() {
             Some(Ok(())) => (State::Finished, None),

@@ -136,6 +136,6 @@ impl Tasks {
             }
             self.cancel(when);
         }
-        guard::drop_quietly(self.take_failure());
+        guard::drop_catching_panic(self.take_failure());
     }
 }

@@ -16,7 +16,7 @@ use informer_core::wire::Request;
 const TARGET: &str = "informer_runtime::trace::on";
 
 /// Ignores a panic of the subscriber. The panic hook has printed it.
-fn quietly(trace: impl FnOnce()) {
+fn catching_panic(trace: impl FnOnce()) {
     _ = guard::call(trace);
 }
 
@@ -28,10 +28,12 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::Resumed { .. }
         | Observed::ChildChanged { .. }
         | Observed::RolloutChanged { .. } => {
-            quietly(|| tracing::info!(target: TARGET, "{observed}"));
+            catching_panic(|| tracing::info!(target: TARGET, "{observed}"));
         }
-        Observed::Election { .. } if !observed.is_failure() => quietly(|| tracing::info!(target: TARGET, "{observed}")),
-        Observed::Reconcile(finished) => quietly(|| {
+        Observed::Election { .. } if !observed.is_failure() => {
+            catching_panic(|| tracing::info!(target: TARGET, "{observed}"))
+        }
+        Observed::Reconcile(finished) => catching_panic(|| {
             let controller = Some(&*finished.controller).filter(|name| !name.is_empty());
             if observed.is_failure() {
                 tracing::warn!(target: TARGET, controller, "{observed}");
@@ -57,7 +59,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::HandlerDisconnected { .. }
         | Observed::Ignored(_)
         | Observed::Mutated { .. } => {
-            quietly(|| {
+            catching_panic(|| {
                 if observed.is_failure() {
                     tracing::warn!(target: TARGET, "{observed}");
                 } else {
@@ -70,7 +72,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
 
 /// Warns that changed certificate files cannot be used.
 pub(crate) fn credentials(error: &ConfigError) {
-    quietly(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
+    catching_panic(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
 }
 
 /// The span of an informer or a reconcile.
@@ -97,7 +99,7 @@ impl Span {
     }
 
     pub(crate) fn request(&self, request: &Request) {
-        quietly(|| {
+        catching_panic(|| {
             self.0.in_scope(
                 || tracing::debug!(target: TARGET, verb = %request.verb, target = request.target(), "request"),
             );
@@ -105,12 +107,12 @@ impl Span {
     }
 
     pub(crate) fn recovered(&self) {
-        quietly(|| self.0.in_scope(|| tracing::info!(target: TARGET, "recovered, and watching")));
+        catching_panic(|| self.0.in_scope(|| tracing::info!(target: TARGET, "recovered, and watching")));
     }
 
     #[allow(clippy::wildcard_enum_match_arm)] // future notices are traced with `Debug`
     pub(crate) fn notice(&self, notice: &Notice) {
-        quietly(|| {
+        catching_panic(|| {
             self.0.in_scope(|| match notice {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
                 Notice::Progress(progress) => tracing::debug!(target: TARGET, "{progress}"),
@@ -128,6 +130,6 @@ impl Span {
 
 impl Drop for Span {
     fn drop(&mut self) {
-        quietly(|| self.0 = tracing::Span::none());
+        catching_panic(|| self.0 = tracing::Span::none());
     }
 }

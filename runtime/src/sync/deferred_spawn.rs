@@ -13,14 +13,14 @@
 //! use informer_runtime::sync::Arc;
 //!
 //! let launch = Launch::default();
-//! let lives = Arc::new(Lives::default());
-//! assert!(launch.run("a handler", &lives).is_none() && launch.run("one that was removed", &lives).is_none());
+//! let wait_group = Arc::new(Lives::default());
+//! assert!(launch.run("a handler", &wait_group).is_none() && launch.run("one that was removed", &wait_group).is_none());
 //! launch.forget(|work| work.ends_with("removed"));
-//! let waited = launch.start("a runtime", &lives);
-//! assert!(matches!(waited[..], [("a handler", _)]) && lives.count() == 1);
-//! assert!(matches!(launch.run("a driver", &lives), Some(("a runtime", "a driver", _))));
+//! let waited = launch.start("a runtime", &wait_group);
+//! assert!(matches!(waited[..], [("a handler", _)]) && wait_group.count() == 1);
+//! assert!(matches!(launch.run("a driver", &wait_group), Some(("a runtime", "a driver", _))));
 //! launch.stop();
-//! assert!(launch.run("a request", &lives).is_none());
+//! assert!(launch.run("a request", &wait_group).is_none());
 //! ```
 
 #[cfg(all(test, shuttle))]
@@ -50,10 +50,10 @@ impl<R: Clone, W> Launch<R, W> {
     /// Returns `work` with the executor and a wait-group guard, for the caller to spawn. Returns `None` before the
     /// start, when the work is queued, and after a stop, when it is dropped.
     #[must_use = "the caller must spawn the returned work"]
-    pub fn run(&self, work: W, lives: &Arc<Lives>) -> Option<(R, W, Life)> {
+    pub fn run(&self, work: W, wait_group: &Arc<Lives>) -> Option<(R, W, Life)> {
         let mut state = self.0.lock();
         match &mut *state {
-            State::Running(runner) => return Some((runner.clone(), work, lives.enter())),
+            State::Running(runner) => return Some((runner.clone(), work, wait_group.enter())),
             State::Waiting(waiting) => waiting.push(work),
             State::Stopped => {
                 drop(state);
@@ -65,10 +65,10 @@ impl<R: Clone, W> Launch<R, W> {
 
     /// Sets the executor and returns the queued work. Does nothing after a start or a stop.
     #[must_use = "the caller must spawn the returned work"]
-    pub fn start(&self, runner: R, lives: &Arc<Lives>) -> Vec<(W, Life)> {
+    pub fn start(&self, runner: R, wait_group: &Arc<Lives>) -> Vec<(W, Life)> {
         let mut state = self.0.lock();
         let State::Waiting(waiting) = &mut *state else { return Vec::new() };
-        let waited = std::mem::take(waiting).into_iter().map(|work| (work, lives.enter())).collect();
+        let waited = std::mem::take(waiting).into_iter().map(|work| (work, wait_group.enter())).collect();
         *state = State::Running(runner);
         waited
     }

@@ -1,7 +1,9 @@
-//! [`Signal`]: no wake-up is lost, in any order.
+//! Shuttle tests of [`Signal`]: no wake-up is lost, in any order.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Arc, Mutex, Signal};
-use crate::schedules::{always, finds, often};
+use crate::schedules::{assert_finds_bug, check_exhaustive, check_sampled};
 use shuttle::thread::spawn;
 
 type Ready = Arc<(Mutex<bool>, Signal)>;
@@ -24,7 +26,7 @@ fn change(ready: &Ready) {
 
 #[test]
 fn waiter_that_reads_the_generation_first_is_woken() {
-    always(|| {
+    check_exhaustive(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
         let waiter = spawn(move || wait(&other));
@@ -36,7 +38,7 @@ fn waiter_that_reads_the_generation_first_is_woken() {
 
 #[test]
 fn a_notification_wakes_every_waiter() {
-    often(|| {
+    check_sampled(|| {
         let ready = Ready::default();
         let waiters = [(); 3].map(|()| Arc::clone(&ready)).map(|ready| spawn(move || wait(&ready)));
         change(&ready);
@@ -46,7 +48,7 @@ fn a_notification_wakes_every_waiter() {
 
 #[test]
 fn alternating_threads_both_finish() {
-    often(|| {
+    check_sampled(|| {
         let turns = Arc::new((Mutex::new(0), Signal::new()));
         let players = [0, 1].map(|me| (me, Arc::clone(&turns))).map(|(me, turns)| {
             spawn(move || {
@@ -71,7 +73,7 @@ fn alternating_threads_both_finish() {
 
 #[test]
 fn detects_generation_read_after_the_check() {
-    finds(|| {
+    assert_finds_bug(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
         let waiter = spawn(move || {
@@ -87,7 +89,7 @@ fn detects_generation_read_after_the_check() {
 
 #[test]
 fn detects_notify_before_the_change() {
-    finds(|| {
+    assert_finds_bug(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
         let waiter = spawn(move || wait(&other));
@@ -99,7 +101,7 @@ fn detects_notify_before_the_change() {
 
 #[test]
 fn detects_sleepers_read_before_the_increment() {
-    finds(|| {
+    assert_finds_bug(|| {
         let ready = Ready::default();
         let other = Arc::clone(&ready);
         let waiter = spawn(move || wait(&other));
@@ -131,7 +133,7 @@ mod task {
 
     #[test]
     fn a_task_and_a_thread_are_woken_by_the_same_notification() {
-        often(|| {
+        check_sampled(|| {
             let ready = Ready::default();
             let one = Arc::clone(&ready);
             let other = Arc::clone(&ready);
@@ -145,7 +147,7 @@ mod task {
 
     #[test]
     fn detects_task_checking_before_it_reads_the_generation() {
-        finds(|| {
+        assert_finds_bug(|| {
             let ready = Ready::default();
             let other = Arc::clone(&ready);
             let task = spawn(move || {

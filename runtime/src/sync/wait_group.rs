@@ -5,7 +5,7 @@ use crate::sync::atomic::{AtomicUsize, Ordering};
 use crate::sync::{Arc, Signal, deadline};
 use std::time::{Duration, Instant};
 
-/// Counts threads, tasks and calls that must end before a stop is done.
+/// A wait group, like Go's `sync.WaitGroup`. It counts the threads, tasks and calls that must end before a stop is done.
 #[derive(Default)]
 pub struct Lives {
     count: AtomicUsize,

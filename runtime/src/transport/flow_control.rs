@@ -16,14 +16,14 @@
 //! use informer_runtime::transport::flow_control::Link;
 //! use informer_runtime::sync::Arc;
 //!
-//! let lives = Arc::new(Lives::default());
-//! let link = Link::new(lives.enter(), None);
+//! let wait_group = Arc::new(Lives::default());
+//! let link = Link::new(wait_group.enter(), None);
 //! assert!(link.dial() && link.attach("a socket"));
 //! assert_eq!(link.cancel(), Some("a socket")); // the driver shuts it down
 //! assert!(!link.wait_for_room() && !link.give_back());
-//! assert_eq!(lives.count(), 1);
+//! assert_eq!(wait_group.count(), 1);
 //! link.end();
-//! assert_eq!(lives.count(), 0);
+//! assert_eq!(wait_group.count(), 0);
 //! ```
 
 #[cfg(all(test, shuttle))]
@@ -188,22 +188,22 @@ mod tests {
 
     #[test]
     fn reader_cancelled_before_dialing_is_counted_until_it_ends() {
-        let lives = Arc::new(Lives::default());
-        let link = Link::<()>::new(lives.enter(), None);
-        assert_eq!((link.cancel(), lives.count()), (None, 1));
+        let wait_group = Arc::new(Lives::default());
+        let link = Link::<()>::new(wait_group.enter(), None);
+        assert_eq!((link.cancel(), wait_group.count()), (None, 1));
         assert!(!link.dial());
         link.end();
-        assert_eq!(lives.count(), 0);
+        assert_eq!(wait_group.count(), 0);
     }
 
     /// Shutting down the previous socket would not interrupt the connect.
     #[test]
     fn reader_cancelled_during_first_or_later_dial_is_abandoned() {
         for again in [false, true] {
-            let lives = Arc::new(Lives::default());
-            let link = Link::new(lives.enter(), Some(lives.enter()));
+            let wait_group = Arc::new(Lives::default());
+            let link = Link::new(wait_group.enter(), Some(wait_group.enter()));
             assert!(link.dial() && (!again || link.attach("dead") && link.dial()));
-            assert_eq!((link.cancel(), lives.count()), (None, 0));
+            assert_eq!((link.cancel(), wait_group.count()), (None, 0));
             assert!(!link.attach("late"));
         }
     }

@@ -1,13 +1,13 @@
-//! Thread interleavings of the work queue. A lost wake-up shows as a deadlock.
+//! Shuttle tests of the work queue. A lost wake-up shows as a deadlock.
 
 use super::WorkQueue;
-use crate::schedules::seldom;
+use crate::schedules::check_small_sample;
 use crate::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use crate::sync::{Arc, thread};
 
 #[test]
 fn last_add_is_processed_and_no_key_runs_twice_at_once() {
-    seldom(|| {
+    check_small_sample(|| {
         let queue = WorkQueue::new();
         let state = Arc::new((AtomicBool::new(false), AtomicUsize::new(0), AtomicUsize::new(0)));
         let workers = [(); 2].map(|()| {

@@ -2,7 +2,7 @@
 //!
 //! Errors use the paths of kube-apiserver, which reports a part that all versions share once, under `spec`.
 
-use crate::names::{NameRule, identifier_refusals};
+use crate::names::{NameRule, identifier_problems};
 use crate::schema::{items, structural, text};
 use crate::status::Cause;
 use serde_json::Value;
@@ -51,7 +51,7 @@ pub(crate) fn identity(name: &str, spec: &Value) -> Vec<Cause> {
     for (value, field) in [(group, "spec.group"), (plural, "spec.names.plural"), (kind, "spec.names.kind")] {
         causes.extend(value.is_empty().then(|| Cause::missing(field)));
     }
-    let mut why = NameRule::Subdomain.refusals(group);
+    let mut why = NameRule::Subdomain.problems(group);
     if why.is_empty() && !group.contains('.') {
         why.push("should be a domain with at least one dot".to_owned());
     }
@@ -82,7 +82,7 @@ pub(crate) fn identity(name: &str, spec: &Value) -> Vec<Cause> {
 }
 
 fn identifier(path: String, value: &str, causes: &mut Vec<Cause>) {
-    let why = identifier_refusals(value);
+    let why = identifier_problems(value);
     if !why.is_empty() {
         causes.push(Cause::invalid(path, format_args!("{value:?}"), why.join(",")));
     }
@@ -92,7 +92,7 @@ fn identifier(path: String, value: &str, causes: &mut Vec<Cause>) {
 fn declared_name(names: &Value, field: &str, causes: &mut Vec<Cause>) {
     let value = text(&names[field]);
     let is_kind = matches!(field, "kind" | "listKind");
-    let why = identifier_refusals(&if is_kind { value.to_lowercase() } else { value.to_owned() });
+    let why = identifier_problems(&if is_kind { value.to_lowercase() } else { value.to_owned() });
     if !value.is_empty() && !why.is_empty() {
         let but = if is_kind { "may have mixed case, but should otherwise match: " } else { "" };
         causes.push(Cause::invalid(format!("spec.names.{field}"), &names[field], format!("{but}{}", why.join(","))));

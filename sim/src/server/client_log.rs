@@ -2,7 +2,7 @@
 //! fail, and one write conflict. Events and Leases are left out, except from the warnings.
 
 use super::route::Target;
-use super::{Answer, Server};
+use super::{Reply, Server};
 use crate::fault::is_background;
 use crate::message::HttpRequest;
 use crate::object::Draft;
@@ -128,11 +128,11 @@ impl Server {
     pub(super) fn log_request(
         &mut self,
         request: &HttpRequest,
-        response: Result<Answer, Status>,
+        response: Result<Reply, Status>,
         has_written: bool,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let Ok(target) = self.target(&request.path) else { return response };
-        let is_create = matches!(response, Ok(Answer::Json { status: 201, .. }));
+        let is_create = matches!(response, Ok(Reply::Json { status: 201, .. }));
         if has_written && !is_create && self.is_conditional_write(&target, request) {
             self.client_log.conditional_writes += 1;
         }

@@ -113,7 +113,7 @@ impl Server {
         let name = || format!("{}.{}", resource.plural, resource.group);
         let definition = if shape.custom { self.tables[self.crds()].get(&name()) } else { None }?;
         let draft = Draft::read(definition.json()).ok()?;
-        (draft.is_dying() && draft.finalizers.iter().any(|name| name == CLEANUP)).then_some(definition)
+        (draft.is_terminating() && draft.finalizers.iter().any(|name| name == CLEANUP)).then_some(definition)
     }
 
     /// Returns true if creates in table `at` are rejected because its CRD is being deleted.

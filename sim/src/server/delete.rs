@@ -13,7 +13,7 @@
 //! garbage collector is optional, so a test may have to act in their place.
 
 use super::route::Target;
-use super::{Answer, Server};
+use super::{Reply, Server};
 use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject, dense};
 use crate::query::ListOptions;
@@ -201,7 +201,7 @@ impl WireOptions {
 }
 
 impl Server {
-    pub(super) fn delete_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
+    pub(super) fn delete_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Reply, Status> {
         let options = DeleteOptions::parse(request)?;
         self.set_dry_run(options.dry_run);
         let old = self.find(target)?;
@@ -222,16 +222,16 @@ impl Server {
             }
             Deleted::Removed(object) => (200, Status::success(&self.by_plural(target), object.uid())),
         };
-        Ok(Answer::Json { status, text })
+        Ok(Reply::Json { status, text })
     }
 
     /// Deletes the objects that a list with the same query returns, and responds with that list. Stops at the first
     /// object that fails a precondition.
-    pub(super) fn delete_collection(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
+    pub(super) fn delete_collection(&mut self, target: &Target, request: &HttpRequest) -> Result<Reply, Status> {
         let delete = DeleteOptions::parse(request)?;
         self.set_dry_run(delete.dry_run);
         let response = self.list_page(target, ListOptions::parse(&request.query)?)?;
-        if let Answer::List(list) = &response {
+        if let Reply::List(list) = &response {
             for object in list.items() {
                 let named = self.by_kind(&Target { name: object.key().name().into(), ..target.clone() });
                 delete.check(object, &named)?;
@@ -244,7 +244,7 @@ impl Server {
     /// Removes an object, or marks it if finalizers or a grace period delay that. The caller checks preconditions.
     pub(super) fn delete_object(&mut self, at: usize, old: &Arc<StoredObject>, options: &DeleteOptions) -> Deleted {
         let mut draft = Draft::read(old.json()).expect("stored objects are JSON");
-        if at == self.crds() && !draft.is_dying() {
+        if at == self.crds() && !draft.is_terminating() {
             return self.delete_definition(old);
         }
         let resource = &self.tables[at].resource;
@@ -265,10 +265,10 @@ impl Server {
                 return Deleted::Removed(Arc::clone(old));
             }
             let now = self.now_text();
-            if !draft.is_dying() {
+            if !draft.is_terminating() {
                 raise_generation(&mut draft);
             }
-            if !draft.is_dying() || draft.deleted > now {
+            if !draft.is_terminating() || draft.deleted > now {
                 draft.deleted = now;
             }
             draft.grace = Some(0);
@@ -293,7 +293,7 @@ impl Server {
         let normalize = |seconds: i64| if seconds < 0 { 1 } else { seconds };
         let requested = options.grace.map(normalize);
         let now = self.now_seconds();
-        if pod.is_dying() {
+        if pod.is_terminating() {
             let Some(granted) = pod.grace.filter(|&seconds| seconds != 0) else { return Grace::Expired };
             // The period can only be shortened, and counts from the first delete request.
             let Some(mut seconds) = requested.filter(|&seconds| seconds < granted) else { return Grace::Unchanged };

@@ -1,6 +1,6 @@
 //! Discovery (`/version`, `/api`, `/apis`) and the OpenAPI documents that kubectl reads.
 
-use super::{Answer, Server, patch};
+use super::{Reply, Server, patch};
 use crate::table::Table;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
@@ -10,7 +10,7 @@ const OPENAPI_V2: &str = "\x0a\x032.0";
 
 impl Server {
     /// The document at `path`, if it is a discovery path of something that is served.
-    pub(super) fn discover(&self, path: &str) -> Option<Answer> {
+    pub(super) fn discover(&self, path: &str) -> Option<Reply> {
         let document = match *path.trim_matches('/').split('/').collect::<Vec<_>>() {
             ["version"] => json!({
                 "major": "1", "minor": "36", "emulationMajor": "1", "emulationMinor": "36",
@@ -34,7 +34,7 @@ impl Server {
                 let name = format!("{group}/{version}");
                 resource_list(&name, &self.served_in(&name)?)
             }
-            ["openapi", "v2"] => return Some(Answer::Text { status: 200, text: OPENAPI_V2 }),
+            ["openapi", "v2"] => return Some(Reply::Text { status: 200, text: OPENAPI_V2 }),
             ["openapi", "v3"] => {
                 let link = |path: String| (path.clone(), json!({"serverRelativeURL": format!("/openapi/v3/{path}")}));
                 json!({"paths": self.served().map(prefix).map(link).collect::<Value>()})
@@ -43,7 +43,7 @@ impl Server {
             ["openapi", "v3", "apis", group, version] => openapi(&self.served_in(&format!("{group}/{version}"))?),
             _ => return None,
         };
-        Some(Answer::Json { status: 200, text: document.to_string() })
+        Some(Reply::Json { status: 200, text: document.to_string() })
     }
 
     fn served_in(&self, api_version: &str) -> Option<Vec<&Table>> {

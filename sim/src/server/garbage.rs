@@ -79,7 +79,7 @@ impl Server {
     /// Deletes an object that has no owner left, or drops its references to owners that are gone or are deleting their
     /// dependents.
     fn collect(&mut self, place: &Place) {
-        let Some(object) = self.object_at(place).filter(|object| !draft(object).is_dying()) else { return };
+        let Some(object) = self.object_at(place).filter(|object| !draft(object).is_terminating()) else { return };
         let all = references(&object);
         let mut kept = Vec::new();
         let mut foreground = false;
@@ -174,5 +174,5 @@ fn references(object: &StoredObject) -> Vec<Value> {
 
 fn waits_for(object: &StoredObject, finalizer: &str) -> bool {
     let draft = draft(object);
-    draft.is_dying() && draft.finalizers.iter().any(|name| name == finalizer)
+    draft.is_terminating() && draft.finalizers.iter().any(|name| name == finalizer)
 }

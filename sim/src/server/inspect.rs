@@ -1,6 +1,6 @@
 //! What `informer-testkit` needs beyond the public API.
 
-use super::{Answer, Server, Work};
+use super::{Reply, Server, Work};
 use crate::message::{CallId, HttpRequest};
 use crate::object::StoredObject;
 use crate::status::Status;
@@ -20,7 +20,7 @@ impl Server {
         self.dry_run = false;
         self.keep_warnings();
         self.settle();
-        if let Answer::Json { text, .. } = response? { Ok(text) } else { Err(Status::not_found()) }
+        if let Reply::Json { text, .. } = response? { Ok(text) } else { Err(Status::not_found()) }
     }
 
     /// Keeps the warnings of a write that has no HTTP response.

@@ -3,7 +3,7 @@
 use super::prepare::{WriteOptions, empty_object, parse, split_managed};
 use super::route::Target;
 use super::write::Replace;
-use super::{Answer, MAX_BODY, Server};
+use super::{MAX_BODY, Reply, Server};
 use crate::definition;
 use crate::message::HttpRequest;
 use crate::object::dense;
@@ -37,7 +37,7 @@ impl Server {
         target: &Target,
         request: &HttpRequest,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         if request.media_type() == APPLY {
             return self.apply(target, &request.body, options);
         }
@@ -45,7 +45,7 @@ impl Server {
         self.replace(target, &text, Replace::ByPatch, options)
     }
 
-    fn apply(&mut self, target: &Target, body: &[u8], mut options: WriteOptions) -> Result<Answer, Status> {
+    fn apply(&mut self, target: &Target, body: &[u8], mut options: WriteOptions) -> Result<Reply, Status> {
         let config = self.read_configuration(target, body)?;
         let stored = if target.is_status() { Some(self.find(target)?) } else { self.find(target).ok() };
         let (live, managed) = split_managed(stored.as_ref().map_or("{}", |stored| stored.json()))?;

@@ -16,8 +16,11 @@ use crate::status::{Cause, Named, Status};
 use informer_core::wire::query_pairs;
 use serde_json::{Value, json};
 
-/// The most `Warning` headers in one response, and the most characters in each.
-const WARNINGS: (usize, usize) = (32, 256);
+/// The most `Warning` headers in one response.
+const MAX_WARNINGS: usize = 32;
+
+/// The most characters in one warning.
+const MAX_WARNING_CHARS: usize = 256;
 
 /// The options of a create, update or patch.
 #[derive(Debug, Default)]
@@ -202,7 +205,10 @@ impl Server {
                 return Err(self.undecodable(target, &format!("strict decoding error: {all}")));
             }
             "Ignore" => {}
-            _ => self.warnings = unknown.take(WARNINGS.0).map(|text| text.chars().take(WARNINGS.1).collect()).collect(),
+            _ => {
+                self.warnings =
+                    unknown.take(MAX_WARNINGS).map(|text| text.chars().take(MAX_WARNING_CHARS).collect()).collect()
+            }
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! GET requests: single objects, lists and watches.
 
 use super::route::Target;
-use super::{Answer, Server};
+use super::{Reply, Server};
 use crate::body::{ListBody, NextPage, WatchBody};
 use crate::message::HttpRequest;
 use crate::object::StoredObject;
@@ -22,13 +22,13 @@ type Page = (Vec<Arc<StoredObject>>, Option<NextPage>);
 const MIN_WATCH_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 impl Server {
-    pub(super) fn get_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Answer, Status> {
+    pub(super) fn get_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Reply, Status> {
         let version = query_pairs(&request.query).find(|(name, _)| name == "resourceVersion");
         match parse_version(&version.unwrap_or_default().1).map_err(Status::internal)? {
-            Some(version) if version > self.version => Ok(Answer::Wait { version, watch: false }),
+            Some(version) if version > self.version => Ok(Reply::Wait { version, watch: false }),
             Some(_) | None => {
                 let object = self.find(target)?;
-                Ok(Answer::Json { status: 200, text: object.json().to_owned() })
+                Ok(Reply::Json { status: 200, text: object.json().to_owned() })
             }
         }
     }
@@ -42,7 +42,7 @@ impl Server {
     }
 
     /// Serves one page of a list, or waits if the requested version is in the future.
-    pub(super) fn list_page(&mut self, target: &Target, mut options: ListOptions) -> Result<Answer, Status> {
+    pub(super) fn list_page(&mut self, target: &Target, mut options: ListOptions) -> Result<Reply, Status> {
         let selection = self.selection(target, &mut options)?;
         let bad_version = |error| Status::bad_request(format!("invalid resource version: {error}"));
         let now = self.clock.now();
@@ -58,7 +58,7 @@ impl Server {
                     options.limit = 0;
                     table.cached(current)
                 }
-                Some(version) if version > current => return Ok(Answer::Wait { version, watch: false }),
+                Some(version) if version > current => return Ok(Reply::Wait { version, watch: false }),
                 Some(version) => match options.matching {
                     Match::NotOlderThan => (Arc::clone(table.objects()), current),
                     Match::Unset if options.limit == 0 => (Arc::clone(table.objects()), current),
@@ -78,7 +78,7 @@ impl Server {
             }
             let view = match token.version {
                 None => Some((Arc::clone(table.objects()), current)),
-                Some(version) if version > current => return Ok(Answer::Wait { version, watch: false }),
+                Some(version) if version > current => return Ok(Reply::Wait { version, watch: false }),
                 Some(version) => table.at(version).map(|objects| (objects, version)),
             };
             let Some(view) = view else {
@@ -102,11 +102,11 @@ impl Server {
         if more.is_some() {
             table.keep_snapshot(version, objects, now);
         }
-        Ok(Answer::List(list))
+        Ok(Reply::List(list))
     }
 
     /// Starts a watch, with the initial events if the request needs them.
-    pub(super) fn watch(&mut self, target: &Target, mut options: ListOptions) -> Result<Answer, Status> {
+    pub(super) fn watch(&mut self, target: &Target, mut options: ListOptions) -> Result<Reply, Status> {
         let selection = self.selection(target, &mut options)?;
         // As on the real server, an invalid version is 500 without a reason in a watch, but 400 in a list.
         let version = parse_version(&options.version).map_err(Status::internal)?.filter(|&version| version > 0);
@@ -123,11 +123,11 @@ impl Server {
         let send_initial = options.send_initial_events.unwrap_or(version.is_none());
         let cursor = match version {
             None => current,
-            Some(version) if send_initial && version > current => return Ok(Answer::Wait { version, watch: true }),
+            Some(version) if send_initial && version > current => return Ok(Reply::Wait { version, watch: true }),
             Some(_) if send_initial => current,
             Some(version) if version < table.floor() => {
                 let text = format!("too old resource version: {version} ({})", table.floor());
-                return Ok(Answer::WatchError(Status::expired(text)));
+                return Ok(Reply::WatchError(Status::expired(text)));
             }
             Some(version) => version,
         };
@@ -148,7 +148,7 @@ impl Server {
             watch.initial.reverse();
             watch.end_of_initial = options.bookmarks.then_some(current);
         }
-        Ok(Answer::Watch(watch))
+        Ok(Reply::Watch(watch))
     }
 }
 

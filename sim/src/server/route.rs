@@ -1,7 +1,7 @@
 //! Finds a request's resource, namespace, name and verb, and calls its handler.
 
 use super::prepare::WriteOptions;
-use super::{Answer, MAX_BODY, Server, patch};
+use super::{MAX_BODY, Reply, Server, patch};
 use crate::message::HttpRequest;
 use crate::protobuf;
 use crate::query::ListOptions;
@@ -47,7 +47,7 @@ pub(super) enum RouteError {
 
 impl Server {
     /// Authenticates a request, and passes it to the handler for its path and method.
-    pub(super) fn route(&mut self, request: &HttpRequest) -> Result<Answer, Status> {
+    pub(super) fn route(&mut self, request: &HttpRequest) -> Result<Reply, Status> {
         if let Some(token) = &self.config.token {
             let given = request.value("authorization").and_then(|value| value.strip_prefix("Bearer "));
             if given.map(str::trim) != Some(token.as_str()) {
@@ -59,7 +59,7 @@ impl Server {
             return Err(Status::new(413, "RequestEntityTooLarge", text));
         }
         if matches!(request.path.as_str(), "/healthz" | "/livez" | "/readyz") {
-            return Ok(Answer::Text { status: 200, text: "ok" });
+            return Ok(Reply::Text { status: 200, text: "ok" });
         }
         if let Some(document) = self.discover(&request.path) {
             return if request.method == "GET" { Ok(document) } else { Err(Status::method_not_allowed()) };
@@ -68,7 +68,7 @@ impl Server {
             Ok(target) => target,
             Err(RouteError::Rejected(status)) => return Err(status),
             Err(RouteError::UnknownResource) => return Err(Status::not_found()),
-            Err(RouteError::UnknownPath) => return Ok(Answer::Text { status: 404, text: "404 page not found\n" }),
+            Err(RouteError::UnknownPath) => return Ok(Reply::Text { status: 404, text: "404 page not found\n" }),
         };
         if !accepts_json(request) {
             let text = "only the following media types are accepted: application/json, application/json;stream=watch";
@@ -93,7 +93,7 @@ impl Server {
             ("PATCH", false, "" | "status") => self.patch(&target, request, options),
             ("DELETE", false, "") => self.delete_one(&target, request),
             ("GET", false, "scale") => {
-                Ok(Answer::Json { status: 200, text: self.scale_of(&target, self.find(&target)?.json())? })
+                Ok(Reply::Json { status: 200, text: self.scale_of(&target, self.find(&target)?.json())? })
             }
             ("PUT" | "PATCH", false, "scale") => self.write_scale(&target, request, options),
             ("POST", false, "eviction") => self.evict(&target, &request.body),

@@ -4,7 +4,7 @@ use super::patch::{APPLY, patched};
 use super::prepare::{WriteOptions, parse};
 use super::route::Target;
 use super::write::Replace;
-use super::{Answer, Server};
+use super::{Reply, Server};
 use crate::message::HttpRequest;
 use crate::schema::{Schema, text};
 use crate::status::{Cause, Named, Status};
@@ -41,7 +41,7 @@ impl Server {
         target: &Target,
         request: &HttpRequest,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let old = self.find(target)?;
         let scale = match (request.method.as_str(), request.media_type()) {
             ("PUT", _) => parse(&request.body)?,
@@ -60,14 +60,14 @@ impl Server {
         patch["metadata"] = names.filter_map(|name| Some((name, scale["metadata"][name].as_str()?))).collect();
         let text = merge(old.json(), &patch.to_string()).map_err(|error| Status::bad_request(error.to_string()))?;
         let mut response = self.replace(target, &text, Replace::ByPut, options)?;
-        if let Answer::Json { text, .. } = &mut response {
+        if let Reply::Json { text, .. } = &mut response {
             *text = self.scale_of(target, text)?;
         }
         Ok(response)
     }
 
     /// Deletes a Pod. Disruption budgets are not consulted.
-    pub(super) fn evict(&mut self, target: &Target, body: &[u8]) -> Result<Answer, Status> {
+    pub(super) fn evict(&mut self, target: &Target, body: &[u8]) -> Result<Reply, Status> {
         let eviction = parse(body)?;
         if eviction["metadata"]["name"] != target.name {
             return Err(Status::bad_request("name in URL does not match name in Eviction object"));
@@ -75,6 +75,6 @@ impl Server {
         let options = eviction.get("deleteOptions").filter(|options| !options.is_null());
         self.delete_one(target, &HttpRequest::default().body(options.map(Value::to_string).unwrap_or_default()))?;
         let text = r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Success","code":201}"#.into();
-        Ok(Answer::Json { status: 201, text })
+        Ok(Reply::Json { status: 201, text })
     }
 }

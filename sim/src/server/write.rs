@@ -2,7 +2,7 @@
 
 use super::prepare::{WriteOptions, parse};
 use super::route::Target;
-use super::{Answer, Server};
+use super::{Reply, Server};
 use crate::definition::{self, Definition};
 use crate::kinds;
 use crate::message::HttpRequest;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 const NAME_TRIES: usize = 8;
 
 /// The maximum length of a `generateName` prefix, so that the name has at most 63 bytes.
-const GENERATED_FROM: usize = 58;
+const MAX_NAME_PREFIX: usize = 58;
 
 /// The verb that replaces an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl Server {
     }
 
     /// Handles a create: resets the fields that the server owns, and then prepares and stores the object.
-    pub(super) fn create(&mut self, target: &Target, body: &[u8], options: WriteOptions) -> Result<Answer, Status> {
+    pub(super) fn create(&mut self, target: &Target, body: &[u8], options: WriteOptions) -> Result<Reply, Status> {
         let text = self.body_text(target, body)?;
         let mut draft = self.read_draft(target, &text)?;
         if !target.name.is_empty() {
@@ -140,7 +140,7 @@ impl Server {
         if self.dry_run {
             text = text.replacen(r#","resourceVersion":"0""#, "", 1);
         }
-        Ok(Answer::Json { status: 201, text })
+        Ok(Reply::Json { status: 201, text })
     }
 
     /// Names, checks and stores a new object.
@@ -149,14 +149,14 @@ impl Server {
             self.generate_name(target, &mut draft);
         }
         let target = &Target { name: draft.name.clone(), ..target.clone() };
-        let causes = self.rules(target).of_new(&draft);
+        let causes = self.rules(target).validate_create(&draft);
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
         }
         let key = Key::new(&draft.namespace, &draft.name);
         if let Some(old) = self.tables[target.table].get(key.as_str()) {
-            let dying = Draft::read(old.json()).is_ok_and(|old| old.is_dying());
-            return Err(Status::exists(&self.by_plural(target), dying));
+            let is_terminating = Draft::read(old.json()).is_ok_and(|old| old.is_terminating());
+            return Err(Status::exists(&self.by_plural(target), is_terminating));
         }
         if self.is_terminating(target.table) {
             let why = "create not allowed while custom resource definition is terminating";
@@ -185,7 +185,7 @@ impl Server {
     fn generate_name(&mut self, target: &Target, draft: &mut Draft<'_>) {
         // The real server's alphabet. It has no vowels, so that it forms no words.
         const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
-        let mut kept = draft.generate_name.len().min(GENERATED_FROM);
+        let mut kept = draft.generate_name.len().min(MAX_NAME_PREFIX);
         while !draft.generate_name.is_char_boundary(kept) {
             kept -= 1;
         }
@@ -206,7 +206,7 @@ impl Server {
         target: &Target,
         request: &HttpRequest,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let text = self.body_text(target, &request.body)?;
         let creates = self.tables[target.table].shape.has_trait("upsert");
         if !creates || target.is_status() || self.find(target).is_ok() {
@@ -227,7 +227,7 @@ impl Server {
         text: &str,
         how: Replace,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let mut draft = self.read_draft(target, text)?;
         check_name(target, &draft)?;
         let old = self.find(target)?;
@@ -248,31 +248,31 @@ impl Server {
         }
         let before = Draft::read(old.json()).expect("what is stored is JSON");
         if target.is_status() {
-            self.keep_but_status(target, &mut draft, &before);
+            self.keep_only_status_changes(target, &mut draft, &before);
         } else if table.status_subresource {
             draft.set("status", before.get("status"));
         }
-        if before.is_dying() {
+        if before.is_terminating() {
             draft.deleted.clone_from(&before.deleted);
         }
         draft.grace = draft.grace.or(before.grace);
         let text = self.prepare(target, &draft, Some(&old), options)?;
         let object = self.overwrite(target, self.read_draft(target, &text)?, &before, &old)?;
-        Ok(Answer::Json { status: 200, text: object.json().to_owned() })
+        Ok(Reply::Json { status: 200, text: object.json().to_owned() })
     }
 
     /// Resets the parts of `draft` that a status write may not change. For a custom resource that is everything but the
     /// status. A built-in resource also accepts most changes to its metadata.
-    fn keep_but_status<'a>(&self, target: &Target, draft: &mut Draft<'a>, before: &Draft<'a>) {
+    fn keep_only_status_changes<'a>(&self, target: &Target, draft: &mut Draft<'a>, before: &Draft<'a>) {
         let table = &self.tables[target.table];
-        let asked = std::mem::replace(draft, before.clone());
-        draft.set("status", asked.get("status"));
+        let requested = std::mem::replace(draft, before.clone());
+        draft.set("status", requested.get("status"));
         if table.shape.custom {
             return;
         }
-        draft.set_all_meta(&asked);
-        draft.uid = asked.uid;
-        (draft.deleted, draft.grace) = (asked.deleted, asked.grace);
+        draft.set_all_meta(&requested);
+        draft.uid = requested.uid;
+        (draft.deleted, draft.grace) = (requested.deleted, requested.grace);
         match (&*table.resource.group, &*table.resource.plural) {
             ("", "pods") => {
                 draft.set_meta("ownerReferences", before.meta("ownerReferences"));
@@ -300,7 +300,7 @@ impl Server {
         if draft.uid.is_empty() {
             draft.uid = old.uid().into();
         }
-        let causes = self.rules(target).of_update(&draft, before, target.is_status());
+        let causes = self.rules(target).validate_update(&draft, before, target.is_status());
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
         }
@@ -321,10 +321,10 @@ impl Server {
             let counts = shape.generations && !same;
             draft.generation = before.generation.map(|generation| generation.saturating_add(counts.into()));
         }
-        if before.is_dying() && before.grace.unwrap_or(0) == 0 && draft.finalizers.is_empty() {
-            let answer = Arc::new(draft.finish(shape, old.version()));
+        if before.is_terminating() && before.grace.unwrap_or(0) == 0 && draft.finalizers.is_empty() {
+            let last_state = Arc::new(draft.finish(shape, old.version()));
             self.remove(target.table, old);
-            return Ok(answer);
+            return Ok(last_state);
         }
         if draft.same_object(before) {
             return Ok(Arc::clone(old));

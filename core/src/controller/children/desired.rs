@@ -261,7 +261,9 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: 
         metadata["namespace"] = key.namespace().into();
     }
     match metadata.get_mut("annotations") {
-        Some(Value::Object(annotations)) => _ = annotations.remove(ANNOTATION),
+        Some(Value::Object(annotations)) => {
+            annotations.remove(ANNOTATION);
+        }
         Some(_) => return Err(format!("metadata.annotations of {key} is not an object")),
         None => {}
     }

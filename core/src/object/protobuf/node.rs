@@ -1,8 +1,14 @@
 //! Reads protobuf lazily as a tree of JSON values. Nothing here is generic, so it is compiled once for all types.
 
-use super::reader::{self, Invalid, Payload, leading};
+use super::reader::{self, Invalid, Payload, first_fields};
 use super::schema::{Empty, Field, Kind, Message, Shape, Type};
 use smallvec::SmallVec;
+
+/// The field number that marks the end of a message. It is above every real one.
+const END_OF_MESSAGE: u64 = u64::MAX;
+
+/// The number of the repeated field in a [`Type::Texts`] wrapper.
+const WRAPPED_LIST_FIELD: u64 = 1;
 
 /// One JSON value. Its children have not been read yet.
 #[derive(Clone, Copy)]
@@ -33,17 +39,17 @@ impl<'a> Node<'a> {
             Type::Text => Node::Text(payload.bytes()?),
             Type::Bytes => Node::Bytes(payload.bytes()?),
             Type::Struct(message) => Node::Struct(message, payload.bytes()?),
-            Type::Texts => Node::List(Repeated::take(&mut payload.bytes()?, 1, &Type::Text)?),
+            Type::Texts => Node::List(Repeated::take(&mut payload.bytes()?, WRAPPED_LIST_FIELD, &Type::Text)?),
             Type::Time | Type::MicroTime if payload.bytes()?.is_empty() => Node::Null,
             Type::Time | Type::MicroTime => {
-                let [seconds, nanos] = leading(payload.bytes()?)?;
+                let [seconds, nanos] = first_fields(payload.bytes()?)?;
                 let micros = u32::try_from(nanos.int()? / 1000).map_err(|_| Invalid)?;
                 Node::Time { seconds: seconds.int()?, micros: matches!(element, Type::MicroTime).then_some(micros) }
             }
             Type::Quantity => Node::Text(wrapped(payload)?.unwrap_or(b"0")),
             Type::Json => wrapped(payload)?.filter(|json| json != b"null").map_or(Node::Null, Node::Json),
             Type::IntOrText => {
-                let [is_text, int, text] = leading(payload.bytes()?)?;
+                let [is_text, int, text] = first_fields(payload.bytes()?)?;
                 if is_text.int()? == 0 { Node::Int((int.int()? as i32).into()) } else { Node::Text(text.bytes()?) }
             }
         })
@@ -52,7 +58,7 @@ impl<'a> Node<'a> {
 
 /// The only field of a wrapper message, unless it is empty.
 fn wrapped(payload: Payload<'_>) -> Result<Option<&[u8]>, Invalid> {
-    let [inner] = leading(payload.bytes()?)?;
+    let [inner] = first_fields(payload.bytes()?)?;
     Ok(Some(inner.bytes()?).filter(|bytes| !bytes.is_empty()))
 }
 
@@ -87,7 +93,7 @@ impl<'a> Repeated<'a> {
     /// The next key and value of a map that is not empty.
     pub(super) fn next_entry(&mut self) -> Result<(&'a [u8], Node<'a>), Invalid> {
         self.len -= 1;
-        let [key, value] = leading(reader::field(&mut self.bytes)?.1.bytes()?)?;
+        let [key, value] = first_fields(reader::field(&mut self.bytes)?.1.bytes()?)?;
         Ok((key.bytes()?, Node::new(self.element, value)?))
     }
 }
@@ -126,13 +132,16 @@ impl<'a> Members<'a> {
     }
 
     /// Returns the name of the next member, and stores its value in `value`.
+    ///
+    /// This merges two sequences that are sorted by field number: the schema's fields and those on the wire. A field that is
+    /// only in the schema becomes `null` or is omitted, as in Go's JSON. One that is only on the wire is skipped.
     #[inline(always)]
     pub(super) fn next(&mut self, value: &mut Node<'a>) -> Result<Option<&'static str>, Invalid> {
         loop {
             let cursor = &mut self.cursor;
             let mut rest = cursor.bytes;
             let (number, payload) =
-                if rest.is_empty() { (u64::MAX, Payload::Absent) } else { reader::field(&mut rest)? };
+                if rest.is_empty() { (END_OF_MESSAGE, Payload::Absent) } else { reader::field(&mut rest)? };
             if number < cursor.next_number {
                 return Err(Invalid);
             }
@@ -156,7 +165,8 @@ impl<'a> Members<'a> {
             };
             cursor.fields = &cursor.fields[1..];
             cursor.next_number = number + 1;
-            let mut from_field = core::mem::replace(&mut cursor.bytes, rest);
+            // Starts at this field, because the elements of a list or map are this field and its repetitions.
+            let mut repeated_bytes = core::mem::replace(&mut cursor.bytes, rest);
             if field.empty == Empty::Omit && matches!(payload, Payload::Varint(0) | Payload::Bytes([])) {
                 continue;
             }
@@ -165,8 +175,8 @@ impl<'a> Members<'a> {
                 (Shape::One, Type::Text) => *value = Node::Text(payload.bytes()?),
                 (Shape::One, Type::Struct(inner)) => *value = Node::Struct(inner, payload.bytes()?),
                 (Shape::List | Shape::Map, element) => {
-                    let repeated = Repeated::take(&mut from_field, number, element)?;
-                    cursor.bytes = from_field;
+                    let repeated = Repeated::take(&mut repeated_bytes, number, element)?;
+                    cursor.bytes = repeated_bytes;
                     *value = if field.shape == Shape::List { Node::List(repeated) } else { Node::Map(repeated) };
                 }
                 (Shape::Inline, Type::Struct(inner)) => {
@@ -180,6 +190,7 @@ impl<'a> Members<'a> {
         }
     }
 
+    /// Returns `apiVersion` and then `kind`, which follow the fields of a top-level object.
     fn next_type_member(&mut self, value: &mut Node<'a>) -> Option<&'static str> {
         let (name, text) = match self.api_version.take() {
             Some(api_version) => ("apiVersion", api_version),

@@ -97,7 +97,7 @@ pub(crate) fn field<'a>(input: &mut &'a [u8]) -> Result<(u64, Payload<'a>), Inva
 
 /// Fields 1 to `N` of a message. Reading stops at field `N`, so damage after it is not noticed.
 #[inline]
-pub(crate) fn leading<const N: usize>(mut message: &[u8]) -> Result<[Payload<'_>; N], Invalid> {
+pub(crate) fn first_fields<const N: usize>(mut message: &[u8]) -> Result<[Payload<'_>; N], Invalid> {
     let mut fields = [Payload::Absent; N];
     let mut last = 0;
     while !message.is_empty() && last < N as u64 {

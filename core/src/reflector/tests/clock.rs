@@ -35,7 +35,7 @@ fn stopped_or_backward_clock_keeps_the_last_time() {
 fn suspend_fires_due_timers_once_before_the_input() {
     let mut world = World::watching();
     world.add_handler(1, Some(Duration::from_secs(30)));
-    world.told(1);
+    world.delivered(1);
     let id = world.id();
     world.now = world.now + Duration::from_secs(86_400);
     let late = event("ADDED", "late", "6");
@@ -43,7 +43,7 @@ fn suspend_fires_due_timers_once_before_the_input() {
     assert_eq!(world.cancelled, [2]);
     assert_eq!((world.stored().join(""), world.informer.stats().stale_answers), ("ns/a@4".into(), 1));
     assert_eq!(world.watch_version(), "5", "the event is replayed");
-    assert_eq!(world.told(1), ["resync ns/a@4 by Resync"], "missed periods cause one resync");
+    assert_eq!(world.delivered(1), ["resync ns/a@4 by Resync"], "missed periods cause one resync");
     assert_eq!(world.log.iter().filter(|line| line.starts_with("resync")).count(), 1);
     assert_eq!(world.deadline.unwrap().at, world.now + Duration::from_secs(10));
 }
@@ -127,7 +127,7 @@ fn suspend_in_other_states_only_forces_a_fresh_connection() {
     world.wall_clock(NOW);
     world.wall_clock(NOW + Duration::from_secs(86_400));
     world.sent();
-    world.answer(200, &list("5", &[]));
+    world.reply(200, &list("5", &[]));
     assert!(world.sent().fresh_connection);
 }
 

@@ -14,10 +14,10 @@ use std::vec::Vec;
 /// One world in each state except `Stopped`, with its earlier requests consumed.
 pub(super) fn worlds_in_every_state() -> Vec<World> {
     let mut backoff = World::listing();
-    backoff.answer(500, "");
+    backoff.reply(500, "");
     let mut finished = World::listing();
     finished.lazy = true;
-    finished.answer(200, &list("5", &[("a", "4")]));
+    finished.reply(200, &list("5", &[("a", "4")]));
     let mut worlds = std::vec![
         World::new(ListStrategy::Paged),
         World::listing(),
@@ -88,7 +88,7 @@ fn refresh_lists_the_newest_state_from_every_started_state() {
             world.head(200);
             world.body(&(event("ADDED", "b", "8") + &end_marker("9")));
         } else {
-            world.answer(200, &list("9", &[("b", "8")]));
+            world.reply(200, &list("9", &[("b", "8")]));
         }
         while world.work() {}
         assert_eq!((world.stored(), world.store.version().as_str()), (std::vec!["ns/b@8".into()], "9"), "from {phase}");
@@ -99,17 +99,17 @@ fn refresh_lists_the_newest_state_from_every_started_state() {
 fn refresh_decodes_unchanged_objects_and_a_relist_does_not() {
     let mut world = World::watching();
     world.add_handler(1, None);
-    world.told(1);
+    world.delivered(1);
     world.input(Input::Refresh);
     // This also holds if the list has to be retried.
-    world.answer(500, "");
+    world.reply(500, "");
     world.back_off(800);
-    world.answer(200, &list("9", &[("a", "4")]));
-    assert_eq!(world.told(1), ["updated ns/a@4 (was 4) by Relist"]);
-    world.answer(410, "");
+    world.reply(200, &list("9", &[("a", "4")]));
+    assert_eq!(world.delivered(1), ["updated ns/a@4 (was 4) by Relist"]);
+    world.reply(410, "");
     world.pass(60_000);
-    world.answer(200, &list("9", &[("a", "4")]));
-    assert_eq!(world.told(1), [""; 0]);
+    world.reply(200, &list("9", &[("a", "4")]));
+    assert_eq!(world.delivered(1), [""; 0]);
 }
 
 /// Permission to write one object must not be enough to stop the cache of its whole kind.
@@ -126,7 +126,7 @@ fn too_deeply_nested_object_is_reported_and_blocks_nothing() {
     world.request();
     world.add_handler(1, None);
     let item = object("a", "4");
-    world.answer(200, &format!(r#"{{"metadata":{{"resourceVersion":"5"}},"items":[{},{item}]}}"#, deep("3")));
+    world.reply(200, &format!(r#"{{"metadata":{{"resourceVersion":"5"}},"items":[{},{item}]}}"#, deep("3")));
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "5".into()));
     let message = "ns/deep at version 3 cannot be used: it is nested too deeply";
     assert!(world.failure().message.starts_with(message), "{}", world.failure());
@@ -137,7 +137,7 @@ fn too_deeply_nested_object_is_reported_and_blocks_nothing() {
     assert!(world.failure().message.starts_with("ns/deep at version 6 cannot be used: "), "{}", world.failure());
     assert!(world.failure().quarantined, "no watch failed");
     assert_eq!(world.phase(), Phase::Watching, "the stream continues");
-    assert_eq!(world.told(1), ["added ns/a@4 by List", "updated ns/a@7 (was 4) by Watch"]);
+    assert_eq!(world.delivered(1), ["added ns/a@4 by List", "updated ns/a@7 (was 4) by Watch"]);
     // Its deletion is applied without decoding the body.
     world.body(&format!("{{\"type\":\"DELETED\",\"object\":{}}}", deep("8")));
     assert_eq!(world.store.quarantined().count(), 0);
@@ -179,14 +179,14 @@ fn strict_decode_fails_a_list_with_an_undecodable_object() {
     world.input(Input::Start);
     world.request();
     for step in [800, 1_600] {
-        world.answer(200, bad);
+        world.reply(200, bad);
         assert_eq!(world.failure().reason, "Undecodable");
         assert!(world.failure().message.starts_with("ns/bad at version 3 cannot be used: "), "{}", world.failure());
         assert!(!world.failure().quarantined && world.failure().to_string().starts_with("pods: the list failed ("));
         world.back_off(step);
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
     }
-    world.answer(200, &list("6", &[("a", "4")]));
+    world.reply(200, &list("6", &[("a", "4")]));
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "6".into()));
 }
 
@@ -258,7 +258,7 @@ fn big(name: &str, version: &str, size: usize) -> String {
 #[test]
 fn body_pauses_above_4_mib_without_timeouts_until_half_is_decoded() {
     let mut world = World::listing();
-    world.answer(200, &list("5", &[]));
+    world.reply(200, &list("5", &[]));
     let timeout: u64 = world.sent().query_value("timeoutSeconds").unwrap().parse().unwrap();
     world.head(200);
     world.lazy = true;
@@ -465,7 +465,7 @@ fn decoded_items_of_an_aborted_list_are_not_visible() {
     world.broken();
     world.back_off(800);
     while world.work() {}
-    world.answer(200, &list("6", &[("a", "4")]));
+    world.reply(200, &list("6", &[("a", "4")]));
     while world.work() {}
     assert_eq!(world.stored(), ["ns/a@4"]);
 }
@@ -476,9 +476,9 @@ fn resync_period_is_exact_and_at_least_a_second() {
     world.add_handler(1, Some(Duration::from_millis(10)));
     let raised = Notice::ResyncRaised { handler: HandlerId(1), asked: Duration::from_millis(10) };
     assert!(world.log.contains(&format!("{raised:?}")));
-    world.told(1);
+    world.delivered(1);
     world.sleep(1_000, "resync");
-    assert_eq!(world.told(1), ["resync ns/a@4 by Resync"]);
+    assert_eq!(world.delivered(1), ["resync ns/a@4 by Resync"]);
     world.sleep(1_000, "resync");
     world.remove_handler(1);
     assert_eq!(world.deadline.unwrap().why, "silence of a body");
@@ -492,22 +492,22 @@ fn each_handler_has_its_own_resync_period() {
     let mut world = World::watching();
     for (id, period) in [(1, None), (2, Some(2)), (3, Some(3))] {
         world.add_handler(id, period.map(Duration::from_secs));
-        world.told(id);
+        world.delivered(id);
     }
-    let told = |world: &mut World, ids: [u64; 3]| ids.map(|id| world.told(id));
+    let delivered = |world: &mut World, ids: [u64; 3]| ids.map(|id| world.delivered(id));
     world.sleep(2_000, "resync");
-    assert_eq!(told(&mut world, [1, 2, 3]), [vec![], resync(), vec![]]);
+    assert_eq!(delivered(&mut world, [1, 2, 3]), [vec![], resync(), vec![]]);
     world.sleep(1_000, "resync");
-    assert_eq!(told(&mut world, [1, 2, 3]), [vec![], vec![], resync()]);
+    assert_eq!(delivered(&mut world, [1, 2, 3]), [vec![], vec![], resync()]);
     world.add_handler(4, Some(Duration::from_millis(1_500)));
-    world.told(4);
+    world.delivered(4);
     world.sleep(1_000, "resync");
-    assert_eq!(told(&mut world, [2, 3, 4]), [resync(), vec![], vec![]]);
+    assert_eq!(delivered(&mut world, [2, 3, 4]), [resync(), vec![], vec![]]);
     world.sleep(500, "resync");
-    assert_eq!(told(&mut world, [2, 3, 4]), [vec![], vec![], resync()]);
+    assert_eq!(delivered(&mut world, [2, 3, 4]), [vec![], vec![], resync()]);
     world.sleep(1_500, "resync");
-    assert_eq!(told(&mut world, [2, 3, 4]), [resync(), resync(), resync()], "all three at 6 s");
-    assert_eq!(world.told(1), [""; 0]);
+    assert_eq!(delivered(&mut world, [2, 3, 4]), [resync(), resync(), resync()], "all three at 6 s");
+    assert_eq!(world.delivered(1), [""; 0]);
 }
 
 /// The in-flight limit and the minimum resync period are configurable.
@@ -540,31 +540,31 @@ fn in_flight_limit_and_minimum_resync_are_configurable() {
 fn handlers_receive_the_whole_store_at_sync_or_when_added_later() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    assert_eq!(world.told(1), [""; 0]);
-    world.answer(500, "");
+    assert_eq!(world.delivered(1), [""; 0]);
+    world.reply(500, "");
     world.back_off(800);
     assert!(!world.informer.has_synced(), "a failed list does not sync");
-    world.answer(200, &list("5", &[("a", "4")]));
-    assert_eq!(world.told(1), ["added ns/a@4 by List"]);
+    world.reply(200, &list("5", &[("a", "4")]));
+    assert_eq!(world.delivered(1), ["added ns/a@4 by List"]);
     assert!(world.listeners[&1].synced && world.informer.has_synced());
     world.head(200);
     world.body(&event("ADDED", "b", "6"));
     world.add_handler(2, None);
-    assert_eq!(world.told(2), ["added ns/a@4 by List", "added ns/b@6 by List"]);
-    assert_eq!(world.told(1), ["added ns/b@6 by Watch"]);
+    assert_eq!(world.delivered(2), ["added ns/a@4 by List", "added ns/b@6 by List"]);
+    assert_eq!(world.delivered(1), ["added ns/b@6 by Watch"]);
 }
 
 #[test]
 fn relist_notifies_deletions_first_then_changes_in_order() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    world.answer(200, &list("5", &[("a", "1"), ("b", "2"), ("c", "3")]));
-    world.told(1);
-    world.answer(410, "");
+    world.reply(200, &list("5", &[("a", "1"), ("b", "2"), ("c", "3")]));
+    world.delivered(1);
+    world.reply(410, "");
     world.pass(60_000);
-    world.answer(200, &list("9", &[("d", "8"), ("c", "7"), ("a", "1")]));
+    world.reply(200, &list("9", &[("d", "8"), ("c", "7"), ("a", "1")]));
     assert_eq!(
-        world.told(1),
+        world.delivered(1),
         [
             "deleted ns/b@2 (final state unknown) by Relist",
             "added ns/d@8 by Relist",
@@ -577,24 +577,24 @@ fn relist_notifies_deletions_first_then_changes_in_order() {
 fn duplicate_key_in_a_relist_keeps_the_last_object_and_notifies_once() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    world.answer(200, &list("5", &[("a", "1"), ("a", "2")]));
-    assert_eq!((world.told(1), world.stored()), (vec!["added ns/a@2 by List".into()], vec!["ns/a@2".into()]));
-    world.answer(410, "");
+    world.reply(200, &list("5", &[("a", "1"), ("a", "2")]));
+    assert_eq!((world.delivered(1), world.stored()), (vec!["added ns/a@2 by List".into()], vec!["ns/a@2".into()]));
+    world.reply(410, "");
     world.pass(60_000);
-    world.answer(200, &list("9", &[("n", "6"), ("a", "7"), ("n", "8"), ("a", "9")]));
-    assert_eq!(world.told(1), ["added ns/n@8 by Relist", "updated ns/a@9 (was 2) by Relist"]);
+    world.reply(200, &list("9", &[("n", "6"), ("a", "7"), ("n", "8"), ("a", "9")]));
+    assert_eq!(world.delivered(1), ["added ns/n@8 by Relist", "updated ns/a@9 (was 2) by Relist"]);
 }
 
 #[test]
 fn recreated_object_is_notified_as_delete_and_add() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    world.answer(200, &list("5", &[("a", "1")]));
-    world.answer(410, "");
+    world.reply(200, &list("5", &[("a", "1")]));
+    world.reply(410, "");
     world.pass(60_000);
-    world.told(1);
-    world.answer(200, &list("9", &[("a", "8")]).replace("u-a", "u-other"));
-    assert_eq!(world.told(1), ["deleted ns/a@1 (final state unknown) by Relist", "added ns/a@8 by Relist"]);
+    world.delivered(1);
+    world.reply(200, &list("9", &[("a", "8")]).replace("u-a", "u-other"));
+    assert_eq!(world.delivered(1), ["deleted ns/a@1 (final state unknown) by Relist", "added ns/a@8 by Relist"]);
 }
 
 #[test]
@@ -634,7 +634,7 @@ fn watch_timeout_is_capped_at_a_day() {
     config.reflector.min_watch_timeout = Duration::MAX;
     let mut world = World::with(config, 1);
     world.input(Input::Start);
-    world.answer(200, &list("5", &[]));
+    world.reply(200, &list("5", &[]));
     let timeout: u64 = world.sent().query_value("timeoutSeconds").unwrap().parse().unwrap();
     assert!((86_400..=172_800).contains(&timeout));
 }

@@ -29,7 +29,7 @@ pub(super) struct Listener {
     /// The last version delivered for each key.
     pub(super) view: BTreeMap<String, String>,
     pub(super) synced: bool,
-    pub(super) told: Vec<String>,
+    pub(super) delivered: Vec<String>,
 }
 
 pub(super) struct World {
@@ -127,7 +127,7 @@ impl World {
     pub(super) fn opening() -> Self {
         let mut world = World::listing();
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
-        world.answer(200, &list("5", &[("a", "4")]));
+        world.reply(200, &list("5", &[("a", "4")]));
         assert!(world.request().starts_with("/api/v1/pods?watch=true"));
         assert_eq!(world.phase(), Phase::Opening);
         world
@@ -405,7 +405,7 @@ impl World {
     }
 
     /// Sends a whole response to the request in flight, but stops if the informer cancels it.
-    pub(super) fn answer(&mut self, status: u16, body: &str) {
+    pub(super) fn reply(&mut self, status: u16, body: &str) {
         let id = self.id();
         self.head(status);
         if self.current == Some(id) && !body.is_empty() {
@@ -417,7 +417,7 @@ impl World {
     }
 
     /// Responds with an error and a `Retry-After` header.
-    pub(super) fn answer_later(&mut self, status: u16, retry_after: &str) {
+    pub(super) fn reply_later(&mut self, status: u16, retry_after: &str) {
         let mut head = Head::new(status);
         head.set("retry-after", retry_after);
         self.head_with(&head);
@@ -458,7 +458,7 @@ impl World {
     pub(super) fn add_handler_with(&mut self, id: u64, resync: Option<Duration>, overflow: Overflow) {
         let ring = Ring::new(overflow);
         let view = BTreeMap::new();
-        self.listeners.insert(id, Listener { ring, attached: false, view, synced: false, told: Vec::new() });
+        self.listeners.insert(id, Listener { ring, attached: false, view, synced: false, delivered: Vec::new() });
         self.input(Input::AddHandler { id: HandlerId(id), resync });
     }
 
@@ -481,9 +481,9 @@ impl World {
     }
 
     /// The notifications that a handler has received since the last call.
-    pub(super) fn told(&mut self, id: u64) -> Vec<String> {
+    pub(super) fn delivered(&mut self, id: u64) -> Vec<String> {
         self.deliver(id, usize::MAX);
-        core::mem::take(&mut self.listeners.get_mut(&id).expect("it was added").told)
+        core::mem::take(&mut self.listeners.get_mut(&id).expect("it was added").delivered)
     }
 
     /// The store, as `key@version` in order.
@@ -506,7 +506,7 @@ impl Listener {
         };
         let old = notification.old().map(|old| old.version().to_string());
         assert_eq!(before, old, "{notification:?}: old is what the handler saw last");
-        self.told.push(format!("{notification:?}"));
+        self.delivered.push(format!("{notification:?}"));
     }
 }
 

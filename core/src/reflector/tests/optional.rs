@@ -56,14 +56,14 @@ impl World {
         world.head(200);
         world.pass(2_000);
         world.close();
-        assert_eq!(world.told(1).len(), 1);
+        assert_eq!(world.delivered(1).len(), 1);
         world
     }
 
     #[track_caller]
     fn respond(&mut self, path: &str, code: u16, body: &str) {
         assert_eq!(self.sent().path, path);
-        self.answer(code, body);
+        self.reply(code, body);
     }
 
     #[track_caller]
@@ -106,9 +106,9 @@ fn optional_resource_syncs_while_absent_and_is_listed_when_it_appears() {
             world.body(&(event("ADDED", "a", "4") + &end_marker("5")));
         } else {
             assert_eq!(world.request(), format!("{LIST}?limit=500"), "a consistent read");
-            world.answer(200, &list("5", &[("a", "4")]));
+            world.reply(200, &list("5", &[("a", "4")]));
         }
-        assert_eq!((world.changes(), world.told(1).len()), (["NotInstalled", "Synced", "Installed"].into(), 1));
+        assert_eq!((world.changes(), world.delivered(1).len()), (["NotInstalled", "Synced", "Installed"].into(), 1));
         assert_eq!((world.failures.len(), world.informer.health().degraded_since), (0, None));
     }
 }
@@ -170,7 +170,10 @@ fn optional_resource_is_removed_quietly_after_its_objects() {
     world.respond(V1, 200, &resources("widgets", "Widget"));
     world.wake();
     world.respond_as_if_absent();
-    assert_eq!((world.changes(), world.failures.len(), world.told(1).len()), (["Synced", "NotInstalled"].into(), 0, 1));
+    assert_eq!(
+        (world.changes(), world.failures.len(), world.delivered(1).len()),
+        (["Synced", "NotInstalled"].into(), 0, 1)
+    );
 }
 
 #[test]
@@ -187,10 +190,14 @@ fn optional_objects_leave_the_cache_only_if_the_crd_is_gone() {
         world.respond_as_if_absent();
         world.respond(CRD, code, body);
         assert_eq!(world.changes().contains(&"NotInstalled"), is_absent, "{code} {body}");
-        assert_eq!((world.stored().len(), world.told(1).len()), if stays { (1, 0) } else { (0, 1) }, "{code} {body}");
+        assert_eq!(
+            (world.stored().len(), world.delivered(1).len()),
+            if stays { (1, 0) } else { (0, 1) },
+            "{code} {body}"
+        );
         world.wake();
         world.respond(LIST, 200, &list("9", &[("a", "4")]));
-        assert_eq!(world.told(1).len(), usize::from(!stays));
+        assert_eq!(world.delivered(1).len(), usize::from(!stays));
         assert_eq!(world.changes().contains(&"Installed"), is_absent);
     }
 }
@@ -203,7 +210,7 @@ fn optional_saved_objects_leave_the_cache_only_if_the_crd_is_gone() {
         world.input(Input::Start);
         world.respond_as_if_absent();
         world.respond(CRD, code, body);
-        assert_eq!((world.stored().len(), world.told(1).len(), world.failures.len()), (left, 2 - left, left));
+        assert_eq!((world.stored().len(), world.delivered(1).len(), world.failures.len()), (left, 2 - left, left));
         assert!(world.listeners[&1].synced);
     }
 }
@@ -323,7 +330,7 @@ fn five_absent_resources_share_their_requests_and_notice_an_install_within_30s()
                         _ => (404, PAGE.into()),
                     };
                     requests_at_rest += u32::from((400..4_000).contains(&second));
-                    world.answer(code, &body);
+                    world.reply(code, &body);
                 }
                 // Open the watch that follows the first list, or it would time out and count as a failure.
                 if world.phase() == Phase::Opening {

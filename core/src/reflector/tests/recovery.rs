@@ -25,7 +25,7 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
         let uptime = [0, 2_000, 20_000][case as usize / 16 % 3];
         let mut world = World::with(config(ListStrategy::Paged), case);
         world.input(Input::Start);
-        world.answer(200, &list("5", &[]));
+        world.reply(200, &list("5", &[]));
         world.head(200);
         let next_request = |world: &mut World| {
             if world.phase() == Phase::Backoff {
@@ -47,18 +47,18 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
             }
             if starting {
                 next_request(&mut world);
-                world.answer_later(503, "5");
+                world.reply_later(503, "5");
             }
             let ready = world.now;
             next_request(&mut world);
-            world.answer_later(429, "1");
+            world.reply_later(429, "1");
             next_request(&mut world);
             if expires && world.phase() == Phase::Opening {
-                world.answer(200, &error_event(410, "Expired"));
+                world.reply(200, &error_event(410, "Expired"));
                 next_request(&mut world);
             }
             if world.phase() == Phase::Listing {
-                world.answer(200, &list(&version.to_string(), &[]));
+                world.reply(200, &list(&version.to_string(), &[]));
             }
             world.head(200);
             assert_eq!(world.phase(), Phase::Watching);
@@ -71,11 +71,11 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
 fn repeated_expiry_backs_off_despite_retries_in_between() {
     let mut world = World::opening();
     for (version, step) in [("6", 800), ("7", 3_200), ("8", 12_800), ("9", 30_000)] {
-        world.answer_later(429, "1");
+        world.reply_later(429, "1");
         world.wake();
-        world.answer(200, &error_event(410, "Expired"));
+        world.reply(200, &error_event(410, "Expired"));
         world.back_off(step);
-        world.answer(200, &list(version, &[]));
+        world.reply(200, &list(version, &[]));
     }
 }
 
@@ -112,9 +112,9 @@ fn streaming_list_without_a_marker_falls_back_despite_live_events() {
         world.body(&noise);
         world.sleep(5_000, "silence of a body");
         assert_eq!(world.reasons(), ["streaming 0 StreamingListUnsupported"]);
-        world.answer(200, &list("9", &[("c", "8")]));
+        world.reply(200, &list("9", &[("c", "8")]));
         assert_eq!(world.stored(), ["ns/c@8"]);
-        world.answer(410, "");
+        world.reply(410, "");
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=9");
     }
@@ -160,7 +160,7 @@ fn frame_below_the_cursor_is_applied_reported_and_followed_by_the_newest_list() 
         assert_eq!(world.stored().join(" "), stored);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?limit=500");
-        world.answer(200, &list("9", &[("c", "2")]));
+        world.reply(200, &list("9", &[("c", "2")]));
         assert_eq!(world.stored(), ["ns/c@2"]);
         assert_eq!(world.reasons(), ["watch 0 VersionWentBackwards"]);
     }
@@ -177,9 +177,9 @@ fn equal_and_opaque_versions_are_not_below_the_cursor() {
 fn server_that_always_replays_old_events_is_backed_off() {
     let mut world = World::opening();
     for step in [800, 1_600, 3_200, 6_400] {
-        world.answer(200, &event("ADDED", "a", "4"));
+        world.reply(200, &event("ADDED", "a", "4"));
         world.back_off(step);
-        world.answer(200, &list("5", &[("a", "4")]));
+        world.reply(200, &list("5", &[("a", "4")]));
     }
 }
 
@@ -191,7 +191,7 @@ fn expiry_is_recognised_by_its_message() {
         "etcdserver: mvcc: required revision has been compacted",
     ] {
         let mut world = World::opening();
-        world.answer(500, body);
+        world.reply(500, body);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5", "{body}");
     }
@@ -203,7 +203,7 @@ fn progress_is_reported_at_most_once_a_second() {
     for (name, remaining) in [("a", 3), ("b", 2), ("c", 1)] {
         world.pass(600);
         let count = format!(r#""remainingItemCount":{remaining},"continue""#);
-        world.answer(200, &page("5", name, &[(name, "1")]).replace(r#""continue""#, &count));
+        world.reply(200, &page("5", name, &[(name, "1")]).replace(r#""continue""#, &count));
     }
     let reports: Vec<_> = world.log.iter().filter(|line| line.starts_with("Progress")).collect();
     assert_eq!(reports, ["Progress(ListProgress { objects: 2, bytes: 152, total: Some(4) })"]);
@@ -213,9 +213,9 @@ fn progress_is_reported_at_most_once_a_second() {
 fn server_text_is_escaped_in_notifications_and_failures() {
     let mut world = World::watching();
     world.add_handler(1, None);
-    world.told(1);
+    world.delivered(1);
     world.body(&(event("ADDED", r"b\n\u001b", r"\r") + &event("MODIFIED", r"b\n\u001b", "7")));
-    assert_eq!(world.told(1), [r"added ns/b\n\u{1b}@\r by Watch", r"updated ns/b\n\u{1b}@7 (was \r) by Watch"]);
+    assert_eq!(world.delivered(1), [r"added ns/b\n\u{1b}@\r by Watch", r"updated ns/b\n\u{1b}@7 (was \r) by Watch"]);
     world.body(&error_event(500, r"a\nb"));
     assert_eq!(world.failure().reason, "a\nb");
     assert!(world.failure().to_string().contains(r"(500 a\nb)"));

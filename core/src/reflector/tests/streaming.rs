@@ -17,7 +17,10 @@ fn end_marker_completes_the_list_and_the_stream_continues_as_a_watch() {
     world.body(&(end_marker("9") + &event("MODIFIED", "a", "10")));
     assert_eq!((world.phase(), world.informer.has_synced()), (Phase::Watching, true));
     assert_eq!(world.store.version().as_str(), "10");
-    assert_eq!(world.told(1), ["added ns/a@3 by List", "added ns/b@2 by List", "updated ns/a@10 (was 3) by Watch"]);
+    assert_eq!(
+        world.delivered(1),
+        ["added ns/a@3 by List", "added ns/b@2 by List", "updated ns/a@10 (was 3) by Watch"]
+    );
     assert!(!world.has_sent(), "no second request");
     world.pass(1_000);
     world.close();
@@ -88,9 +91,9 @@ fn three_missing_end_markers_disable_streaming() {
         world.back_off(step);
     }
     assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
-    world.answer(200, &list("9", &[]));
+    world.reply(200, &list("9", &[]));
     assert!(world.store.is_empty());
-    world.answer(410, "");
+    world.reply(410, "");
     world.back_off(6_400);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=9");
 }
@@ -114,11 +117,11 @@ fn end_marker_resets_the_count_of_failed_streams() {
 fn unsupported_streaming_list_is_requested_once() {
     for code in [400, 405, 406, 415, 422] {
         let mut world = World::streaming();
-        world.answer(code, "");
+        world.reply(code, "");
         assert_eq!(world.failure().retry_in, Some(Duration::ZERO));
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "{code}");
-        world.answer(200, &list("9", &[]));
-        world.answer(410, "");
+        world.reply(200, &list("9", &[]));
+        world.reply(410, "");
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=9", "{code}");
     }
@@ -128,11 +131,11 @@ fn unsupported_streaming_list_is_requested_once() {
 fn other_errors_fall_back_to_pages_for_one_list() {
     for code in [301, 401, 403, 404, 500, 503] {
         let mut world = World::streaming();
-        world.answer(code, "");
+        world.reply(code, "");
         let pages = world.sent();
         assert_eq!(pages.target(), "/api/v1/pods?limit=500&resourceVersion=0", "{code}");
         assert_eq!(pages.refresh_credentials, code == 401);
-        world.answer(500, "");
+        world.reply(500, "");
         world.back_off(800);
         assert_eq!(world.stream_version().as_deref(), Some(""), "{code}");
     }
@@ -162,16 +165,16 @@ fn other_errors_fall_back_to_pages_for_one_list() {
 #[test]
 fn streaming_list_backs_off_from_an_overloaded_server() {
     let mut world = World::streaming();
-    world.answer(429, "");
+    world.reply(429, "");
     world.back_off(800);
     assert_eq!(world.stream_version().as_deref(), Some(""));
-    world.answer_later(503, "5");
+    world.reply_later(503, "5");
     world.back_off_in(5_000, 6_250);
     assert_eq!(world.stream_version().as_deref(), Some(""));
     world.refused();
     world.back_off(800);
     assert_eq!(world.stream_version().as_deref(), Some(""));
-    world.answer_later(422, "2");
+    world.reply_later(422, "2");
     world.back_off_in(2_000, 2_500);
     assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "no streaming list follows the delay");
 }
@@ -185,10 +188,10 @@ fn expired_streaming_list_requests_the_newest_state_then_backs_off() {
         world.body(&error_event(410, "Expired"));
         world.back_off(800);
         assert_eq!(world.stream_version().as_deref(), Some("9"));
-        world.answer(code, &body);
+        world.reply(code, &body);
         assert_eq!(world.failure().retry_in, Some(Duration::ZERO));
         assert_eq!(world.stream_version().as_deref(), Some(""));
-        world.answer(code, &body);
+        world.reply(code, &body);
         world.back_off(1_600);
         assert_eq!(world.stream_version().as_deref(), Some(""));
         world.head(200);
@@ -237,7 +240,7 @@ fn streaming_strategy_never_falls_back_to_pages() {
     world.input(Input::Start);
     for step in [800, 1_600, 3_200, 6_400] {
         assert_eq!(world.stream_version().as_deref(), Some(""));
-        world.answer(422, "");
+        world.reply(422, "");
         world.back_off(step);
     }
     for step in [12_800, 25_600, 30_000, 30_000] {
@@ -284,10 +287,13 @@ fn complete_list_is_committed_even_if_a_later_one_is_aborted() {
     assert_eq!(world.failure().reason, "StreamingListUnsupported");
     while world.work() {}
     assert_eq!(world.stored(), ["ns/a@10", "ns/b@4"]);
-    assert_eq!(world.told(1), ["added ns/a@3 by List", "added ns/b@4 by List", "updated ns/a@10 (was 3) by Watch"]);
+    assert_eq!(
+        world.delivered(1),
+        ["added ns/a@3 by List", "added ns/b@4 by List", "updated ns/a@10 (was 3) by Watch"]
+    );
     world.back_off(1_600);
     world.head(200);
     world.body(&(event("ADDED", "a", "10") + &end_marker("12")));
     while world.work() {}
-    assert_eq!(world.told(1), ["deleted ns/b@4 (final state unknown) by Relist"]);
+    assert_eq!(world.delivered(1), ["deleted ns/b@4 (final state unknown) by Relist"]);
 }

@@ -1,6 +1,6 @@
 //! The envelope around a protobuf object: a magic number, then a message with the type (1) and the object (2).
 
-use crate::object::protobuf::reader::{Invalid, leading};
+use crate::object::protobuf::reader::{Invalid, first_fields};
 use crate::object::protobuf::{META_VERSION, Schema};
 use crate::wire::status::Status;
 use alloc::string::String;
@@ -19,7 +19,7 @@ pub(super) struct Envelope<'a> {
 
 impl<'a> Envelope<'a> {
     pub(super) fn parse(bytes: &'a [u8]) -> Result<Self, Invalid> {
-        let [type_meta, object] = leading(bytes.strip_prefix(MAGIC).ok_or(Invalid)?)?;
+        let [type_meta, object] = first_fields(bytes.strip_prefix(MAGIC).ok_or(Invalid)?)?;
         let (api_version, kind) = parse_type(type_meta.bytes()?)?;
         Ok(Envelope { api_version, kind, object: object.bytes()? })
     }
@@ -27,7 +27,7 @@ impl<'a> Envelope<'a> {
 
 /// The API version and kind.
 pub(super) fn parse_type(type_meta: &[u8]) -> Result<(&str, &str), Invalid> {
-    let [api_version, kind] = leading(type_meta)?
+    let [api_version, kind] = first_fields(type_meta)?
         .map(|name| core::str::from_utf8(name.bytes().ok()?).ok().filter(|name| name.len() <= MAX_TYPE_NAME));
     api_version.zip(kind).ok_or(Invalid)
 }

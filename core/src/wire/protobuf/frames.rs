@@ -3,7 +3,7 @@
 use super::buffer::Buffer;
 use super::envelope::{Envelope, parse_status};
 use crate::object::protobuf::Schema;
-use crate::object::protobuf::reader::{Invalid, leading};
+use crate::object::protobuf::reader::{Invalid, first_fields};
 use crate::object::{LossyObjectMeta, Version};
 use crate::wire::excerpt::excerpt;
 use crate::wire::{Control, ItemKind, Limits, Progress, RawBatch, WireError};
@@ -46,8 +46,8 @@ impl Frames {
 }
 
 fn event(frame: &[u8], out: &mut RawBatch) -> Result<Option<Control>, Invalid> {
-    let [event_type, wrapper] = leading(frame)?;
-    let [object] = leading(wrapper.bytes()?)?;
+    let [event_type, wrapper] = first_fields(frame)?;
+    let [object] = first_fields(wrapper.bytes()?)?;
     let envelope = Envelope::parse(object.bytes()?);
     let change = match event_type.bytes()? {
         b"ADDED" => ItemKind::Added,

@@ -8,7 +8,7 @@
 
 use super::buffer::Buffer;
 use super::envelope::{MAGIC, parse_status, parse_type};
-use crate::object::protobuf::reader::{Invalid, MAX_VARINT, Payload, leading, varint};
+use crate::object::protobuf::reader::{Invalid, MAX_VARINT, Payload, first_fields, varint};
 use crate::object::{Version, repair_utf8};
 use crate::wire::{ItemKind, Limits, ListEnd, RawBatch, WireError};
 use alloc::vec::Vec;
@@ -117,7 +117,7 @@ impl List {
     }
 
     fn read_metadata(&mut self, value: &[u8]) -> Result<(), Invalid> {
-        let [_self_link, version, token, remaining] = leading(value)?;
+        let [_self_link, version, token, remaining] = first_fields(value)?;
         self.end.version = Version::new(&repair_utf8(version.bytes()?));
         self.end.continue_token = repair_utf8(token.bytes()?).into();
         self.end.remaining = if let Payload::Varint(count) = remaining { Some(count) } else { None };

@@ -56,12 +56,12 @@ fn usage(problem: &str) -> ExitCode {
 /// Plays the scenario files concurrently, records their outcomes in `out`, and returns a summary.
 fn play_all(files: &[PathBuf], out: &Path) -> Result<String, String> {
     let mut queue: Vec<Scenario> = Vec::new();
-    let mut passed_over = 0;
+    let mut skipped = 0;
     for file in files {
         let scenario = ScenarioFile::from_file(file).map_err(|error| error.to_string())?;
         if let Some(why) = Peer::KubeRs.cannot_play(&scenario) {
             println!("not played: {}: {why}", scenario.name());
-            passed_over += 1;
+            skipped += 1;
             continue;
         }
         let ScenarioFile::Informer(scenario) = scenario else {
@@ -98,5 +98,5 @@ fn play_all(files: &[PathBuf], out: &Path) -> Result<String, String> {
             written += 1;
         }
     }
-    Ok(format!("played {played} files, {written} outcomes written, {passed_over} not played"))
+    Ok(format!("played {played} files, {written} outcomes written, {skipped} not played"))
 }

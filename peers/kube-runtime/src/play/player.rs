@@ -166,15 +166,15 @@ fn resource(scenario: &Scenario) -> ApiResource {
 fn client(url: &str, wire: &Shared) -> Client {
     let mut config = Config::new(url.parse().expect("a URL"));
     config.default_retry = false;
-    let (asked, answered) = (Arc::clone(wire), Arc::clone(wire));
+    let (on_request, on_response) = (Arc::clone(wire), Arc::clone(wire));
     ClientBuilder::try_from(config)
         .expect("a plain URL needs nothing")
         .with_layer(&FilterLayer::new(move |request: http::Request<Body>| {
-            lock(&asked).request(&request)?;
+            lock(&on_request).request(&request)?;
             Ok::<_, BoxError>(request)
         }))
         .with_layer(&MapResponseLayer::new(move |response: http::Response<_>| {
-            lock(&answered).head(response.status().is_success());
+            lock(&on_response).head(response.status().is_success());
             response
         }))
         .build()
@@ -252,15 +252,15 @@ impl Watched {
         end: Instant,
     ) -> bool {
         while let Ok(Some(item)) = timeout_at(end.into(), stream.next()).await {
-            let told = self.events.len();
+            let delivered = self.events.len();
             match item {
                 Ok(event) if self.event(&event) => {}
                 Ok(_) => return false,
                 Err(error) => self.error(&error),
             }
-            if self.events.len() > told && !stall.is_zero() {
+            if self.events.len() > delivered && !stall.is_zero() {
                 // Simulates a loop that handles one event at a time.
-                let calls = u32::try_from(self.events.len() - told).unwrap_or(u32::MAX);
+                let calls = u32::try_from(self.events.len() - delivered).unwrap_or(u32::MAX);
                 let until = Instant::now() + stall.saturating_mul(calls);
                 sleep(until.min(end).saturating_duration_since(Instant::now())).await;
             }
@@ -270,7 +270,7 @@ impl Watched {
 
     /// Applies an event to the store, as `reflector` does, and then records it. Returns false if the store panics.
     fn event(&mut self, event: &watcher::Event<DynamicObject>) -> bool {
-        let told: Vec<What> = match event {
+        let delivered: Vec<What> = match event {
             watcher::Event::Init | watcher::Event::InitApply(_) => Vec::new(),
             watcher::Event::InitDone => {
                 let cause = if self.complete { Cause::Relist } else { Cause::List };
@@ -290,7 +290,7 @@ impl Watched {
             self.failed(phase, 0, "Panicked", &message);
             return false;
         }
-        for what in told {
+        for what in delivered {
             self.push(what);
         }
         match event {

@@ -3,7 +3,7 @@
 use informer_blocking::{Client, Config, Factory};
 use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
-use informer_sides::{PATIENCE, counting};
+use informer_sides::{TIMEOUT, counting};
 use k8s_openapi::api::core::v1::Pod;
 
 fn main() {
@@ -16,8 +16,8 @@ fn main() {
     let pods = factory.informer::<Pod>();
     let handler = pods.handle(handler);
     factory.start();
-    factory.synced(PATIENCE).expect("a complete list");
-    assert!(handler.wait_synced(PATIENCE).expect("no deadlock"), "the handler has seen everything");
+    factory.synced(TIMEOUT).expect("a complete list");
+    assert!(handler.wait_synced(TIMEOUT).expect("no deadlock"), "the handler has seen everything");
     outcome.sync = Some(Work::of(&meter, task.objects));
     assert_eq!(pods.lister().len(), task.objects, "all objects are in the cache");
     outcome.settle();
@@ -25,7 +25,7 @@ fn main() {
     if task.events > 0 {
         let meter = Meter::start();
         task.trigger().expect("a watch to send events on");
-        all_seen.recv_timeout(PATIENCE).expect("all events");
+        all_seen.recv_timeout(TIMEOUT).expect("all events");
         outcome.events = Some(Work::of(&meter, task.events));
     }
     outcome.print_and_exit()

@@ -15,7 +15,7 @@ use informer_peers::pace::{BUSY, WRITES, busy, mean_ns};
 use informer_peers::side::Figures;
 use informer_sides::prebuilt::{AT_ONCE, Prebuilt};
 use informer_sides::tiny::{TinyObject, key, object};
-use informer_sides::{PATIENCE, idle, relist};
+use informer_sides::{TIMEOUT, idle, relist};
 use std::hint::black_box;
 use std::sync::Arc;
 use std::sync::mpsc::channel;
@@ -242,16 +242,16 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
     let mut figures = Figures::new();
     for ((handlers, events), single) in runs.into_iter().flat_map(|run| [(run, false), (run, true)]) {
         let fed = Prebuilt::new(LIVE);
-        let (told, all_told) = channel();
+        let (delivered, all_delivered) = channel();
         let registrations: Vec<_> = (0..handlers)
             .map(|_| {
-                let told = told.clone();
-                fed.count_updates(Overflow::Unbounded, events, move || told.send(()).expect("main waits"))
+                let delivered = delivered.clone();
+                fed.count_updates(Overflow::Unbounded, events, move || delivered.send(()).expect("main waits"))
             })
             .collect();
         fed.list();
         for registration in &registrations {
-            assert!(registration.wait_synced(PATIENCE).expect("no deadlock"), "the list was told");
+            assert!(registration.wait_synced(TIMEOUT).expect("no deadlock"), "the list was told");
         }
         let changes: Vec<_> = (0..events).map(|change| object(fed.of(change), 2 + change as u64)).collect();
         let mut changes = changes.into_iter();
@@ -263,7 +263,7 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
             fed.apply(changes.by_ref().take(AT_ONCE));
         }
         for _ in 0..handlers {
-            all_told.recv_timeout(PATIENCE).expect("every handler is told of every event");
+            all_delivered.recv_timeout(TIMEOUT).expect("every handler is told of every event");
         }
         let row = if single { "event-single" } else { "event" };
         figures.set(format!("{row}-{handlers}"), meter.cpu().as_secs_f64() * 1e6 / events as f64);

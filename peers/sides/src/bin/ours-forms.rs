@@ -3,7 +3,7 @@
 use informer_peers::forms::{FORM, kubeconfig};
 use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
-use informer_sides::{PATIENCE, counting};
+use informer_sides::{TIMEOUT, counting};
 use informer_tokio::{
     Client, Compact, Config, DynamicObject, Factory, InformerSpec, Lister, LossyObjectMeta, MetadataOnly, Notification,
     Object, Resource,
@@ -50,7 +50,7 @@ async fn sync<T: Object>(
     let pods = factory.informer_with(spec);
     let handler = pods.handle(handler);
     factory.start();
-    factory.synced(PATIENCE).await.expect("a complete list");
+    factory.synced(TIMEOUT).await.expect("a complete list");
     assert!(handler.synced().await, "the handler has seen everything");
     (factory, pods.lister())
 }
@@ -70,7 +70,7 @@ fn run<T: Object>(spec: InformerSpec<T>, read: fn(&T) -> bool) -> ! {
     if task.events > 0 {
         let meter = Meter::start();
         task.trigger().expect("a watch to send events on");
-        all_seen.recv_timeout(PATIENCE).expect("all events");
+        all_seen.recv_timeout(TIMEOUT).expect("all events");
         outcome.events = Some(Work::of(&meter, task.events));
     }
 

@@ -12,7 +12,7 @@ use informer_peers::heap::{Allocator, Heap, System, count};
 use informer_peers::side::{Figures, REST};
 use informer_sides::prebuilt::{AT_ONCE, Prebuilt};
 use informer_sides::tiny::{TinyObject, identified, key, object};
-use informer_sides::{PATIENCE, idle};
+use informer_sides::{TIMEOUT, idle};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -80,16 +80,16 @@ fn stalled(events: usize) -> Figures {
     });
     let updates = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&updates);
-    let (told, all_told) = channel();
+    let (delivered, all_delivered) = channel();
     let other = fed.handle(Overflow::default(), move |notification| {
         if matches!(notification, Notification::Updated { .. }) && counted.fetch_add(1, Ordering::Relaxed) + 1 == events
         {
-            told.send(()).expect("main waits");
+            delivered.send(()).expect("main waits");
         }
     });
     fed.list();
     for handler in [&sleeper, &other] {
-        assert!(handler.wait_synced(PATIENCE).expect("no deadlock"), "the list was told");
+        assert!(handler.wait_synced(TIMEOUT).expect("no deadlock"), "the list was told");
     }
     let before = Heap::now();
     for from in (0..events).step_by(AT_ONCE) {
@@ -99,7 +99,7 @@ fn stalled(events: usize) -> Figures {
         }
     }
     // Coalesced events would never arrive, so do not wait long if there are any.
-    let _ = all_told.recv_timeout(if other.stats().merged == 0 { PATIENCE } else { REST });
+    let _ = all_delivered.recv_timeout(if other.stats().merged == 0 { TIMEOUT } else { REST });
     let kept = Heap::now().since(before);
     let mut figures = Figures::new();
     figures.set("stalled-heap", kept.requested.max(0) as f64 / events as f64);

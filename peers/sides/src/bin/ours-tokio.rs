@@ -2,7 +2,7 @@
 
 use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
-use informer_sides::{PATIENCE, counting};
+use informer_sides::{TIMEOUT, counting};
 use informer_tokio::{Client, Config, Factory};
 use k8s_openapi::api::core::v1::Pod;
 use tokio::runtime::Builder;
@@ -19,7 +19,7 @@ fn main() {
         let pods = factory.informer::<Pod>();
         let handler = pods.handle(handler);
         factory.start();
-        factory.synced(PATIENCE).await.expect("a complete list");
+        factory.synced(TIMEOUT).await.expect("a complete list");
         assert!(handler.synced().await, "the handler has seen everything");
         (factory, pods)
     });
@@ -30,7 +30,7 @@ fn main() {
     if task.events > 0 {
         let meter = Meter::start();
         task.trigger().expect("a watch to send events on");
-        all_seen.recv_timeout(PATIENCE).expect("all events");
+        all_seen.recv_timeout(TIMEOUT).expect("all events");
         outcome.events = Some(Work::of(&meter, task.events));
     }
     outcome.print_and_exit()

@@ -1,10 +1,13 @@
-//! Own writes racing with their watch events: a read is never older than a write, and a wait for a write ends.
+//! Shuttle tests of own writes racing with their watch events: a read is never older than a write, and a wait for a
+//! write ends.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::OwnWrites;
 use crate::error::Error;
 use crate::error::Why;
 use crate::informer::ForAdapters;
-use crate::schedules::{applied, fed, finds, object, seldom};
+use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
 use crate::sync::Arc;
 use informer_core::informer::manual::Change;
 use informer_core::lister::overlay::How;
@@ -27,8 +30,8 @@ fn reads(own: &OwnWrites<u32>) -> [Option<u32>; 2] {
 
 #[test]
 fn read_after_put_is_never_older_whenever_the_event_arrives() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let own = informer.own_writes();
         let watch = spawn(move || [2, 3].into_iter().for_each(|n| feeder.apply(applied("a", n)).unwrap()));
@@ -50,8 +53,8 @@ fn read_after_put_is_never_older_whenever_the_event_arrives() {
 /// Neither a late response nor a late event restores the deleted object.
 #[test]
 fn deleted_object_stays_hidden_and_its_recreation_is_shown() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let own = informer.own_writes();
         let watch = spawn(move || {
@@ -69,8 +72,8 @@ fn deleted_object_stays_hidden_and_its_recreation_is_shown() {
 
 #[test]
 fn wait_for_a_write_finds_the_object_or_its_deletion() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let watch = spawn(move || {
             feeder.apply(applied("a", 2)).unwrap();
@@ -86,8 +89,8 @@ fn wait_for_a_write_finds_the_object_or_its_deletion() {
 /// Only the informer is stopped, not its factory.
 #[test]
 fn wait_racing_with_stop_succeeds_only_for_an_accepted_write() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let stopped = informer.clone();
         let stop = spawn(move || stopped.request_stop());
@@ -103,8 +106,8 @@ fn wait_racing_with_stop_succeeds_only_for_an_accepted_write() {
 
 #[test]
 fn detects_cache_and_overlay_read_separately() {
-    finds(|| {
-        let (_factory, informer, feeder) = fed();
+    assert_finds_bug(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let own = Arc::new(informer.own_writes());
         own.put(object("a", 2)).unwrap();

@@ -1,9 +1,12 @@
-//! [`Pages`] with a concurrent writer: live pages never change, and new pages include the caller's own changes.
+//! Shuttle tests of [`Pages`] with a concurrent writer: live pages never change, and new pages include the caller's own
+//! changes.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Entry, ListScope, View};
 use crate::cache::lister::Lister;
 use crate::cache::pages::{Page, Pages};
-use crate::schedules::{applied, fed, finds, object, seldom};
+use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
 use crate::sync::Arc;
 use informer_core::lister::Lister as CoreLister;
 use informer_core::selector::LabelSelector;
@@ -33,8 +36,8 @@ fn follow(nodes: &Lister<u32>, first: Page<u32>) -> Vec<Page<u32>> {
 
 #[test]
 fn live_pages_are_one_snapshot_despite_concurrent_writes() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list(all(1), Version::new("1")).unwrap();
         let writer = spawn(move || {
             feeder.list(all(2), Version::new("2")).unwrap();
@@ -55,8 +58,8 @@ fn live_pages_are_one_snapshot_despite_concurrent_writes() {
 /// The token then continues after its key in a newer snapshot, and the page is marked as moved.
 #[test]
 fn token_continues_in_a_consistent_state_when_its_pages_are_dropped() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list(all(1), Version::new("1")).unwrap();
         let nodes = informer.lister();
         let held = nodes.pages(1);
@@ -75,8 +78,8 @@ fn token_continues_in_a_consistent_state_when_its_pages_are_dropped() {
 /// Pages are shared between callers, but only while the cache is unchanged.
 #[test]
 fn pages_include_earlier_changes_despite_concurrent_readers() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list(all(1), Version::new("1")).unwrap();
         let readers = [informer.lister(), informer.lister()].map(|nodes| spawn(move || nodes.pages(0)));
         let nodes = informer.lister();
@@ -91,8 +94,8 @@ fn pages_include_earlier_changes_despite_concurrent_readers() {
 
 #[test]
 fn detects_revision_read_after_the_objects() {
-    finds(|| {
-        let (_factory, informer, feeder) = fed();
+    assert_finds_bug(|| {
+        let (_factory, informer, feeder) = manual_informer();
         feeder.list(all(1), Version::new("1")).unwrap();
         let nodes = informer.lister();
         let reader = Arc::clone(&informer.0.store);

@@ -1,8 +1,10 @@
-//! [`SharedStore`]: commits are atomic for readers, and an index is complete whenever it exists.
+//! Shuttle tests of [`SharedStore`]: commits are atomic for readers, and an index is complete whenever it exists.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{MAX_IN_PLACE, SharedStore};
 use crate::error::Error;
-use crate::schedules::{finds, seldom};
+use crate::schedules::{assert_finds_bug, check_small_sample};
 use crate::sync::Arc;
 use informer_core::decode::NoGuard;
 use informer_core::fifo::InOrderQueue;
@@ -80,8 +82,8 @@ fn list_is_atomic_for_readers() {
         writer.join().unwrap();
         assert_eq!(store.get(&key(0)).map(|object| *object), Some(2));
     }
-    seldom(|| check(3));
-    seldom(|| check(MANY));
+    check_small_sample(|| check(3));
+    check_small_sample(|| check(MANY));
 }
 
 #[test]
@@ -104,13 +106,13 @@ fn index_added_during_commits_has_every_object() {
             assert_index_complete(store);
         });
     }
-    seldom(|| check(3));
-    seldom(|| check(MANY));
+    check_small_sample(|| check(3));
+    check_small_sample(|| check(MANY));
 }
 
 #[test]
 fn one_of_two_concurrent_adds_of_an_index_fails() {
-    seldom(|| {
+    check_small_sample(|| {
         let store = listed(3);
         let others = [Arc::clone(&store), Arc::clone(&store)];
         let adders = others.map(|store| spawn(move || store.add_index(by_number()).is_ok()));
@@ -123,7 +125,7 @@ fn one_of_two_concurrent_adds_of_an_index_fails() {
 
 #[test]
 fn detects_commit_between_two_reads() {
-    finds(|| {
+    assert_finds_bug(|| {
         let store = listed(2);
         let writer = Arc::clone(&store);
         let writer = spawn(move || relist(&writer, 2, 2));
@@ -135,7 +137,7 @@ fn detects_commit_between_two_reads() {
 
 #[test]
 fn detects_index_added_without_the_writer_lock() {
-    finds(|| {
+    assert_finds_bug(|| {
         let store = listed(2);
         let writer = Arc::clone(&store);
         let indexer = Arc::clone(&store);
@@ -175,7 +177,7 @@ fn indexed_by_each_other(reach: fn(&SharedStore<usize>)) {
 
 #[test]
 fn index_functions_that_change_each_others_caches_are_rejected() {
-    seldom(|| {
+    check_small_sample(|| {
         indexed_by_each_other(|other| {
             assert!(matches!(other.add_index(by_number()), Err(Error::WouldDeadlock { .. })));
             assert!(matches!(other.remove_index("number"), Err(Error::WouldDeadlock { .. })));
@@ -186,5 +188,5 @@ fn index_functions_that_change_each_others_caches_are_rejected() {
 
 #[test]
 fn detects_index_function_locking_another_writer() {
-    finds(|| indexed_by_each_other(|other| drop(other.writer.lock())));
+    assert_finds_bug(|| indexed_by_each_other(|other| drop(other.writer.lock())));
 }

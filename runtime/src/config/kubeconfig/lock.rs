@@ -1,4 +1,4 @@
-//! The two locks on a kubeconfig whose tokens are refreshed.
+//! The two locks on a kubeconfig whose OIDC tokens are refreshed.
 //!
 //! kubectl's lock file stays behind if its owner is killed, and then blocks every later write. So it covers only the
 //! write, and an advisory lock of the operating system covers the requests to the issuer.
@@ -8,22 +8,26 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// Longer than the three requests of another process's refresh.
+/// How long to wait for another process's refresh. That takes up to three requests: the discovery document, and a token
+/// request for each of the two ways to send the client's credentials.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(120);
-/// kubectl holds its lock for one write.
+/// How long to wait for kubectl's lock, which it holds for one write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL: Duration = Duration::from_millis(20);
 
 /// Excludes other refreshes by this library, through any link to the file, until the result is dropped.
+///
+/// It excludes nothing on Windows, if the file cannot be opened, or on a file system without locks.
 pub(crate) fn lock_for_refresh(path: &Path) -> io::Result<Option<File>> {
     // On Windows the lock would also keep everyone from reading the file.
     let file = cfg!(unix).then(|| File::open(path).ok()).flatten();
-    // Any other error means that the file system has no locks.
-    let is_taken = |file: &File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
-    if !wait_until(REFRESH_TIMEOUT, || !file.as_ref().is_some_and(is_taken)) {
+    // Any other error means that the file system has no locks, so the refresh goes ahead without one.
+    let try_acquire = |file: &File| !matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+    if !wait_until(REFRESH_TIMEOUT, || file.as_ref().is_none_or(try_acquire)) {
         return Err(io::Error::other("another process is still refreshing the tokens"));
     }
-    // kubectl may be saving new tokens right now.
+    // kubectl may be saving new tokens right now. A timeout is ignored on purpose: a stale lock file must not prevent
+    // the refresh, and the save reports it.
     wait_until(WRITE_TIMEOUT, || !lock_path(path).exists());
     Ok(file)
 }
@@ -32,7 +36,10 @@ pub(crate) fn lock_for_refresh(path: &Path) -> io::Result<Option<File>> {
 pub(super) struct WriteLock(PathBuf);
 
 impl WriteLock {
-    /// `None` if the folder is not writable, so that kubectl cannot write either.
+    /// Creates the lock file, waiting briefly if it exists.
+    ///
+    /// Returns `None` if the folder is not writable. The kubeconfig itself may still be, and the caller may then write it
+    /// unlocked: kubectl cannot create its lock there either, so it does not write.
     pub(super) fn acquire(path: &Path) -> io::Result<Option<Self>> {
         let path = lock_path(path);
         let mut result = Ok(());
@@ -65,6 +72,7 @@ fn lock_path(path: &Path) -> PathBuf {
     name.into()
 }
 
+/// Polls `is_done`. Returns false on timeout.
 fn wait_until(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
     let started = Instant::now();
     while !is_done() {

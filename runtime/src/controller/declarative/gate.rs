@@ -110,7 +110,7 @@ impl<'a> Rolling<'a> {
             has_children: true,
         };
         if let (Some(plan), Admittance::Hold) = (&self.session.scope.plan, self.staging.rules.admit(&candidate)) {
-            plan.held();
+            plan.mark_rollout_held();
         }
         Gate::Open(None)
     }

@@ -53,7 +53,7 @@ impl Apply<'_> {
         if let Some(metadata) = created["metadata"].as_object_mut() {
             metadata.remove("resourceVersion");
         }
-        plan.write(&self.name(), Effect::Create);
+        plan.record_write(&self.name(), Effect::Create);
         Ok(self.changed(created))
     }
 
@@ -75,9 +75,9 @@ impl Apply<'_> {
         match (response, body) {
             (Ok(after), _) => {
                 if self.rehearsal.is_some() && self.desired.has_nulls() {
-                    plan.incomplete(&format!("a dry run cannot show how the nulls in {} are stored", self.name()));
+                    plan.mark_incomplete(&format!("a dry run cannot show how the nulls in {} are stored", self.name()));
                 }
-                plan.write(&self.name(), Effect::Change { before, after: &after });
+                plan.record_write(&self.name(), Effect::Change { before, after: &after });
                 // The version stays the same in a dry run.
                 self.was_changed = *before != after;
                 Ok(Next::Return(State::Parsed(after)))
@@ -89,7 +89,7 @@ impl Apply<'_> {
             }
             (Err(Error::Api(error)), _) if error.status.code == 403 => {
                 self.report_unchecked(plan, &error);
-                plan.write(&self.name(), Effect::UnknownChange);
+                plan.record_write(&self.name(), Effect::UnknownChange);
                 Ok(self.changed(live.clone()))
             }
             (Err(Error::Api(rejected)), Some(body)) if !rejected.causes.is_empty() => {
@@ -120,7 +120,7 @@ impl Apply<'_> {
             metadata.insert("name".into(), key.name().into());
         }
         let before = self.rehearsal.as_ref().map_or(live, Rehearsal::stored);
-        plan.write(&self.name(), Effect::Recreate { before, after: &after, dependents });
+        plan.record_write(&self.name(), Effect::Recreate { before, after: &after, dependents });
         Ok(self.changed(after))
     }
 
@@ -130,7 +130,7 @@ impl Apply<'_> {
     }
 
     fn report_unchecked(&self, plan: &PlanEntry, error: &ApiError) {
-        plan.incomplete(&format!("the dry run of {} failed: {}", self.name(), error.status));
+        plan.mark_incomplete(&format!("the dry run of {} failed: {}", self.name(), error.status));
     }
 
     async fn dry_run(&self, kind: PatchType, body: &Value) -> Result<Value, Error> {

@@ -1,12 +1,14 @@
-//! [`Items`](super::Items): a key is with one consumer at a time, and is redelivered until its newest state is
-//! acknowledged.
+//! Shuttle tests of [`Items`](super::Items): a key is with one consumer at a time, and is redelivered until its newest
+//! state is acknowledged.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Item, ItemOptions, Items, NextItem};
 use crate::error::Refusal;
 use crate::factory::FactoryCore;
 use crate::handler::{HandlerOptions, Registration};
 use crate::informer::manual::Feeder;
-use crate::schedules::{applied, fed, finds, object, seldom};
+use crate::schedules::{applied, assert_finds_bug, check_small_sample, manual_informer, object};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
 use informer_core::controller::Verdict;
@@ -20,7 +22,7 @@ use std::time::Duration;
 
 /// A stream over a manually populated informer. Retries have no delay, because time does not pass under shuttle.
 fn stream(handler: HandlerOptions) -> (FactoryCore, Feeder<u32>, Items<u32>) {
-    let (factory, informer, feeder) = fed();
+    let (factory, informer, feeder) = manual_informer();
     let limiter = Limiter::exponential(Duration::ZERO, Duration::ZERO);
     let items = Items::new(&informer, ItemOptions { handler, limiter });
     (factory, feeder, items)
@@ -61,7 +63,7 @@ fn consume(items: Items<u32>, seen: &Seen, wanted: &[Obj<u32>]) {
 
 #[test]
 fn failing_consumers_end_with_the_newest_state_of_each_key() {
-    seldom(|| {
+    check_small_sample(|| {
         let (_factory, feeder, items) = stream(HandlerOptions::default());
         feeder.list([object("a", 1), object("b", 1)], Version::new("1")).unwrap();
         let seen = Arc::new(Seen::default());
@@ -78,8 +80,8 @@ fn failing_consumers_end_with_the_newest_state_of_each_key() {
 /// Consumers take turns holding the filter. None may miss a wake-up, and notifications must keep their order.
 #[test]
 fn filtered_consumers_end_with_the_matching_objects() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         let items = Items::filtered(&informer, ItemOptions::default(), |object| **object % 2 == 1);
         feeder.list([object("a", 1), object("b", 2)], Version::new("2")).unwrap();
         let has = Arc::new(Mutex::new(BTreeMap::new()));
@@ -114,7 +116,7 @@ fn filtered_consumers_end_with_the_matching_objects() {
 /// A deletion carries the last delivered object and repeats until it is acknowledged. Then no state remains.
 #[test]
 fn deletion_during_retries_is_delivered_until_acknowledged() {
-    seldom(|| {
+    check_small_sample(|| {
         let (_factory, feeder, mut items) = stream(HandlerOptions::default());
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let first = items.next().unwrap();
@@ -139,7 +141,7 @@ fn deletion_during_retries_is_delivered_until_acknowledged() {
 /// The writer that the full stream blocks must resume, and `wait_finished` must wait for the unacknowledged item.
 #[test]
 fn dropping_the_stream_unblocks_its_writer_and_waits_for_the_item_in_flight() {
-    seldom(|| {
+    check_small_sample(|| {
         let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 1 });
         let (_factory, feeder, mut items) = stream(options);
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
@@ -190,13 +192,13 @@ fn on_synced_is_not_called_after_the_stream_is_finished() {
         *registration.lock() = None;
         assert!(!late.load(Ordering::Acquire), "called after the end");
     }
-    seldom(|| check(&[]));
-    seldom(|| check(&[object("a", 1)]));
+    check_small_sample(|| check(&[]));
+    check_small_sample(|| check(&[object("a", 1)]));
 }
 
 #[test]
 fn detects_acknowledgement_without_notify() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (_factory, feeder, mut items) = stream(HandlerOptions::default());
         feeder.list([object("a", 1)], Version::new("1")).unwrap();
         let mut item = items.next().unwrap();

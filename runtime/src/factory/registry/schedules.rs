@@ -1,11 +1,14 @@
-//! [`InformerRegistry`](super::InformerRegistry): a request for an informer returns a live one or an error.
+//! Shuttle tests of [`InformerRegistry`](super::InformerRegistry): a request for an informer returns a live one or an
+//! error.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use crate::error::Error;
 use crate::factory::FactoryCore;
 use crate::factory::refcount::{Leasable, Lease};
 use crate::informer::driver::{Drive, IoAction, IoEvent};
 use crate::informer::{ForAdapters, InformerHandle, InformerSpec};
-use crate::schedules::{factory, finds, seldom};
+use crate::schedules::{assert_finds_bug, check_small_sample, factory};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::time::Time;
@@ -19,7 +22,7 @@ fn spec() -> InformerSpec<DynamicObject> {
 }
 
 fn is_leaving(pods: &Pods) -> bool {
-    pods.0.status.leaving.load(Ordering::Acquire)
+    pods.0.status.stop_requested.load(Ordering::Acquire)
 }
 
 /// Asserts that `pods` is the only registered informer, and that no other waits for a start.
@@ -60,7 +63,7 @@ fn start(factory: &FactoryCore) {
 /// The new lease is counted before another thread can see a count of zero.
 #[test]
 fn lease_taken_while_the_last_is_dropped_gets_a_live_informer() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let (first, lease) = factory.lease(spec()).unwrap();
         let last = spawn(move || drop(lease));
@@ -75,7 +78,7 @@ fn lease_taken_while_the_last_is_dropped_gets_a_live_informer() {
 
 #[test]
 fn unleased_request_while_the_last_lease_is_dropped_keeps_the_informer() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let (_, lease) = factory.lease(spec()).unwrap();
         let last = spawn(move || drop(lease));
@@ -89,7 +92,7 @@ fn unleased_request_while_the_last_lease_is_dropped_keeps_the_informer() {
 
 #[test]
 fn concurrently_cloned_leases_stop_the_informer_with_the_last_drop() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let (pods, lease) = factory.lease(spec()).unwrap();
         let others = [lease.clone(), lease.clone()].map(|lease| {
@@ -111,7 +114,7 @@ fn concurrently_cloned_leases_stop_the_informer_with_the_last_drop() {
 /// However far the start has got, the handlers are closed and the driver stops.
 #[test]
 fn last_lease_dropped_during_start_stops_the_informer() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let (pods, lease) = factory.lease(spec()).unwrap();
         let (_, mut deliveries) = pods.channel(Default::default());
@@ -129,7 +132,7 @@ fn last_lease_dropped_during_start_stops_the_informer() {
 /// A concurrent request returns either the stopping informer or a new one that keeps running.
 #[test]
 fn informer_requested_during_its_stop_is_the_old_or_a_new_one() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let first = factory.informer(spec()).unwrap();
         let stopped = first.clone();
@@ -148,7 +151,7 @@ fn informer_requested_during_its_stop_is_the_old_or_a_new_one() {
 /// After a start, every informer requested before it counts as started, even one that a concurrent start took.
 #[test]
 fn concurrent_starts_both_see_the_informer_as_started() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let other = Arc::clone(&factory);
         let request_and_start = |factory: &FactoryCore| {
@@ -167,7 +170,7 @@ fn concurrent_starts_both_see_the_informer_as_started() {
 /// Every driver is either driven or dropped.
 #[test]
 fn start_racing_with_factory_stop_leaves_nothing_running() {
-    seldom(|| {
+    check_small_sample(|| {
         let factory = Arc::new(factory());
         let pods = factory.informer(spec()).unwrap();
         let (_, mut deliveries) = pods.channel(Default::default());
@@ -185,7 +188,7 @@ fn start_racing_with_factory_stop_leaves_nothing_running() {
 
 #[test]
 fn detects_lease_counted_after_the_lookup() {
-    finds(|| {
+    assert_finds_bug(|| {
         let factory = Arc::new(factory());
         let (known, lease) = factory.lease(spec()).unwrap();
         let last = spawn(move || drop(lease));

@@ -1,8 +1,11 @@
-//! [`DecodePool`]: a shared batch is complete and in order under any distribution of its parts, and every thread exits.
+//! Shuttle tests of [`DecodePool`]: a shared batch is complete and in order under any distribution of its parts, and
+//! every thread exits.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::tests::{list, widgets};
 use super::{DecodePool, Lives};
-use crate::schedules::{finds, seldom};
+use crate::schedules::{assert_finds_bug, check_small_sample};
 use crate::sync::Arc;
 use informer_core::DynamicObject;
 use informer_core::decode::Codec;
@@ -12,13 +15,13 @@ use shuttle::thread::spawn;
 const OBJECTS: usize = 17;
 
 /// Waits until all pool threads have exited. It has no timeout, because deadlines never pass under shuttle.
-fn wait_for_exit(lives: &Lives) {
+fn wait_for_exit(wait_group: &Lives) {
     loop {
-        let seen = lives.signal().generation();
-        if lives.count() == 0 {
+        let seen = wait_group.signal().generation();
+        if wait_group.count() == 0 {
             return;
         }
-        lives.signal().wait_past(seen, None);
+        wait_group.signal().wait_past(seen, None);
     }
 }
 
@@ -30,48 +33,48 @@ fn read(pool: &Arc<DecodePool>) {
 
 #[test]
 fn shared_batch_is_complete_and_in_order() {
-    seldom(|| {
+    check_small_sample(|| {
         let pool = Arc::new(DecodePool::new(2, Arc::default()));
         read(&pool);
         read(&pool);
         pool.close();
-        wait_for_exit(&pool.lives);
+        wait_for_exit(&pool.wait_group);
         assert!(pool.state.lock().batches.is_empty());
     });
 }
 
 #[test]
 fn two_drivers_share_the_pool() {
-    seldom(|| {
+    check_small_sample(|| {
         let pool = Arc::new(DecodePool::new(1, Arc::default()));
         let other = Arc::clone(&pool);
         let other = spawn(move || read(&other));
         read(&pool);
         other.join().unwrap();
         pool.close();
-        wait_for_exit(&pool.lives);
+        wait_for_exit(&pool.wait_group);
     });
 }
 
 #[test]
 fn a_close_during_a_batch_loses_nothing_and_ends_every_thread() {
-    seldom(|| {
+    check_small_sample(|| {
         let pool = Arc::new(DecodePool::new(2, Arc::default()));
         let closer = Arc::clone(&pool);
         let closer = spawn(move || closer.close());
         read(&pool);
         closer.join().unwrap();
-        wait_for_exit(&pool.lives);
+        wait_for_exit(&pool.wait_group);
         assert_eq!(pool.state.lock().threads, 0);
     });
 }
 
 #[test]
 fn detects_close_without_notify() {
-    finds(|| {
+    assert_finds_bug(|| {
         let pool = Arc::new(DecodePool::new(1, Arc::default()));
         read(&pool);
         pool.state.lock().closed = true;
-        wait_for_exit(&pool.lives);
+        wait_for_exit(&pool.wait_group);
     });
 }

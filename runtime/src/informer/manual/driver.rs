@@ -56,8 +56,8 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
         mut driver: InformerDriver<T>,
         inner: &Arc<Inner<T>>,
         shared: &Arc<Shared>,
-    ) -> (Arc<Self>, FedDrive<T>) {
-        let life = driver.take_life();
+    ) -> (Arc<Self>, ManualDrive<T>) {
+        let wait_guard = driver.take_wait_guard();
         let state = SlotState {
             driver: Some(Box::new(driver)),
             waiting: 0,
@@ -67,7 +67,8 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
             adapter_deadline: None,
         };
         let slot = Arc::new(DriverSlot { state: Mutex::new(state), free: Condvar::new(), shared: Arc::clone(shared) });
-        let drive = FedDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _life: life };
+        let drive =
+            ManualDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _wait_guard: wait_guard };
         (slot, drive)
     }
 
@@ -220,12 +221,12 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
 
 /// The adapter's handle to the driver. It never waits: an event that finds the driver taken is applied at the next
 /// wake-up.
-pub(crate) struct FedDrive<T: Send + Sync + 'static> {
+pub(crate) struct ManualDrive<T: Send + Sync + 'static> {
     slot: Arc<DriverSlot<T>>,
     inner: Arc<Inner<T>>,
     /// The event that could not be delivered because a feeder had the driver.
     deferred: Option<DeferredEvent>,
-    _life: Option<Life>,
+    _wait_guard: Option<Life>,
 }
 
 /// An event from the adapter that waits until the driver is free.
@@ -244,7 +245,7 @@ impl DeferredEvent {
     }
 }
 
-impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
+impl<T: Send + Sync + 'static> Drive for ManualDrive<T> {
     fn handle(&mut self, now: Time, event: IoEvent<'_>) {
         // This informer sends no requests, so every event is a stop or a tick.
         let event = if matches!(event, IoEvent::Stop) {
@@ -284,7 +285,7 @@ impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
     }
 }
 
-impl<T: Send + Sync + 'static> Drop for FedDrive<T> {
+impl<T: Send + Sync + 'static> Drop for ManualDrive<T> {
     /// Stops the informer, because nothing else would close its handlers.
     fn drop(&mut self) {
         self.slot.end();

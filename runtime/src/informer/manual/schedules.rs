@@ -1,4 +1,6 @@
-//! [`DriverSlot`]: no request is lost while another thread has the driver.
+//! Shuttle tests of [`DriverSlot`]: no request is lost while another thread has the driver.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::*;
 use crate::config::Config;
@@ -7,7 +9,7 @@ use crate::handler::{Deliveries, HandlerOptions, Lent};
 use crate::informer::ForAdapters;
 use crate::informer::driver::{IoAction, IoEvent};
 use crate::observe::Observed;
-use crate::schedules::{self, finds, seldom};
+use crate::schedules::{self, assert_finds_bug, check_small_sample};
 use crate::sync::OnceLock;
 use crate::sync::atomic::Ordering;
 use informer_core::Resource;
@@ -15,8 +17,8 @@ use informer_core::informer::Notice;
 use informer_core::time::Time;
 use shuttle::thread::spawn;
 
-fn fed() -> (Arc<FactoryCore>, InformerHandle<u32>, Arc<Feeder<u32>>) {
-    let (factory, informer, feeder) = schedules::fed();
+fn manual_informer() -> (Arc<FactoryCore>, InformerHandle<u32>, Arc<Feeder<u32>>) {
+    let (factory, informer, feeder) = schedules::manual_informer();
     feeder.list([], Version::new("1")).unwrap();
     (Arc::new(factory), informer, Arc::new(feeder))
 }
@@ -55,8 +57,8 @@ fn versions(mut deliveries: Deliveries<u32>) -> Vec<u32> {
 
 #[test]
 fn handler_added_during_feeding_sees_changes_in_order() {
-    seldom(|| {
-        let (factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (factory, informer, feeder) = manual_informer();
         let adapter = Arc::clone(&factory);
         let adapter = spawn(move || run_adapter(&adapter));
         let one = spawn(move || {
@@ -81,8 +83,8 @@ fn handler_added_during_feeding_sees_changes_in_order() {
 
 #[test]
 fn stop_during_feeding_returns_the_unapplied_changes() {
-    seldom(|| {
-        let (factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (factory, informer, feeder) = manual_informer();
         let adapter = Arc::clone(&factory);
         let adapter = spawn(move || run_adapter(&adapter));
         let feeders: Vec<_> = [2, 3]
@@ -107,8 +109,8 @@ fn stop_during_feeding_returns_the_unapplied_changes() {
 /// If a feeder has the driver when the adapter is dropped, the feeder stops it.
 #[test]
 fn dropping_the_adapter_during_feeding_closes_the_handlers() {
-    seldom(|| {
-        let (factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (factory, informer, feeder) = manual_informer();
         let driver = factory.take_unstarted().remove(0);
         let (_, deliveries) = informer.channel(HandlerOptions::default());
         let one = spawn(move || _ = feeder.apply(applied(2)));
@@ -124,8 +126,8 @@ fn dropping_the_adapter_during_feeding_closes_the_handlers() {
 /// A waiter that finds the driver taken is woken when the feeder returns it.
 #[test]
 fn room_resolves_despite_concurrent_feeders() {
-    seldom(|| {
-        let (_factory, informer, feeder) = fed();
+    check_small_sample(|| {
+        let (_factory, informer, feeder) = manual_informer();
         let options = HandlerOptions::default().with_overflow(informer_core::listener::Overflow::Pause { limit: 1 });
         let (_, mut deliveries) = informer.channel(options);
         let feeds = Arc::clone(&feeder);
@@ -182,7 +184,7 @@ fn first_list(two: &Two, this: usize) {
 
 #[test]
 fn observers_that_feed_each_other_are_refused_without_deadlock() {
-    seldom(|| {
+    check_small_sample(|| {
         let (_factory, two) = two(|two, this| {
             let refused = two[1 - this].1.list([], Version::new("2")).unwrap_err();
             assert!(matches!(refused.why, Refusal::Inside { .. }), "{refused}");
@@ -196,7 +198,7 @@ fn observers_that_feed_each_other_are_refused_without_deadlock() {
 
 #[test]
 fn feeding_index_function_and_indexing_observer_do_not_deadlock() {
-    seldom(|| {
+    check_small_sample(|| {
         let (_factory, two) = two(|two, this| {
             two[1 - this].0.try_index("from an observer", |n| **n).unwrap();
         });
@@ -222,7 +224,7 @@ fn feeding_index_function_and_indexing_observer_do_not_deadlock() {
 
 #[test]
 fn detects_observer_waiting_for_a_driver_without_the_lock_order_check() {
-    finds(|| {
+    assert_finds_bug(|| {
         let (_factory, two) = two(|two, this| {
             let slot = &two[1 - this].1.slot;
             let mut state = slot.state.lock();

@@ -1,9 +1,11 @@
-//! [`CatchUp`](super::CatchUp): a waiter either sees the version or gets an error.
+//! Shuttle tests of [`CatchUp`](super::CatchUp): a waiter either sees the version or gets an error.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Inner, Why};
 use crate::error::Error;
 use crate::informer::{ForAdapters, InformerHandle, InformerSpec};
-use crate::schedules::{factory, finds, often};
+use crate::schedules::{assert_finds_bug, check_sampled, factory};
 use crate::sync::Arc;
 use informer_core::fifo::InOrderQueue;
 use informer_core::store::Commit;
@@ -44,14 +46,14 @@ fn wait(pods: &InformerHandle<DynamicObject>, version: &str) -> Result<(), Error
     loop {
         match catch_up.check()? {
             Ok(()) => return Ok(()),
-            Err(seen) => assert!(pods.0.status.moved.wait_past(seen, None)),
+            Err(seen) => assert!(pods.0.status.store_changed.wait_past(seen, None)),
         }
     }
 }
 
 #[test]
 fn waiter_sees_a_version_committed_concurrently() {
-    often(|| {
+    check_sampled(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
         let driver = spawn(move || [7, 8].into_iter().for_each(|version| commit(&inner, version)));
@@ -64,7 +66,7 @@ fn waiter_sees_a_version_committed_concurrently() {
 
 #[test]
 fn waiters_for_different_versions_both_finish() {
-    often(|| {
+    check_sampled(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
         let other = pods.clone();
@@ -78,7 +80,7 @@ fn waiters_for_different_versions_both_finish() {
 
 #[test]
 fn waiter_sees_commits_before_a_stop_and_fails_for_later_versions() {
-    often(|| {
+    check_sampled(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
         let driver = spawn(move || {
@@ -94,7 +96,7 @@ fn waiter_sees_commits_before_a_stop_and_fails_for_later_versions() {
 
 #[test]
 fn detects_notify_before_commit() {
-    finds(|| {
+    assert_finds_bug(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
         let driver = spawn(move || {
@@ -108,15 +110,15 @@ fn detects_notify_before_commit() {
 
 #[test]
 fn detects_waiter_counted_after_its_check() {
-    finds(|| {
+    assert_finds_bug(|| {
         let pods = pods();
         let inner = Arc::clone(&pods.0);
         let driver = spawn(move || commit(&inner, 7));
         let status = &pods.0.status;
-        let seen = status.moved.generation();
+        let seen = status.store_changed.generation();
         if pods.read(|store| store.version().is_empty()) {
             let _counted = pods.catch_up_to(&Version::new("7"));
-            assert!(status.moved.wait_past(seen, None));
+            assert!(status.store_changed.wait_past(seen, None));
         }
         driver.join().unwrap();
     });

@@ -1,7 +1,9 @@
-//! [`Inbox`]: there is one driver, and no message is left in the queue.
+//! Shuttle tests of [`Inbox`]: there is one driver, and no message is left in the queue.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Driver, Inbox};
-use crate::schedules::{always, finds, often};
+use crate::schedules::{assert_finds_bug, check_exhaustive, check_sampled};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Signal};
 use shuttle::thread::spawn;
@@ -70,12 +72,12 @@ fn two_starts(begin: Begin) {
 
 #[test]
 fn concurrent_starts_share_one_driver_despite_a_failed_spawn() {
-    often(|| two_starts(|adapter, thread| adapter.inbox.begin(thread)));
+    check_sampled(|| two_starts(|adapter, thread| adapter.inbox.begin(thread)));
 }
 
 #[test]
 fn detects_driver_marked_running_before_its_spawn() {
-    finds(|| {
+    assert_finds_bug(|| {
         two_starts(|adapter, thread| {
             let before = std::mem::replace(&mut adapter.inbox.0.lock().driver, Driver::Running);
             if before == Driver::None { thread() } else { Ok(()) }
@@ -97,12 +99,12 @@ fn race_end(end: fn(&Inbox<Arc<()>>)) {
 
 #[test]
 fn message_put_while_the_driver_ends_is_dropped() {
-    always(|| race_end(Inbox::end));
+    check_exhaustive(|| race_end(Inbox::end));
 }
 
 #[test]
 fn detects_queue_cleared_before_it_is_closed() {
-    finds(|| {
+    assert_finds_bug(|| {
         race_end(|inbox| {
             drop(inbox.take());
             inbox.0.lock().driver = Driver::Ended;

@@ -1,7 +1,10 @@
-//! [`Aside`]: calls run one at a time, every caller gets a turn, and no result is older than its request.
+//! Shuttle tests of [`Aside`]: calls run one at a time, every caller gets a turn, and no result is older than its
+//! request.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Answered, Aside, Turn};
-use crate::schedules::{finds, often};
+use crate::schedules::{assert_finds_bug, check_sampled};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use shuttle::thread::spawn;
@@ -22,7 +25,7 @@ fn three_calls(call: fn(Turn, Instant, Arc<AtomicBool>)) {
 
 #[test]
 fn calls_run_one_at_a_time_and_each_returns() {
-    often(|| {
+    check_sampled(|| {
         three_calls(|turn, by, is_called| {
             let answer = turn.call(by, move || {
                 assert!(!is_called.swap(true, Ordering::AcqRel), "two at once");
@@ -35,7 +38,7 @@ fn calls_run_one_at_a_time_and_each_returns() {
 
 #[test]
 fn detects_turn_released_without_notify() {
-    finds(|| {
+    assert_finds_bug(|| {
         three_calls(|turn, _, _| {
             *turn.state.is_busy.lock() = false;
             std::mem::forget(turn);
@@ -64,7 +67,7 @@ fn three_questions(ask: fn(Turn, &Answered<usize>, Instant, Arc<AtomicUsize>) ->
 
 #[test]
 fn shared_result_never_predates_the_request() {
-    often(|| {
+    check_sampled(|| {
         three_questions(|turn, answered, by, state| {
             turn.ask(answered, by, move || state.load(Ordering::Acquire)).unwrap().unwrap()
         });
@@ -73,7 +76,7 @@ fn shared_result_never_predates_the_request() {
 
 #[test]
 fn detects_reuse_of_a_stale_result() {
-    finds(|| {
+    assert_finds_bug(|| {
         three_questions(|mut turn, answered, by, state| {
             let began = answered.0.lock().as_ref().map(|last| last.started);
             turn.since = began.unwrap_or(turn.since);

@@ -1,7 +1,10 @@
-//! [`Link`]: the reader resumes whenever it may, and a cancel never shuts down a connection that will be reused.
+//! Shuttle tests of [`Link`]: the reader resumes whenever it may, and a cancel never shuts down a connection that will
+//! be reused.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Link, MAX_UNTAKEN};
-use crate::schedules::{finds, often};
+use crate::schedules::{assert_finds_bug, check_sampled};
 use crate::sync::Lives;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Signal};
@@ -43,7 +46,7 @@ fn three_chunks(take: fn(&Link<()>)) {
 
 #[test]
 fn reader_resumes_when_chunks_are_consumed_and_pause_ends() {
-    often(|| {
+    check_sampled(|| {
         three_chunks(|link| {
             link.pause(true);
             link.taken(CHUNK);
@@ -54,16 +57,16 @@ fn reader_resumes_when_chunks_are_consumed_and_pause_ends() {
 
 #[test]
 fn detects_chunk_consumed_without_notify() {
-    finds(|| three_chunks(|link| link.state.lock().untaken -= CHUNK));
+    assert_finds_bug(|| three_chunks(|link| link.state.lock().untaken -= CHUNK));
 }
 
 /// A connection is either returned to the pool or shut down, never both. The wait group counts the reader until it has
 /// ended.
 #[test]
 fn cancel_racing_with_response_end_does_not_shut_down_a_returned_connection() {
-    often(|| {
-        let lives = Arc::new(Lives::default());
-        let link = Arc::new(Link::new(lives.enter(), None));
+    check_sampled(|| {
+        let wait_group = Arc::new(Lives::default());
+        let link = Arc::new(Link::new(wait_group.enter(), None));
         assert!(link.attach(()));
         let ended = Arc::new(AtomicBool::new(false));
         let reads = Arc::clone(&link);
@@ -77,11 +80,11 @@ fn cancel_racing_with_response_end_does_not_shut_down_a_returned_connection() {
         link.pause(true);
         let shut = link.cancel().is_some();
         loop {
-            let seen = lives.signal().generation();
-            if lives.count() == 0 {
+            let seen = wait_group.signal().generation();
+            if wait_group.count() == 0 {
                 break;
             }
-            lives.signal().wait_past(seen, None);
+            wait_group.signal().wait_past(seen, None);
         }
         assert!(ended.load(Ordering::Acquire), "it is counted until it has ended");
         assert_eq!(reader.join().unwrap(), !shut);

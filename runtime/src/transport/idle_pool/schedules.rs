@@ -1,13 +1,15 @@
-//! [`Idle`]: a connection is handed out once, and none is lost.
+//! Shuttle tests of [`Idle`]: a connection is handed out once, and none is lost.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::Idle;
-use crate::schedules::{always, finds};
+use crate::schedules::{assert_finds_bug, check_exhaustive};
 use crate::sync::Arc;
 use shuttle::thread::spawn;
 
 #[test]
 fn a_connection_is_handed_out_once_and_none_is_lost() {
-    always(|| {
+    check_exhaustive(|| {
         let idle = Arc::new(Idle::default());
         idle.keep(1);
         let others = [Arc::clone(&idle), Arc::clone(&idle)];
@@ -23,7 +25,7 @@ fn a_connection_is_handed_out_once_and_none_is_lost() {
 
 #[test]
 fn detects_race_between_check_and_take() {
-    finds(|| {
+    assert_finds_bug(|| {
         let idle = Arc::new(Idle::default());
         idle.keep(1);
         let other = Arc::clone(&idle);

@@ -102,8 +102,12 @@ impl Draft {
                 Step::Item { index, .. } => &mut value[index],
             });
             match (last, holder) {
-                (Step::Member(name), holder) => _ = remove(holder, name),
-                (Step::Item { index, .. }, Value::Array(list)) => _ = list.remove(*index),
+                (Step::Member(name), holder) => {
+                    remove(holder, name);
+                }
+                (Step::Item { index, .. }, Value::Array(list)) => {
+                    list.remove(*index);
+                }
                 (Step::Item { .. }, _) => {}
             }
         }

@@ -1,8 +1,10 @@
-//! [`TokenFile`]: a token that the server has rejected does not come back.
+//! Shuttle tests of [`TokenFile`]: a token that the server has rejected does not come back.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{CachedToken, ConfigError, Secret, TokenFile};
 use crate::config::scratch::Scratch;
-use crate::schedules::{finds, seldom};
+use crate::schedules::{assert_finds_bug, check_small_sample};
 use crate::sync::Arc;
 use shuttle::thread::{spawn, yield_now};
 use std::time::Instant;
@@ -29,12 +31,12 @@ fn race_rotation(current: fn(&TokenFile, force: bool) -> Secret) {
 
 #[test]
 fn read_started_before_a_rejection_does_not_overwrite_the_new_token() {
-    seldom(|| race_rotation(|file, force| file.current_by(Instant::now(), force, read).unwrap()));
+    check_small_sample(|| race_rotation(|file, force| file.current_by(Instant::now(), force, read).unwrap()));
 }
 
 #[test]
 fn detects_reads_ordered_by_their_end() {
-    finds(|| {
+    assert_finds_bug(|| {
         race_rotation(|file, force| {
             if !force && let Some(last) = &*file.last.lock() {
                 return last.token.clone();

@@ -1,8 +1,11 @@
-//! [`TlsSource`]: a connection that starts after `suspect` gets file contents that are no older than that call.
+//! Shuttle tests of [`TlsSource`]: a connection that starts after `suspect` gets file contents that are no older than
+//! that call.
+//!
+//! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
 use super::{Stamps, TlsSource, client_config, fail};
 use crate::config::{Config, ConfigError, HttpVersion};
-use crate::schedules::{finds, seldom};
+use crate::schedules::{assert_finds_bug, check_small_sample};
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use rustls::ClientConfig;
@@ -46,17 +49,17 @@ fn replace_files(old_are_valid: bool, current: fn(&TlsSource, &Files) -> Arc<Cli
 
 #[test]
 fn read_started_before_suspect_does_not_overwrite_newer_files() {
-    seldom(|| replace_files(true, |source, files| source.current_by(Stamps::default(), || files.read())));
+    check_small_sample(|| replace_files(true, |source, files| source.current_by(Stamps::default(), || files.read())));
 }
 
 #[test]
 fn read_error_from_before_a_replacement_is_discarded() {
-    seldom(|| replace_files(false, |source, files| source.current_by(Stamps::default(), || files.read())));
+    check_small_sample(|| replace_files(false, |source, files| source.current_by(Stamps::default(), || files.read())));
 }
 
 #[test]
 fn detects_reads_ordered_by_their_end() {
-    finds(|| {
+    assert_finds_bug(|| {
         replace_files(true, |source, files| {
             let known = source.state.lock();
             if known.suspected.is_none() {

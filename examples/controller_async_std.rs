@@ -1,8 +1,8 @@
-//! A controller on async-std: one ConfigMap for each Widget, whatever happens around it.
+//! A controller on async-std: one ConfigMap for each Widget.
 //!
 //! ```text
-//! cargo run --release --example controller_async_std                        # a simulated API server, restarted under it
-//! cargo run --release --example controller_async_std -- --kubeconfig FILE   # a real cluster, in a namespace of its own
+//! cargo run --release --example controller_async_std                        # a simulated API server, with restarts
+//! cargo run --release --example controller_async_std -- --kubeconfig FILE   # a real cluster, in a new namespace
 //! ```
 
 use async_std::task::{block_on, spawn_blocking};
@@ -18,9 +18,9 @@ fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
 
 async fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     let started = Instant::now();
-    // The world uses a blocking client: it lives on threads of its own.
+    // `World` uses the blocking client, so keep it off the async threads.
     let mut world = spawn_blocking(World::from_arguments).await?;
-    println!("a controller on async-std against {}, namespace {}", world.place(), world.namespace());
+    println!("a controller on async-std against {}, namespace {}", world.description(), world.namespace());
 
     let client = Client::connect(world.config())?;
     let factory = Factory::new(client);
@@ -37,24 +37,23 @@ async fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     factory.start();
     factory.synced(Duration::from_secs(30)).await?;
 
-    let (world, checked) = spawn_blocking(move || {
-        world.live()?;
+    let (world, summary, checked) = spawn_blocking(move || {
+        world.run_workload()?;
         let checked = world.check()?;
-        let story = world.to_string();
-        world.end_of_days()?;
+        let summary = world.to_string();
+        world.delete_all_widgets()?;
         world.check()?;
-        Ok::<_, Box<dyn Error + Send + Sync>>(((world, story), checked))
+        Ok::<_, Box<dyn Error + Send + Sync>>((world, summary, checked))
     })
     .await?;
-    let (world, story) = world;
     let counts = controller.counts();
     factory.stop(Duration::from_secs(10)).await?;
     spawn_blocking(move || world.clean_up()).await?;
-    println!("{story}");
+    println!("{summary}");
     println!("{} reconciles, {} retried after an error", counts.reconciles, counts.failures);
     println!(
-        "checked in {:.1} s: {} children, each with the text and the uid of its widget, none too many; none left after \
-         the last widget went",
+        "checked in {:.1} s: {} children, each with the text and the uid of its widget, and no others; none \
+         remained after the widgets were deleted",
         started.elapsed().as_secs_f32(),
         checked.children
     );

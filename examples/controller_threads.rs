@@ -1,4 +1,4 @@
-//! A controller on plain threads: almost line for line what `controller_tokio` does, and the same reconcile logic.
+//! A controller on plain threads: one ConfigMap for each Widget, with the same logic as `controller_tokio`.
 //!
 //! ```text
 //! cargo run --release --example controller_threads [-- --kubeconfig FILE]
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     let started = Instant::now();
     let mut world = World::from_arguments()?;
-    println!("a controller on threads against {}, namespace {}", world.place(), world.namespace());
+    println!("a controller on threads against {}, namespace {}", world.description(), world.namespace());
 
     let client = Client::connect(world.config())?;
     let factory = Factory::new(client);
@@ -30,19 +30,19 @@ fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     factory.start();
     factory.synced(Duration::from_secs(30))?;
 
-    world.live()?;
+    world.run_workload()?;
     let checked = world.check()?;
-    let story = world.to_string();
-    world.end_of_days()?;
+    let summary = world.to_string();
+    world.delete_all_widgets()?;
     world.check()?;
     let counts = controller.counts();
     factory.stop(Duration::from_secs(10))?;
     world.clean_up()?;
-    println!("{story}");
+    println!("{summary}");
     println!("{} reconciles, {} retried after an error", counts.reconciles, counts.failures);
     println!(
-        "checked in {:.1} s: {} children, each with the text and the uid of its widget, none too many; none left after \
-         the last widget went",
+        "checked in {:.1} s: {} children, each with the text and the uid of its widget, and no others; none \
+         remained after the widgets were deleted",
         started.elapsed().as_secs_f32(),
         checked.children
     );

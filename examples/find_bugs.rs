@@ -11,7 +11,8 @@ fn main() -> Result<ExitCode, informer_testkit::Error> {
     for (number, case) in (1..).zip(CASES) {
         println!("{number}. {}", case.title);
         let started = Instant::now();
-        let (buggy, fixed) = (case.explorer(false).run()?, case.explorer(true).run()?);
+        let buggy = case.explorer(false).run()?;
+        let fixed = case.explorer(true).run()?;
         println!("buggy: {buggy}\nfixed: {fixed}\n({:.1?})\n", started.elapsed());
         passed += usize::from(!buggy.findings.is_empty() && fixed.findings.is_empty());
     }

@@ -5,7 +5,7 @@
 //! cargo run --release --example indexer_tour
 //! ```
 //!
-//! It is the core's [`Store`] that is shown here. An informer keeps one up to date and adds locks: there the same calls
+//! This uses the core's [`Store`] directly. An informer keeps one up to date and adds locks. Its equivalent calls
 //! are `informer.index("language", …)`, `informer.label_index("language")` and `lister.pages(5)`.
 
 use informer_core::lister::{ListId, Lister, PageToken, View};
@@ -17,7 +17,7 @@ use serde::Deserialize;
 use std::borrow::Cow;
 use std::error::Error;
 
-/// As much of a pod as the tour needs.
+/// The fields of a Pod that the tour needs.
 #[derive(Deserialize)]
 struct Pod {
     metadata: Metadata,
@@ -26,7 +26,7 @@ struct Pod {
 
 informer_core::impl_object!(Pod, Resource::namespaced("", "v1", "pods", "Pod"));
 
-/// What a pod serves: values of an index may be of a type of one's own.
+/// The service that a pod provides. It shows that an index can have values of your own type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Service {
     Api,
@@ -54,18 +54,18 @@ impl IndexValue for Service {
     }
 }
 
-/// One value or none: the label.
+/// An index function with at most one value: the label `language`.
 fn language(pod: &Obj<Pod>) -> Option<String> {
     pod.metadata().label("language").map(String::from)
 }
 
-/// None, one or several: the annotation is a list.
+/// An index function with any number of values: the comma-separated annotation `services`.
 fn services(pod: &Obj<Pod>) -> Vec<Service> {
     let list = pod.metadata().annotation("services").unwrap_or_default();
     list.split(',').filter_map(Service::from_text).collect()
 }
 
-/// Name, language, services, priority.
+/// Key, language, services, priority.
 type Row = (&'static str, &'static str, &'static str, u8);
 
 const PODS: [Row; 12] = [
@@ -112,7 +112,7 @@ fn values(store: &Store<Pod>, index: &str) -> Result<String, IndexError> {
     Ok(values.join(" "))
 }
 
-/// Prints a line, and holds it against what it should be.
+/// Prints a result, and asserts that it is the expected one.
 fn show(what: &str, found: &str, expected: &str) {
     println!("  {what:<34} {found}");
     assert_eq!(found, expected, "{what}");
@@ -136,16 +136,16 @@ fn main() -> Result<(), Box<dyn Error>> {
     show("in rust", &rust, "shop/catalog shop/images shop/search");
     let images = store.get("shop/images").ok_or("it was just listed")?;
     show("one of them", &format!("{images:?} {:?}", services(images)), "shop/images@5 [Web, Cache]");
-    // One pod may stand under several values, and is the same object there.
+    // A pod can be indexed under several values without being copied.
     let cache = keys(store.by_value::<Service>("service", &Service::Cache)?);
     show("a cache", &cache, "blog/sessions shop/cart shop/images shop/search");
     let web = keys(store.by_value::<Service>("service", &Service::Web)?);
     show("on the web", &web, "blog/feed blog/front shop/front shop/images");
-    show("in a language nobody uses", &keys(store.by_index("language", "cobol")?), "none");
+    show("in an unused language", &keys(store.by_index("language", "cobol")?), "none");
     let error = store.by_index("colour", "red").map(keys).unwrap_err().to_string();
-    show("in an index that is not there", &error, "there is no index \"colour\": add it to the informer first");
+    show("in an unknown index", &error, "there is no index \"colour\": add it to the informer first");
 
-    println!("Indexes that come later hold what is there already:");
+    println!("A new index covers the existing pods:");
     store.add_index(IndexDef::new("priority", |pod: &Obj<Pod>| pod.priority))?;
     show("values of priority", &values(&store, "priority")?, "0(1) 1(1) 3(4) 5(5) 9(1)");
     show("of priority 9", &keys(store.by_value::<u8>("priority", &9)?), "shop/checkout");
@@ -153,33 +153,41 @@ fn main() -> Result<(), Box<dyn Error>> {
     store.add_index(IndexDef::label("language"))?;
     let selector: LabelSelector = "language in (go, rust), language != java".parse()?;
     let selection = Lister::new(&store).select("shop", &selector);
-    show("looked at for the selector", &selection.candidates().to_string(), "6");
+    show("candidates for the selector", &selection.candidates().to_string(), "6");
     show("go or rust in the shop", &keys(selection.objects()), "shop/cart shop/catalog shop/images shop/search");
 
-    println!("What changes moves, what is deleted goes:");
+    println!("Updates and deletions change the indexes:");
     store.upsert(pod(("blog/comments", "rust", "api,web", 3), 13)?);
     show("in rust", &keys(store.by_index("language", "rust")?), &format!("blog/comments {rust}"));
     show("values of language", &values(&store, "language")?, "go(4) java(1) rust(4) typescript(2)");
     show("on the web", &keys(store.by_index("service", "web")?), &format!("blog/comments {web}"));
-    let deleted = store.remove("shop/checkout").ok_or("it was there")?;
+    let deleted = store.remove("shop/checkout").ok_or("the pod exists")?;
     show("deleted", deleted.key().as_str(), "shop/checkout");
     show("of priority 9", &keys(store.by_value::<u8>("priority", &9)?), "none");
     show("values of language", &values(&store, "language")?, "go(4) rust(4) typescript(2)");
 
-    println!("Pages of one instant:");
+    println!("Pages of one snapshot:");
     let list = ListId::new("pods", "", &LabelSelector::everything());
     let view = View::new(list, 1, store.version().to_version(), store.iter().cloned().collect());
     let first = view.page(4, None)?;
     show("first page", &keys(first.objects.iter()), "blog/comments blog/feed blog/front blog/sessions");
-    let kept = first.next.ok_or("seven follow")?.to_string();
-    println!("  a client keeps                     {kept}");
+    let kept = first.next.ok_or("seven more pods follow")?.to_string();
+    println!("  continue token                     {kept}");
     store.remove("ops/backup");
     let second = view.page(4, Some(&kept.parse::<PageToken>()?))?;
-    show("second page, though it changed", &keys(second.objects.iter()), "ops/backup ops/pause shop/cart shop/catalog");
+    show(
+        "second page, despite a deletion",
+        &keys(second.objects.iter()),
+        "ops/backup ops/pause shop/cart shop/catalog",
+    );
     let later = View::new(list, 2, store.version().to_version(), store.iter().cloned().collect());
     let second = later.page(4, Some(&kept.parse::<PageToken>()?))?;
-    assert!(second.moved, "the client is told that it is of another instant");
-    show("the same of a later instant", &keys(second.objects.iter()), "ops/pause shop/cart shop/catalog shop/front");
+    assert!(second.moved, "the page reports that its snapshot differs from the first");
+    show(
+        "second page of a later snapshot",
+        &keys(second.objects.iter()),
+        "ops/pause shop/cart shop/catalog shop/front",
+    );
 
     println!("checked: every line above");
     Ok(())

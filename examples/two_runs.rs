@@ -1,12 +1,13 @@
-//! The plain form: one informer with one handler and a cache of its own, on threads. It reads its own write before the
-//! watch tells of it, saves its state as lines of JSON, and a second run begins with them and is told what changed
-//! meanwhile, a deletion included.
+//! Saves an informer's cache and restores it, on the blocking adapter.
+//!
+//! The first run reads its own write before the watch reports it, and saves the cache as JSON lines. The second run starts
+//! from those lines, and its handler receives the changes since then, including a deletion.
 //!
 //! ```text
 //! cargo run --release --example two_runs
 //! ```
 //!
-//! A store without any informer is in the example `indexer_tour`.
+//! The example `indexer_tour` shows a store without an informer.
 
 use informer_blocking::caching::Seen;
 use informer_blocking::{Client, Config, DynamicObject, Factory, InformerSpec, Key, Obj, Object, Resource};
@@ -16,8 +17,7 @@ use std::error::Error;
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// Far longer than anything here takes.
-const LONG: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn config_maps() -> Resource {
     Resource::namespaced("", "v1", "configmaps", "ConfigMap")
@@ -34,9 +34,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let lines = first_run(&served)?;
     println!("saved:\n  {}", lines.join("\n  "));
     served.with(|server, _| server.delete(&config_maps(), &Key::new("web", "deleted-meanwhile")));
-    let told = second_run(&served, &lines)?;
+    let events = second_run(&served, &lines)?;
     assert_eq!(
-        told,
+        events,
         [
             "added web/deleted-meanwhile",
             "added web/kept",
@@ -47,30 +47,33 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Creates an object, and returns the saved cache.
 fn first_run(served: &Served) -> Result<Vec<String>, Box<dyn Error>> {
     let factory = Factory::new(Client::connect(Config::from_url(&served.url())?)?);
     let maps = factory.informer_of::<DynamicObject>(config_maps());
     maps.handle(|event| println!("first run: {event}"));
     factory.start();
-    factory.synced(LONG)?;
+    factory.synced(TIMEOUT)?;
 
     let ours = json!({"metadata": {"name": "ours"}});
-    let answer = factory.client().api_of::<DynamicObject>(config_maps()).create("web", &ours)?;
-    let answer = Obj::of(answer).ok_or("the server gives every object a name and a version")?;
-    let (key, version) = (answer.key().to_key(), answer.version().to_version());
-    // At once, whether the cache has it or not.
+    let created = factory.client().api_of::<DynamicObject>(config_maps()).create("web", &ours)?;
+    let created = Obj::of(created).ok_or("the server gives every object a name and a version")?;
+    let key = created.key().to_key();
+    let version = created.version().to_version();
+    // The overlay shows the write at once, even if the cache does not have it yet.
     let own = maps.own_writes();
-    own.put(answer)?;
+    own.put(created)?;
     assert!(own.get(&key).is_some());
-    // And here the cache itself has it.
-    assert!(matches!(maps.wait_for(&key, &version, LONG)?, Seen::Present(_)));
+    // This waits until the cache itself has it.
+    assert!(matches!(maps.wait_for(&key, &version, TIMEOUT)?, Seen::Present(_)));
 
-    let saved = maps.saved().ok_or("it is synced, so there is something")?;
+    let saved = maps.saved().ok_or("a synced informer has a state to save")?;
     let lines = saved.lines(|map| Ok(map.json().to_string())).collect::<Result<_, _>>()?;
-    factory.stop(LONG)?;
+    factory.stop(TIMEOUT)?;
     Ok(lines)
 }
 
+/// Starts from the saved cache, and returns the handler's events, sorted.
 fn second_run(served: &Served, lines: &[String]) -> Result<Vec<String>, Box<dyn Error>> {
     let lines = lines.iter().map(String::as_str);
     let spec = InformerSpec::<DynamicObject>::of(config_maps());
@@ -78,19 +81,19 @@ fn second_run(served: &Served, lines: &[String]) -> Result<Vec<String>, Box<dyn 
     let factory = Factory::new(Client::connect(Config::from_url(&served.url())?)?);
     let maps = factory.informer_with(spec.preloaded(saved));
     println!("second run: {} objects before any request", maps.lister().len());
-    let (tell, told) = mpsc::channel();
+    let (sender, events) = mpsc::channel();
     let registration = maps.handle(move |event| {
         println!("second run: {event}");
         let text = event.to_string();
-        // Versions are the server's to choose.
+        // Remove the version, which the server chooses.
         let (what, rest) = text.split_once('@').unwrap_or((&text, ""));
         let note = rest.find(" (").map_or("", |at| &rest[at..]);
-        _ = tell.send(format!("{what}{note}"));
+        _ = sender.send(format!("{what}{note}"));
     });
     factory.start();
-    assert!(registration.wait_synced(LONG)?, "the handler was told of everything in time");
-    factory.stop(LONG)?;
-    let mut told: Vec<String> = told.try_iter().collect();
-    told.sort();
-    Ok(told)
+    assert!(registration.wait_synced(TIMEOUT)?, "the handler did not sync in time");
+    factory.stop(TIMEOUT)?;
+    let mut events: Vec<String> = events.try_iter().collect();
+    events.sort();
+    Ok(events)
 }

@@ -1,4 +1,4 @@
-//! client-go's classic controller, written by hand: a handler enqueues keys, and workers get, retry, forget and finish them.
+//! client-go's classic controller, without `Controller`: a handler enqueues keys, and workers get, retry, forget and finish them.
 //!
 //! ```text
 //! cargo run --release --example workqueue_controller
@@ -58,7 +58,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let (sender, results) = channel();
     for _ in 0..2 {
-        let (queue, lister, sender) = (queue.clone(), config_maps.lister(), sender.clone());
+        let queue = queue.clone();
+        let lister = config_maps.lister();
+        let sender = sender.clone();
         thread::spawn(move || work(&queue, &lister, &sender));
     }
 

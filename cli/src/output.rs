@@ -92,7 +92,8 @@ impl Output {
         let whole = after.as_ref().filter(|_| self.details.objects);
         if self.form == Form::Table {
             let note = if known { "" } else { " (final state unknown)" };
-            let (key, version) = (Escaped(object.key()), Escaped(object.version()));
+            let key = Escaped(object.key());
+            let version = Escaped(object.version());
             let mut text = format!("{at:>9}  {handler:<4} {kind:<8} {key:<48} {version:>12}  {cause}{note}");
             let mut indent = |line: &dyn Display| text += &format!("\n{:16}{}", "", Escaped(line));
             changes.iter().flatten().for_each(|change| indent(change));
@@ -173,9 +174,11 @@ impl Output {
     }
 
     pub(crate) fn store(&self, lister: &Lister<DynamicObject>) {
-        let (version, snapshot) = (lister.version(), lister.snapshot());
+        let version = lister.version();
+        let snapshot = lister.snapshot();
         if self.form == Form::Table {
-            let (at, count) = (self.at_ms(), snapshot.len());
+            let at = self.at_ms();
+            let count = snapshot.len();
             let text = match version.is_empty() {
                 true => format!("{at:>9}  store    empty: no list was complete"),
                 false => format!("{at:>9}  store    {count} objects at version {}", Escaped(&version)),

@@ -215,7 +215,8 @@ impl Running {
 
     fn handle(&self, name: &str, output: Arc<Output>) -> Registration {
         let mut options = HandlerOptions::named(name);
-        let (who, on_synced) = (name.to_string(), Arc::clone(&output));
+        let who = name.to_string();
+        let on_synced = Arc::clone(&output);
         let named = who.clone();
         options.on_synced = Some(Arc::new(move || on_synced.synced(&named)));
         let handler = move |notification: &Notification<_>| output.event(&who, notification);
@@ -276,7 +277,8 @@ pub(crate) fn run(options: Options) -> Result<u8, StartError> {
     });
     let on_gone = wake.clone();
     pipe::when_closed(move || drop(on_gone.send(Wake::Stop)));
-    let (config, selection) = (options.config()?, options.selection()?);
+    let config = options.config()?;
+    let selection = options.selection()?;
     let Some(resource) = resolve(&options.resource, &config, wake.clone(), &woken)? else { return Ok(exit::DONE) };
     let spec = options.spec(resource, &selection)?;
     let output = Arc::new(Output::new(options.output, options.details, wake));

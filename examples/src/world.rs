@@ -1,7 +1,7 @@
-//! The world around the controller: a cluster (simulated, or a real one), people who make, change and delete widgets, and
-//! an operator who restarts the server under all of it. At the end it checks what the controller made of it.
+//! [`World`]: the test bed of the example controllers, on a simulated or a real cluster.
 //!
-//! It talks to the cluster with the blocking client, whatever runtime the controller is on.
+//! It creates, changes and deletes Widgets as users would, restarts a simulated server meanwhile, and then checks the
+//! controller's ConfigMaps. It uses the blocking client, whichever runtime the controller is on.
 
 use crate::reconcile::{ConfigMap, MANAGED_BY, Widget, WidgetSpec, desired};
 use informer_blocking::{Api, Client, Config, DeleteOptions, Error, Factory, InformerSpec, LabelSelector, ListOptions};
@@ -18,17 +18,17 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 use std::{env, fmt, process, thread};
 
-/// Widgets at the start.
+/// The initial number of Widgets.
 pub const PARENTS: usize = 200;
 
-/// Changes by people while the controller works.
+/// The number of random changes while the controller runs.
 const CHANGES: usize = 600;
 
-/// A widget that the controller's type cannot decode. Its child has to survive for as long as it exists.
+/// The name of a Widget that the controller's type cannot decode. Its child must not be deleted while it exists.
 const UNDECODABLE: &str = "undecodable";
 
-/// How long any one thing may take before the example gives up.
-const PATIENCE: Duration = Duration::from_secs(40);
+/// The timeout of each step, including its retries.
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -36,7 +36,7 @@ const NAMESPACES: Resource = Resource::cluster("", "v1", "namespaces", "Namespac
 const DEFINITIONS: Resource =
     Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
 
-/// A cluster with our definition in it, and what should be true of it.
+/// A cluster with the Widget CRD installed, and the state that the controller should bring about.
 pub struct World {
     config: Config,
     client: Client,
@@ -49,11 +49,12 @@ pub struct World {
     /// The text of each widget that exists.
     expected: BTreeMap<String, String>,
     /// The uid of the child of [`UNDECODABLE`], while that widget exists.
-    survivor: Option<String>,
+    protected_child: Option<String>,
     rng: Rng,
     counts: Counts,
 }
 
+/// The number of changes of each kind, for the summary.
 #[derive(Default)]
 struct Counts {
     created: usize,
@@ -64,12 +65,12 @@ struct Counts {
 }
 
 impl World {
-    /// A simulated cluster, or with `--kubeconfig FILE [--context NAME]` the one that it names. Installs the
-    /// definition of widgets, and makes a namespace of its own.
+    /// Starts a simulated cluster, or connects to the one named by `--kubeconfig FILE [--context NAME]`. Creates a
+    /// namespace for the example, and the Widget CRD unless it exists.
     ///
     /// # Errors
     ///
-    /// If the arguments make no sense or the cluster cannot be reached.
+    /// If the arguments are invalid or the cluster cannot be reached.
     pub fn from_arguments() -> Result<Self, Failure> {
         Self::parse(env::args().skip(1))
     }
@@ -111,7 +112,7 @@ impl World {
             created_namespace: false,
             created_definition: false,
             expected: BTreeMap::new(),
-            survivor: None,
+            protected_child: None,
             rng: Rng::new(u64::from(process::id())),
             counts: Counts::default(),
         };
@@ -120,24 +121,25 @@ impl World {
         Ok(world)
     }
 
-    /// How the controller reaches the cluster.
+    /// The client configuration for the controller.
     pub fn config(&self) -> Config {
         self.config.clone()
     }
 
-    /// The namespace in which everything happens.
+    /// The namespace of the example's objects.
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
-    /// `a simulated API server`, or the server's address.
-    pub fn place(&self) -> String {
+    /// Describes the cluster, as `a simulated API server` or by its address.
+    pub fn description(&self) -> String {
         match &self.served {
             Some(_) => "a simulated API server".into(),
             None => self.config.server.to_string(),
         }
     }
 
+    /// Creates the CRD and the namespace, and waits until Widgets can be created.
     fn install(&mut self) -> Result<(), Failure> {
         let definition = json!({
             "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -153,7 +155,7 @@ impl World {
         });
         let definitions = self.client.api_of::<DynamicObject>(DEFINITIONS);
         let name = Key::new("", "widgets.example.com");
-        patiently("install the definition", || {
+        retry("install the CRD", || {
             match definitions.create("", &definition) {
                 Ok(_) => self.created_definition = true,
                 // A terminating CRD, such as that of an earlier run, must be gone before it can be created again.
@@ -164,21 +166,21 @@ impl World {
         })?;
         let namespaces = self.client.api_of::<DynamicObject>(NAMESPACES);
         let namespace = json!({"metadata": {"name": self.namespace}});
-        patiently("make the namespace", || {
+        retry("create the namespace", || {
             let result = namespaces.create("", &namespace);
             self.created_namespace = result.is_ok();
-            made(result)
+            ignore_already_exists(result)
         })?;
-        // A definition takes a moment until its resource is served.
+        // The server needs a moment before it serves a new CRD.
         let widgets = self.widgets();
         let probe = Key::new(&self.namespace, "probe");
         let metadata = Metadata { name: "probe".into(), ..Metadata::default() };
         let widget = Widget { metadata, spec: WidgetSpec { text: String::new() } };
-        patiently("make a first widget", || made(widgets.create(&self.namespace, &widget)))?;
-        patiently("delete it again", || gone(widgets.delete(&probe, DeleteOptions::default())))
+        retry("create a first widget", || ignore_already_exists(widgets.create(&self.namespace, &widget)))?;
+        retry("delete the first widget", || ignore_not_found(widgets.delete(&probe, DeleteOptions::default())))
     }
 
-    /// Leaves what a restarted controller may find: a widget without its text, and the child from an earlier run.
+    /// Creates what a restarted controller may find: a Widget that lacks a required field, and its child from an earlier run.
     fn create_undecodable(&mut self) -> Result<(), Failure> {
         let widgets = self.client.api_of::<DynamicObject>(Widget::resource());
         let created = widgets.create(&self.namespace, &json!({"metadata": {"name": UNDECODABLE}, "spec": {}}))?;
@@ -186,7 +188,7 @@ impl World {
         let earlier = Widget { metadata, spec: WidgetSpec { text: "keep this".into() } };
         let mut child = desired(&earlier);
         child.metadata.owner_references.push(controller_reference(&earlier)?);
-        self.survivor = Some(self.client.api::<ConfigMap>().create(&self.namespace, &child)?.metadata.uid);
+        self.protected_child = Some(self.client.api::<ConfigMap>().create(&self.namespace, &child)?.metadata.uid);
         Ok(())
     }
 
@@ -194,12 +196,12 @@ impl World {
         self.client.api::<Widget>()
     }
 
-    /// Makes the widgets, then changes, deletes and replaces them while the server is restarted.
+    /// Creates the Widgets, and then changes, deletes and replaces them at random. A simulated server is restarted meanwhile.
     ///
     /// # Errors
     ///
-    /// If the cluster stays away for longer than the example's patience.
-    pub fn live(&mut self) -> Result<(), Failure> {
+    /// If a request keeps failing for 40 s.
+    pub fn run_workload(&mut self) -> Result<(), Failure> {
         let progress = Progress::new();
         for number in 0..PARENTS {
             self.create(&format!("widget-{number:03}"))?;
@@ -227,6 +229,7 @@ impl World {
         Ok(())
     }
 
+    /// Deletes, replaces, adds or edits one Widget at random.
     fn change(&mut self, number: usize) -> Result<(), Failure> {
         let names: Vec<String> = self.expected.keys().cloned().collect();
         let name = names[self.rng.below(names.len() as u64) as usize].clone();
@@ -236,7 +239,7 @@ impl World {
                 self.counts.deleted += 1;
             }
             2 => {
-                // Deleted and made again at once: another widget of the same name.
+                // The new Widget has the same name but another uid.
                 self.delete(&name)?;
                 self.create(&name)?;
                 self.counts.replaced += 1;
@@ -245,9 +248,10 @@ impl World {
             3 => self.create(&format!("late-{number:03}"))?,
             _ => {
                 let text = format!("change {number}");
-                let (widgets, key) = (self.widgets(), Key::new(&self.namespace, &name));
+                let widgets = self.widgets();
+                let key = Key::new(&self.namespace, &name);
                 let patch = json!({"spec": {"text": text}});
-                patiently("change a widget", || widgets.merge_patch(&key, &patch).map(drop))?;
+                retry("change a widget", || widgets.merge_patch(&key, &patch).map(drop))?;
                 self.expected.insert(name, text);
                 self.counts.changed += 1;
             }
@@ -260,25 +264,28 @@ impl World {
         let metadata = Metadata { name: name.into(), ..Metadata::default() };
         let widget = Widget { metadata, spec: WidgetSpec { text: text.clone() } };
         let widgets = self.widgets();
-        patiently("make a widget", || made(widgets.create(&self.namespace, &widget)))?;
+        retry("create a widget", || ignore_already_exists(widgets.create(&self.namespace, &widget)))?;
         self.expected.insert(name.into(), text);
         self.counts.created += 1;
         Ok(())
     }
 
     fn delete(&mut self, name: &str) -> Result<(), Failure> {
-        let (widgets, key) = (self.widgets(), Key::new(&self.namespace, name));
-        patiently("delete a widget", || gone(widgets.delete(&key, DeleteOptions::default())))?;
+        let widgets = self.widgets();
+        let key = Key::new(&self.namespace, name);
+        retry("delete a widget", || ignore_not_found(widgets.delete(&key, DeleteOptions::default())))?;
         self.expected.remove(name);
         Ok(())
     }
 
-    /// Looks at the cluster with eyes of its own until every widget has its child, with the right text and owner, and
-    /// there is no other child; gives up when nothing comes right in time.
+    /// Waits until each Widget has a child with the right text and owner, and there are no other children.
+    ///
+    /// It reads through its own informers, not the controller's. It also stands in for the garbage collector, and deletes
+    /// the children of deleted Widgets.
     ///
     /// # Errors
     ///
-    /// What is still wrong.
+    /// If the state is still wrong after 40 s. The error has the number of problems and the first one.
     pub fn check(&self) -> Result<Checked, Failure> {
         let factory = Factory::new(self.client.clone());
         let ours = LabelSelector::eq(MANAGED_BY.0, MANAGED_BY.1)?;
@@ -286,27 +293,27 @@ impl World {
         let children =
             factory.try_informer(InformerSpec::<ConfigMap>::new().namespace(&self.namespace).labels(&ours))?;
         factory.start();
-        factory.synced(PATIENCE)?;
-        let give_up = Instant::now() + PATIENCE;
-        let wrong = loop {
+        factory.synced(TIMEOUT)?;
+        let deadline = Instant::now() + TIMEOUT;
+        let problems = loop {
             self.collect_garbage(&widgets.lister().list(), &children.lister().list())?;
-            let wrong = self.wrong(&widgets.lister().list(), &children.lister().list());
-            if wrong.is_empty() || Instant::now() >= give_up {
-                break wrong;
+            let problems = self.find_problems(&widgets.lister().list(), &children.lister().list());
+            if problems.is_empty() || Instant::now() >= deadline {
+                break problems;
             }
             thread::sleep(Duration::from_millis(50));
         };
-        factory.stop(PATIENCE)?;
-        match wrong.first() {
+        factory.stop(TIMEOUT)?;
+        match problems.first() {
             None => Ok(Checked { children: self.expected.len() }),
-            Some(first) => Err(format!("{} things are wrong, first: {first}", wrong.len()).into()),
+            Some(first) => Err(format!("{} problems, the first of which is: {first}", problems.len()).into()),
         }
     }
 
     /// Deletes the children of deleted widgets, because a bare API server has no garbage collector. No widget is created
     /// during a check, so `widgets` cannot lack a new one.
     fn collect_garbage(&self, widgets: &Objects<Widget>, children: &Objects<ConfigMap>) -> Result<(), Error> {
-        for child in children.iter().filter(|child| self.survivor.as_ref() != Some(&child.metadata.uid)) {
+        for child in children.iter().filter(|child| self.protected_child.as_ref() != Some(&child.metadata.uid)) {
             if child.metadata.owners().any(|owner| widgets.iter().all(|widget| widget.metadata.uid != owner.uid)) {
                 match self
                     .client
@@ -314,85 +321,87 @@ impl World {
                     .delete(&child.key(), DeleteOptions::default().with_uid(child.uid()))
                 {
                     Err(error) if error.is_conflict() => {}
-                    result => gone(result)?,
+                    result => ignore_not_found(result)?,
                 }
             }
         }
         Ok(())
     }
 
-    fn wrong(&self, widgets: &Objects<Widget>, children: &Objects<ConfigMap>) -> Vec<String> {
-        let mut wrong = Vec::new();
+    /// Describes each difference between the cached objects and the expected state.
+    fn find_problems(&self, widgets: &Objects<Widget>, children: &Objects<ConfigMap>) -> Vec<String> {
+        let mut problems = Vec::new();
         let mut found: BTreeMap<&str, &ConfigMap> =
             children.iter().map(|child| (child.key().name(), child.value())).collect();
         let parents: BTreeMap<&str, &Widget> =
             widgets.iter().map(|widget| (widget.key().name(), widget.value())).collect();
         if self
-            .survivor
+            .protected_child
             .as_ref()
             .is_some_and(|uid| found.remove(UNDECODABLE).is_none_or(|child| child.metadata.uid != *uid))
         {
-            wrong.push("the child of the undecodable widget was deleted".into());
+            problems.push("the child of the undecodable widget was deleted".into());
         }
         for (name, text) in &self.expected {
             let Some(widget) = parents.get(name.as_str()) else {
-                wrong.push(format!("widget {name} is missing"));
+                problems.push(format!("widget {name} is missing"));
                 continue;
             };
             let wanted = Vec::from_iter(controller_reference(*widget));
             match found.get(name.as_str()) {
-                None => wrong.push(format!("widget {name} has no child")),
+                None => problems.push(format!("widget {name} has no child")),
                 Some(child) if child.data.get("text") != Some(text) => {
-                    wrong.push(format!("the child of {name} says {:?}, not {text:?}", child.data.get("text")));
+                    problems
+                        .push(format!("the child of {name} has the text {:?}, not {text:?}", child.data.get("text")));
                 }
                 Some(child) if child.metadata.owner_references != wanted => {
-                    wrong.push(format!("the child of {name} belongs to an earlier widget"));
+                    problems.push(format!("the child of {name} belongs to an earlier widget"));
                 }
                 Some(_) => {}
             }
         }
-        wrong.extend(
+        problems.extend(
             found
                 .keys()
                 .filter(|name| !self.expected.contains_key(**name))
                 .map(|name| format!("child {name} has no widget")),
         );
-        wrong
+        problems
     }
 
-    /// Deletes every widget: the controller must then delete every child.
+    /// Deletes every Widget. The next [`check`](Self::check) then collects their children, and expects none to come back.
     ///
     /// # Errors
     ///
-    /// If the cluster stays away.
-    pub fn end_of_days(&mut self) -> Result<(), Failure> {
+    /// If a request keeps failing for 40 s.
+    pub fn delete_all_widgets(&mut self) -> Result<(), Failure> {
         for name in self.expected.keys().cloned().collect::<Vec<_>>() {
             self.delete(&name)?;
         }
-        self.survivor = None;
+        self.protected_child = None;
         self.delete(UNDECODABLE)
     }
 
-    /// Takes away what [`from_arguments`](Self::from_arguments) installed.
+    /// Deletes the namespace and the CRD if this run created them. The CRD stays if other namespaces have Widgets.
     ///
     /// # Errors
     ///
-    /// If the cluster stays away.
+    /// If a request keeps failing for 40 s.
     pub fn clean_up(mut self) -> Result<(), Failure> {
         let namespaces = self.client.api_of::<DynamicObject>(NAMESPACES);
         let definitions = self.client.api_of::<DynamicObject>(DEFINITIONS);
         if self.created_namespace {
             let key = Key::new("", &self.namespace);
-            patiently("delete the namespace", || gone(namespaces.delete(&key, DeleteOptions::default())))?;
+            retry("delete the namespace", || ignore_not_found(namespaces.delete(&key, DeleteOptions::default())))?;
         }
         if self.created_definition {
             let key = Key::new("", "widgets.example.com");
-            patiently("delete the definition", || {
+            retry("delete the CRD", || {
                 // Deleting a CRD deletes its objects in every namespace.
                 if self.has_foreign_widgets()? {
                     return Ok(());
                 }
-                gone(definitions.delete(&key, DeleteOptions::default()))
+                ignore_not_found(definitions.delete(&key, DeleteOptions::default()))
             })?;
         }
         if let Some(served) = &mut self.served {
@@ -417,25 +426,25 @@ impl fmt::Display for World {
         let Counts { created, changed, deleted, replaced, restarts } = &self.counts;
         write!(
             f,
-            "{created} widgets made, {changed} changed, {deleted} deleted, {replaced} replaced by another of the same \
+            "{created} widgets created, {changed} changed, {deleted} deleted, {replaced} replaced by another of the same \
              name, {restarts} restarts of the server; one undecodable widget kept its child"
         )
     }
 }
 
-/// What [`World::check`] found to be right.
+/// The result of a successful [`World::check`].
 pub struct Checked {
-    /// How many children there are.
+    /// The number of children.
     pub children: usize,
 }
 
-/// Tries until it works: the server may be away, a definition may not be served yet.
-fn patiently(what: &str, mut work: impl FnMut() -> Result<(), Error>) -> Result<(), Failure> {
-    let give_up = Instant::now() + PATIENCE;
+/// Retries `work` for up to [`TIMEOUT`], because the server may be restarting or may not serve the CRD yet.
+fn retry(what: &str, mut work: impl FnMut() -> Result<(), Error>) -> Result<(), Failure> {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match work() {
             Ok(()) => return Ok(()),
-            Err(error) if Instant::now() >= give_up => return Err(format!("cannot {what}: {error}").into()),
+            Err(error) if Instant::now() >= deadline => return Err(format!("cannot {what}: {error}").into()),
             Err(_) => thread::sleep(Duration::from_millis(100)),
         }
     }
@@ -445,34 +454,34 @@ fn is_already_exists(error: &Error) -> bool {
     matches!(error, Error::Api(error) if error.is_already_exists())
 }
 
-/// A creation whose answer was lost has happened all the same.
-fn made<T>(outcome: Result<T, Error>) -> Result<(), Error> {
-    match outcome {
+/// Treats `AlreadyExists` as success, because an earlier attempt may have succeeded and lost its response.
+fn ignore_already_exists<T>(result: Result<T, Error>) -> Result<(), Error> {
+    match result {
         Err(error) if is_already_exists(&error) => Ok(()),
         other => other.map(drop),
     }
 }
 
-/// The same for a deletion.
-fn gone<T>(outcome: Result<T, Error>) -> Result<(), Error> {
-    match outcome {
+/// Treats `NotFound` as success, because an earlier attempt may have deleted the object.
+fn ignore_not_found<T>(result: Result<T, Error>) -> Result<(), Error> {
+    match result {
         Err(error) if error.is_not_found() => Ok(()),
         other => other.map(drop),
     }
 }
 
-/// A line that moves on a terminal; a line now and then elsewhere.
+/// Prints progress: one updating line on a terminal, and otherwise a line for every 200 steps.
 struct Progress {
-    terminal: bool,
+    is_terminal: bool,
 }
 
 impl Progress {
     fn new() -> Self {
-        Progress { terminal: io::stdout().is_terminal() }
+        Progress { is_terminal: io::stdout().is_terminal() }
     }
 
     fn show(&self, what: &str, done: usize, all: usize) {
-        if self.terminal {
+        if self.is_terminal {
             print!("\r{what}: {done}/{all}    ");
             let _ = io::stdout().flush();
         } else if done.is_multiple_of(200) || done == all {
@@ -481,7 +490,7 @@ impl Progress {
     }
 
     fn end(&self) {
-        if self.terminal {
+        if self.is_terminal {
             println!();
         }
     }
@@ -517,7 +526,7 @@ mod tests {
     #[test]
     fn clean_up_keeps_a_crd_that_existed_before() {
         let served = simulator();
-        world(&served, "a").end_of_days().unwrap();
+        world(&served, "a").delete_all_widgets().unwrap();
         world(&served, "b").clean_up().unwrap();
         assert!(has_definition(&served));
     }

@@ -19,7 +19,8 @@ const MAX_OUTPUT: usize = 1 << 20;
 /// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
-    let (seed, mode) = (data.byte(), data.byte());
+    let seed = data.byte();
+    let mode = data.byte();
     if mode % 2 == 1 {
         check_arbitrary(data.rest(), seed);
     } else {
@@ -71,7 +72,8 @@ fn check_round_trip(content: &[u8], seed: u8, mode: u8) {
     let level = mode >> 5;
     let (gzip, ends) = member(mode & 0x1e, level, &pieces);
     let mut decoder = Gunzip::new();
-    let (mut got, mut from) = (Vec::new(), 0);
+    let mut got = Vec::new();
+    let mut from = 0;
     for (index, end) in ends.iter().enumerate() {
         for chunk in cut(&gzip[from..*end], seed) {
             let mut input = chunk;

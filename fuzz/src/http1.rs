@@ -45,7 +45,8 @@ enum End {
 /// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
-    let (seed, then) = (data.byte(), [Then::Open, Then::Ends, Then::Breaks][data.below(3)]);
+    let seed = data.byte();
+    let then = [Then::Open, Then::Ends, Then::Breaks][data.below(3)];
     let bytes = data.rest();
     let parsed = read(&[bytes], then);
     assert_eq!(parsed, read(&cut(bytes, seed), then), "cut by {seed}");
@@ -72,7 +73,8 @@ fn read(pieces: &[&[u8]], then: Then) -> Parsed {
     exchange.sent(exchange.unsent().len());
 
     let mut pieces = pieces.iter().copied().filter(|piece| !piece.is_empty());
-    let (mut piece, mut is_over) = (&[][..], false);
+    let mut piece = &[][..];
+    let mut is_over = false;
     let mut parsed = Parsed { status: None, body: Vec::new(), end: End::Waits };
     loop {
         let waits = match parsed.status {

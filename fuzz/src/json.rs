@@ -39,7 +39,10 @@ pub(crate) fn members(text: &str) -> Option<Vec<(String, &RawValue)>> {
 
 /// True if `text` is nested deeper than [`DEPTH`].
 pub(crate) fn is_deep(text: &str) -> bool {
-    let (mut depth, mut deepest, mut in_string, mut escaped) = (0usize, 0, false, false);
+    let mut depth = 0usize;
+    let mut deepest = 0;
+    let mut in_string = false;
+    let mut escaped = false;
     for byte in text.bytes() {
         match byte {
             _ if escaped => escaped = false,

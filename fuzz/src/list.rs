@@ -82,7 +82,9 @@ fn compare((items, end): &Outcome, body: &[u8]) {
 
 /// The expected items, version and continue token; `None` if the members are not a valid list.
 fn model<'a>(members: &[(String, &'a RawValue)]) -> Option<(Vec<&'a RawValue>, String, String)> {
-    let (mut kind, mut items, mut metadata) = (String::new(), None, Value::Null);
+    let mut kind = String::new();
+    let mut items = None;
+    let mut metadata = Value::Null;
     for (name, value) in members {
         match name.as_str() {
             "kind" => {

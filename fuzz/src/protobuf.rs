@@ -25,7 +25,8 @@ type Pod = MetadataOnly<DynamicObject>;
 /// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
-    let (seed, body) = (data.byte(), data.rest());
+    let seed = data.byte();
+    let body = data.rest();
     for strategy in [ListStrategy::Paged, ListStrategy::Streaming] {
         assert_eq!(cached(strategy, &[body]), cached(strategy, &cut(body, seed)));
     }
@@ -38,9 +39,12 @@ pub fn run(data: &[u8]) {
 
 /// Runs an informer on one response in these chunks, and returns the metadata of the objects that it caches.
 fn cached(strategy: ListStrategy, chunks: &[&[u8]]) -> BTreeMap<String, Metadata> {
-    let (codec, mut config) = (Codec::<Pod>::new(PODS).without_managed_fields(), InformerConfig::new(PODS));
+    let codec = Codec::<Pod>::new(PODS).without_managed_fields();
+    let mut config = InformerConfig::new(PODS);
     (config.accept, config.reflector.strategy) = (codec.accept(), strategy);
-    let (mut informer, mut store, id) = (Informer::new(config, 7), Store::new(7), RequestId(1));
+    let mut informer = Informer::new(config, 7);
+    let mut store = Store::new(7);
+    let id = RequestId(1);
     let head = Head { content_type: Some("application/vnd.kubernetes.protobuf".into()), ..Head::new(200) };
     let body = chunks.iter().map(|bytes| Input::Body { id, bytes });
     for input in [Input::Start, Input::Head { id, head: &head }]

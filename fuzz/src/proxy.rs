@@ -23,8 +23,11 @@ const PASSWORD: &str = "marked-secret";
 /// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
-    let (seed, flags, response) = (data.byte(), data.byte(), data.rest());
-    let (socks, login) = (flags & 1 != 0, flags & 2 != 0);
+    let seed = data.byte();
+    let flags = data.byte();
+    let response = data.rest();
+    let socks = flags & 1 != 0;
+    let login = flags & 2 != 0;
     let user = if login { format!("user:{PASSWORD}@") } else { String::new() };
     let url = format!("{}://{user}proxy.invalid:1080", if socks { "socks5" } else { "http" });
 

@@ -61,7 +61,8 @@ pub struct Probe {
 /// Asks every informer for its progress.
 pub fn probe_informers(factory: &FactoryCore) -> Vec<Probe> {
     // A shard's caches include those of its manager.
-    let (own, mut caches) = (factory.registry().statuses(), factory.registry().caches());
+    let own = factory.registry().statuses();
+    let mut caches = factory.registry().caches();
     caches.retain(|cache| own.iter().any(|status| std::ptr::eq(&**status, cache.status())));
     let probes = caches.into_iter().map(|cache| Probe { reply: cache.status().probes.request(), cache }).collect();
     factory.wake().notify();

@@ -239,7 +239,9 @@ fn bounds() -> Vec<Bound> {
         bounds.push(Bound::new(what, (OURS, row(id)), (CLIENT_GO, row(id)), AtMost(limit)));
     }
     for ours in [TOKIO, BLOCKING] {
-        let (time, stall, peak) = ((ours, row("relist")), (ours, row("relist-stall")), (ours, row("relist-peak")));
+        let time = (ours, row("relist"));
+        let stall = (ours, row("relist-stall"));
+        let peak = (ours, row("relist-peak"));
         bounds.extend([
             Bound::new("relist beside draining its bytes", time, (CONTROL, row("relist")), AtMost(4.0)),
             Bound::absolute("relist: stall of a reader, ms", stall, AtMost(1.0)),
@@ -256,11 +258,13 @@ fn bounds() -> Vec<Bound> {
         bounds.push(Bound::beside_least(what, (OURS, row(id)), &peers, AtMost(1.0 / 6.0)));
     }
     // A key can keep a deletion and the change that followed it.
-    let (kept, others) = ((OURS, row("stalled-per-key")), (OURS, row("stalled-others")));
+    let kept = (OURS, row("stalled-per-key"));
+    let others = (OURS, row("stalled-others"));
     bounds.push(Bound::absolute("a stalled handler: notifications for each live key", kept, AtMost(2.0)));
     bounds.push(Bound::absolute("a stalled handler: events told to another, %", others, AtLeast(100.0)));
     for ours in [TOKIO, BLOCKING] {
-        let (heap, sync) = ((ours, row("idle-heap")), row("idle-sync"));
+        let heap = (ours, row("idle-heap"));
+        let sync = row("idle-sync");
         bounds.push(Bound::absolute("an idle informer, KiB", heap, AtMost(16.0)));
         bounds.push(Bound::new("30 empty collections, time to sync", (ours, sync), (CLIENT_GO, sync), AtMost(1.0)));
     }
@@ -372,7 +376,8 @@ pub fn measure(programs: &Programs, size: Size) -> Result<Report, String> {
         let mut found = COLUMNS.map(|_| Figures::new());
         for Job { column, program, args, pods } in jobs(programs, size, served.address) {
             warm(pods);
-            let (began, what) = (Instant::now(), args[..args.len().min(2)].join(" "));
+            let began = Instant::now();
+            let what = args[..args.len().min(2)].join(" ");
             let figures: Figures = once(program, &args).map_err(|error| format!("job {what} of {error}"))?;
             let unknown = figures.rows().find(|id| ROWS.iter().all(|(known, ..)| known != id));
             if let Some(id) = unknown {

@@ -167,7 +167,8 @@ impl Programs {
             if quick { [("15,000 Pods", 15_000), target] } else { [target, ("1,500,000 Pods", 1_500_000)] };
         let mut sides = Vec::new();
         for (name, objects) in [small, large] {
-            let (server, mut column) = (Server::start(&self.pods, objects, 0)?, self.ours((name, "compact")));
+            let server = Server::start(&self.pods, objects, 0)?;
+            let mut column = self.ours((name, "compact"));
             warm(objects / 25); // a compact Pod takes that fraction of a typed one
             column.run(&Task { server: server.address, objects, events: 0 }, None)?;
             sides.push(column.side);

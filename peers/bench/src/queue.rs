@@ -158,7 +158,8 @@ pub fn keys(count: usize) -> Vec<Arc<str>> {
 pub fn cycle<Q: Queue>(calls: usize, waiting: usize) -> Figures {
     let mut figures = Figures::new();
     for (id, waiting) in [("cycle-empty", 0), ("cycle-backlog", waiting)] {
-        let (mut queue, mut keys) = (Q::default(), keys(waiting + 1));
+        let mut queue = Q::default();
+        let mut keys = keys(waiting + 1);
         let mut next = keys.pop();
         keys.into_iter().for_each(|key| queue.add(key));
         let mut step = |_| {
@@ -173,7 +174,8 @@ pub fn cycle<Q: Queue>(calls: usize, waiting: usize) -> Figures {
 
 /// The `delayed` job.
 pub fn delayed<Q: Queue>(count: usize, add_after: impl Fn(&mut Q, Arc<str>, Duration)) -> Figures {
-    let (mut figures, keys) = (Figures::new(), keys(count));
+    let mut figures = Figures::new();
+    let keys = keys(count);
     let schedule = |earliest: Duration| {
         let mut queue = Q::default();
         for (n, key) in keys.iter().enumerate() {
@@ -185,7 +187,8 @@ pub fn delayed<Q: Queue>(count: usize, add_after: impl Fn(&mut Q, Arc<str>, Dura
         }
         queue
     };
-    let (before, meter) = (Memory::now(), Meter::start());
+    let before = Memory::now();
+    let meter = Meter::start();
     let mut queue = schedule(Duration::from_secs(3600));
     // A queue that schedules in the background has finished when the last key comes out.
     add_after(&mut queue, "last".into(), Duration::from_millis(1));
@@ -203,7 +206,8 @@ pub fn delayed<Q: Queue>(count: usize, add_after: impl Fn(&mut Q, Arc<str>, Dura
 
 /// For the `reconcile` job: a function to call in each reconcile, and one that waits for all of them and reads the meter.
 pub fn reconciles(objects: usize) -> (impl Fn() + Clone + Send + Sync, impl FnOnce(Meter) -> Figures) {
-    let (left, (done, is_done)) = (Arc::new(AtomicUsize::new(objects)), channel());
+    let left = Arc::new(AtomicUsize::new(objects));
+    let (done, is_done) = channel();
     let count = move || {
         if left.fetch_sub(1, Ordering::Relaxed) == 1 {
             done.send(()).expect("main waits");

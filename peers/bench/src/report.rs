@@ -157,7 +157,8 @@ impl Report {
 
     fn judge<'a>(&self, bound: &'a Bound) -> Judged<'a> {
         let Bound { ours, better, .. } = bound;
-        let (value, by) = (self.median(ours.0, ours.1), self.beside(bound));
+        let value = self.median(ours.0, ours.1);
+        let by = self.beside(bound);
         let ratio = value.zip(by.and_then(|(_, by)| by)).map(|(value, by)| value / by);
         let judged = if by.is_some() { ratio } else { value };
         let least = bound.least.and_then(|(side, row)| self.median(side, row));
@@ -200,7 +201,8 @@ impl Report {
         text.push_str("\n\n| bound | side | is | beside | ratio | must be | holds |\n|---|---|---:|---:|---:|---|---|");
         for judged in self.judged() {
             let Judged { bound, value, by, ratio, holds, out_of_reach: _ } = judged;
-            let (value, ratio) = (shown(value), shown(ratio));
+            let value = shown(value);
+            let ratio = shown(ratio);
             let yes = if holds { "yes" } else { "**NO**" };
             let beside = by.map_or_else(|| shown(None), |(side, by)| format!("{side} {}", shown(by)));
             let _ = write!(
@@ -212,7 +214,8 @@ impl Report {
         text.push('\n');
         for Judged { bound, out_of_reach, .. } in self.judged() {
             if let (Some(ratio), Some((side, _))) = (out_of_reach, bound.least) {
-                let (ratio, must) = (shown(Some(ratio)), bound.better);
+                let ratio = shown(Some(ratio));
+                let must = bound.better;
                 let _ =
                     write!(text, "\n{}: out of reach in this run. {side} comes to {ratio}, not {must}.", bound.what);
             }
@@ -236,7 +239,8 @@ impl Report {
             .judged()
             .iter()
             .map(|judged| {
-                let (bound, beside) = (judged.bound, judged.by.unzip());
+                let bound = judged.bound;
+                let beside = judged.by.unzip();
                 json!({
                     "bound": bound.what, "side": bound.ours.0, "value": judged.value, "beside": beside.0,
                     "besideValue": beside.1.flatten(), "ratio": judged.ratio, "must": bound.better.to_string(),

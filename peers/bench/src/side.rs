@@ -164,7 +164,8 @@ impl Work {
 
     /// Computes the cost from times that were summed over several parts.
     pub fn summed(wall: Duration, cpu: Duration, count: usize) -> Self {
-        let (wall_s, cpu_us) = (wall.as_secs_f64(), cpu.as_secs_f64() * 1e6);
+        let wall_s = wall.as_secs_f64();
+        let cpu_us = cpu.as_secs_f64() * 1e6;
         Work { wall_s, cpu_us_each: cpu_us / count as f64, per_s: count as f64 / wall_s }
     }
 }

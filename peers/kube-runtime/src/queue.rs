@@ -44,7 +44,8 @@ struct Scheduler {
 
 impl Default for Scheduler {
     fn default() -> Self {
-        let (requests, past) = (Rc::new(RefCell::new(VecDeque::new())), Instant::now());
+        let requests = Rc::new(RefCell::new(VecDeque::new()));
+        let past = Instant::now();
         let source = Rc::clone(&requests);
         // No waker is needed: requests are added only between polls.
         let source = stream::poll_fn(move |_| {
@@ -75,7 +76,8 @@ impl Queue for Scheduler {
 }
 
 fn reconcile(objects: usize) -> Figures {
-    let ((reader, writer), (count, wait)) = (reflector::store(), reconciles(objects));
+    let (reader, writer) = reflector::store();
+    let (count, wait) = reconciles(objects);
     let added = (0..objects).map(|n| Event::Apply(object(n, 2 + n)));
     let events: Vec<_> = [Event::Init, Event::InitDone].into_iter().chain(added).map(Ok).collect();
     let triggers = reflector(writer, stream::iter(events).chain(stream::pending())).applied_objects();

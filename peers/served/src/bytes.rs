@@ -67,7 +67,8 @@ impl Prepared {
     /// Returns a page as its prefix, items and suffix. Every page but the last has a continue token, which is the
     /// number of the next object.
     pub(crate) fn list(&self, page: Range<usize>) -> (Vec<u8>, &[u8], &[u8]) {
-        let (rest, all) = (self.objects() - page.end, self.objects());
+        let rest = self.objects() - page.end;
+        let all = self.objects();
         let token = match rest {
             0 => String::new(),
             _ => format!(r#","continue":"{}","remainingItemCount":{rest}"#, page.end),

@@ -30,7 +30,8 @@ impl Barrier {
         if factory.is_fresh() {
             return Ok(());
         }
-        let (controllers, mut caches) = (factory.controllers(), factory.registry().caches());
+        let controllers = factory.controllers();
+        let mut caches = factory.registry().caches();
         controllers.iter().for_each(|controller| controller.add_source_caches(&mut caches));
         let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, timeout)).collect();
         let waited = factory.clock().now().since(self.since);

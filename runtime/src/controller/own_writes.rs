@@ -26,7 +26,8 @@ impl ExpectedWrite {
         target: &WriteTarget,
         outcome: &WriteOutcome,
     ) -> Option<(Self, Evidence)> {
-        let (resource, status) = (&cache.scope().resource, cache.status());
+        let resource = &cache.scope().resource;
+        let status = cache.status();
         let is_affected = (&*resource.group, &*resource.plural) == (&*target.group, &*target.plural)
             && cache.shared().server == target.server
             && cache.covers(&target.namespace)
@@ -44,7 +45,8 @@ impl ExpectedWrite {
             WriteOutcome::Applied(None) => return Some((expected, Evidence::Applied)),
             WriteOutcome::Applied(Some(written)) => written,
         };
-        let (key, uid) = (written.key.clone(), written.uid.as_ref().map(ToString::to_string));
+        let key = written.key.clone();
+        let uid = written.uid.as_ref().map(ToString::to_string);
         if cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), uid.as_deref())) == Some(false) {
             return None;
         }

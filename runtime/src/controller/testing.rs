@@ -7,7 +7,8 @@ use informer_core::time::Duration;
 impl ControllerCore {
     /// The number of reconciles so far, if none is running, queued or about to be released.
     pub fn reconciles_if_idle(&self) -> Option<u64> {
-        let (state, now) = (self.state.lock(), self.clock.now());
+        let state = self.state.lock();
+        let now = self.clock.now();
         let is_due = state.caches.listener.has_changed()
             || state.admission.has_unchecked_change()
             || state.admission.deadline().is_some_and(|at| at <= now);
@@ -32,7 +33,8 @@ impl ControllerCore {
         if let Some(declarative) = self.scope.declarative.upgrade() {
             declarative.skip_repair_delays();
         }
-        let (mut state, now) = (self.state.lock(), self.clock.now());
+        let mut state = self.state.lock();
+        let now = self.clock.now();
         let State { machine, admission, .. } = &mut *state;
         if caches_current_after == Some(machine.counts().reconciles) {
             admission.forget_writes();

@@ -498,7 +498,9 @@ macro_rules! async_controller {
             {
                 let policy = Arc::new(policy);
                 self.start(move |key, cx| {
-                    let (policy, attempt, future) = (Arc::clone(&policy), cx.attempt(), reconcile(key.clone(), cx));
+                    let policy = Arc::clone(&policy);
+                    let attempt = cx.attempt();
+                    let future = reconcile(key.clone(), cx);
                     async move { future.await.map_err(|error| policy(error, &key, attempt)) }
                 })
             }

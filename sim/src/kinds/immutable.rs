@@ -46,7 +46,8 @@ fn job(mut new: Value, mut old: Value) -> Vec<Cause> {
             remove_scheduling_fields(template);
         }
     }
-    let (new, old) = (&new["spec"], &old["spec"]);
+    let new = &new["spec"];
+    let old = &old["spec"];
     let is_elastic = new["completionMode"] == "Indexed" && new["completions"] == new["parallelism"];
     // Where `completions` is missing, the real server may have stored a default of 1 that the simulator has not.
     let may_differ = is_elastic || [new, old].iter().all(|spec| spec["completions"].as_u64().unwrap_or(1) == 1);

@@ -47,10 +47,12 @@ fn qos_class(spec: &Value) -> &'static str {
     // Resources of the whole Pod take precedence over those of its containers.
     let has_own = ["requests", "limits"].iter().any(|side| spec["resources"][side].is_object());
     let parts: Vec<&Value> = if has_own { vec![spec] } else { containers.collect() };
-    let (mut any, mut guaranteed) = (false, true);
+    let mut any = false;
+    let mut guaranteed = true;
     for (part, name) in parts.into_iter().flat_map(|part| [(part, "cpu"), (part, "memory")]) {
         let [request, limit] = ["requests", "limits"].map(|side| quantity(&part["resources"][side][name]));
-        let (request, limit) = (request.or(limit).unwrap_or(0), limit.unwrap_or(0));
+        let request = request.or(limit).unwrap_or(0);
+        let limit = limit.unwrap_or(0);
         any |= request > 0 || limit > 0;
         guaranteed &= limit > 0 && request == limit;
     }

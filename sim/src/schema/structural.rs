@@ -146,7 +146,8 @@ impl<'a> Node<'a> {
 
     /// "Required value" if the keyword is missing, and otherwise "Invalid value".
     fn wrong(&self, keyword: &str, why: &str) -> Cause {
-        let (path, value) = (self.at(keyword), &self.schema.0[keyword]);
+        let path = self.at(keyword);
+        let value = &self.schema.0[keyword];
         if value.is_null() { Cause::required(path, why) } else { Cause::invalid(path, value, why) }
     }
 
@@ -264,7 +265,8 @@ impl<'a> Node<'a> {
         if !self.has("default") || self.path.contains(".additionalProperties") {
             return;
         }
-        let (default, mut unknown) = (&self.schema.0["default"], Vec::new());
+        let default = &self.schema.0["default"];
+        let mut unknown = Vec::new();
         prune(&mut default.clone(), self.schema, "", true, &mut unknown);
         if !unknown.is_empty() {
             causes.push(self.wrong("default", "must not have unknown fields"));
@@ -284,7 +286,8 @@ impl<'a> Node<'a> {
                 causes.push(Cause::unsupported(self.at(keyword), &self.schema.0[keyword], &allowed));
             }
         }
-        let (schema, kind) = (self.schema.0, self.schema.text("type"));
+        let schema = self.schema.0;
+        let kind = self.schema.text("type");
         let is_map_and_struct = self.has("properties") && self.has(ADDITIONAL) && schema[ADDITIONAL] != true;
         let forbidden = [
             (kind == "null", "type", "type cannot be set to null, use nullable as an alternative"),
@@ -312,7 +315,8 @@ impl<'a> Node<'a> {
 
     /// Checks that the items of a set or keyed list have an identity.
     fn check_list(&self, causes: &mut Vec<Cause>) {
-        let (list_type, item) = (self.schema.text(LIST_TYPE), self.child("items"));
+        let list_type = self.schema.text(LIST_TYPE);
+        let item = self.child("items");
         if self.has(LIST_KEYS) && list_type != "map" {
             causes.push(self.wrong(LIST_TYPE, &format!("must be map if {LIST_KEYS} is non-empty")));
         }
@@ -347,7 +351,8 @@ impl<'a> Node<'a> {
                 causes.push(self.wrong(LIST_KEYS, "entries must all be names of item properties"));
                 continue;
             }
-            let (key, is_key) = (item.property(name), format!("this property is in {LIST_KEYS}"));
+            let key = item.property(name);
+            let is_key = format!("this property is in {LIST_KEYS}");
             if matches!(key.schema.text("type"), "array" | "object") {
                 causes.push(key.wrong("type", &format!("must be a scalar type if parent array's {LIST_TYPE} is map")));
             }

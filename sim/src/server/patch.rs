@@ -49,7 +49,8 @@ impl Server {
         let config = self.read_configuration(target, body)?;
         let stored = if target.is_status() { Some(self.find(target)?) } else { self.find(target).ok() };
         let (live, managed) = split_managed(stored.as_ref().map_or("{}", |stored| stored.json()))?;
-        let (schema, now) = (self.tables[target.table].shape.schema(), self.now_text());
+        let schema = self.tables[target.table].shape.schema();
+        let now = self.now_text();
         let mut managers = Managers::decode(&managed);
         if managers.is_empty() {
             let empty = if stored.is_some() { empty_object(schema) } else { json!({}) };
@@ -77,7 +78,8 @@ impl Server {
             Status::bad_request(format!("error decoding patch: {error}; YAML bodies are not simulated, send JSON"))
         })?;
         let table = &self.tables[target.table];
-        let (version, kind) = (text(&config["apiVersion"]), text(&config["kind"]));
+        let version = text(&config["apiVersion"]);
+        let kind = text(&config["kind"]);
         if version != table.shape.api_version || kind != table.shape.kind || !config.is_object() {
             let slash = if version.contains('/') { "" } else { "/" };
             return Err(Status::bad_request(format!("invalid object type: {slash}{version}, Kind={kind}")));
@@ -85,7 +87,8 @@ impl Server {
         if !config["metadata"]["managedFields"].is_null() {
             return Err(Status::bad_request("metadata.managedFields must be nil"));
         }
-        let (mut pruned, mut causes) = (config.clone(), Vec::new());
+        let mut pruned = config.clone();
+        let mut causes = Vec::new();
         prune(&mut pruned, table.shape.schema(), "", true, &mut Vec::new());
         check(&pruned, None, table.shape.schema(), "", &mut causes);
         if let Some(why) = causes.iter().find_map(Cause::type_error) {

@@ -114,13 +114,16 @@ impl Server {
         let sent = draft.finish(&self.tables[target.table].shape, stored.map_or(0, StoredObject::version));
         let (original, sent_managed) = split_managed(sent.json())?;
         let (old, old_managed) = stored.map(|old| split_managed(old.json())).transpose()?.unzip();
-        let (old, old_managed) = (old.as_ref(), old_managed.unwrap_or_default());
+        let old = old.as_ref();
+        let old_managed = old_managed.unwrap_or_default();
         let mut new = original.clone();
         self.normalize(target, &mut new, old, &options)?;
 
         let table = &self.tables[target.table];
-        let (shape, schema) = (&table.shape, table.shape.schema());
-        let (manager, anonymous) = (options.manager(false), options.manager.is_empty());
+        let shape = &table.shape;
+        let schema = table.shape.schema();
+        let manager = options.manager(false);
+        let anonymous = options.manager.is_empty();
         let inherits = sent_managed.is_null() || !options.subresource.is_empty();
         let managers = options.applied.unwrap_or_else(|| {
             let mut managers = Managers::decode(if inherits { &old_managed } else { &sent_managed });
@@ -232,7 +235,8 @@ impl Server {
 
     fn undecodable(&self, target: &Target, why: &str) -> Status {
         let resource = &self.tables[target.table].resource;
-        let (kind, version) = (&resource.kind, &resource.version);
+        let kind = &resource.kind;
+        let version = &resource.version;
         Status::bad_request(format!("{kind} in version {version:?} cannot be handled as a {kind}: {why}"))
     }
 }

@@ -405,7 +405,8 @@ fn check_name(target: &Target, draft: &Draft<'_>) -> Result<(), Status> {
 
 pub(super) fn new_uid(rng: &mut Rng) -> String {
     // Version 4, variant 1.
-    let (high, low) = (rng.next() & !0xf000 | 0x4000, rng.next() & !(3 << 62) | 1 << 63);
+    let high = rng.next() & !0xf000 | 0x4000;
+    let low = rng.next() & !(3 << 62) | 1 << 63;
     format!(
         "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
         high >> 32,

@@ -19,7 +19,8 @@ fn main() -> Result {
     let [pods, pause_ms, mode] = &args[..] else {
         return Err("usage: ours-handover PODS PAUSE_MS wait|no-wait".into());
     };
-    let (pods, wait) = (pods.parse()?, mode != "no-wait");
+    let pods = pods.parse()?;
+    let wait = mode != "no-wait";
     let config_maps = connect()?.api_of::<DynamicObject>(CONFIG_MAPS);
     Runtime::new()?.block_on(config_maps.apply(&Key::new(NAMESPACE, "work"), &json!({"data": {"key": "value"}})))?;
 
@@ -51,7 +52,8 @@ impl Replica {
     fn start(pod_count: usize, wait: bool) -> Result<Self> {
         let options = ManagerOptions::new().leader_election(LeaderElection::new("handover")).handle_signals(false);
         let manager = Manager::new(connect()?, if wait { options } else { options.without_freshness_wait() })?;
-        let (handle, factory) = (manager.handle(), manager.factory().clone());
+        let handle = manager.handle();
+        let factory = manager.factory().clone();
         let pods = factory.informer_with(InformerSpec::<Pod>::new()).lister();
         let config_maps = factory.informer_with(InformerSpec::<DynamicObject>::of(CONFIG_MAPS).namespace(NAMESPACE));
         let first_reconcile = Arc::new(OnceLock::new());

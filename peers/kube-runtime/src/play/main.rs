@@ -77,7 +77,8 @@ fn play_all(files: &[PathBuf], out: &Path) -> Result<String, String> {
     let runtime = tokio::runtime::Runtime::new().map_err(|error| format!("no runtime: {error}"))?;
     runtime.block_on(async {
         let workers = (0..AT_ONCE).map(|_| {
-            let (queue, outcomes) = (Arc::clone(&queue), Arc::clone(&outcomes));
+            let queue = Arc::clone(&queue);
+            let outcomes = Arc::clone(&outcomes);
             tokio::spawn(async move {
                 loop {
                     let next = queue.lock().unwrap_or_else(PoisonError::into_inner).pop();

@@ -166,7 +166,8 @@ fn resource(scenario: &Scenario) -> ApiResource {
 fn client(url: &str, wire: &Shared) -> Client {
     let mut config = Config::new(url.parse().expect("a URL"));
     config.default_retry = false;
-    let (on_request, on_response) = (Arc::clone(wire), Arc::clone(wire));
+    let on_request = Arc::clone(wire);
+    let on_response = Arc::clone(wire);
     ClientBuilder::try_from(config)
         .expect("a plain URL needs nothing")
         .with_layer(&FilterLayer::new(move |request: http::Request<Body>| {

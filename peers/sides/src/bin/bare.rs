@@ -26,7 +26,9 @@ fn main() {
     let mut reader = BufReader::new(TcpStream::connect(task.server).expect("the server"));
     let mut body = Vec::new();
     let mut kept: Vec<Pod> = Vec::new();
-    let (mut count, mut wall, mut cpu) = (0, Duration::ZERO, Duration::ZERO);
+    let mut count = 0;
+    let mut wall = Duration::ZERO;
+    let mut cpu = Duration::ZERO;
     while count < task.objects {
         page(&mut reader, &task, count, &mut body);
         let page: Page<'_> = serde_json::from_slice(&body).expect("a list");
@@ -52,7 +54,8 @@ fn main() {
 
 /// Reads the page that begins with object number `from`.
 fn page(reader: &mut BufReader<TcpStream>, task: &Task, from: usize, body: &mut Vec<u8>) {
-    let (target, server) = (format!("/api/v1/pods?limit={PAGE}&continue={from}"), task.server);
+    let target = format!("/api/v1/pods?limit={PAGE}&continue={from}");
+    let server = task.server;
     write!(reader.get_mut(), "GET {target} HTTP/1.1\r\nHost: {server}\r\n\r\n").expect("the server reads");
     let mut length = 0;
     loop {

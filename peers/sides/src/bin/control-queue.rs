@@ -58,9 +58,12 @@ impl Queue for Bare {
 }
 
 fn reconcile(objects: usize) -> Figures {
-    let (mut queue, keys, (count, wait)) = (Bare::default(), keys(objects), reconciles(objects));
+    let mut queue = Bare::default();
+    let keys = keys(objects);
+    let (count, wait) = reconciles(objects);
     for _ in 0..WORKERS {
-        let (mut queue, count) = (queue.clone(), count.clone());
+        let mut queue = queue.clone();
+        let count = count.clone();
         std::thread::spawn(move || {
             loop {
                 queue.take();

@@ -97,7 +97,8 @@ fn store(objects: usize) -> Figures {
 
     let changes = 0..2 * WRITES * BUSY.as_secs() as usize;
     let build = || changes.clone().map(|change| object(fed.of(change), 2)).collect::<Vec<_>>().into_iter();
-    let (mut batched, writer) = (build(), Arc::clone(&fed));
+    let mut batched = build();
+    let writer = Arc::clone(&fed);
     figures.add(busy(get, move |from, to| writer.apply(batched.by_ref().take(to - from))));
     let mut single = build();
     let single = busy(get, move |from, to| fed.apply_singly(single.by_ref().take(to - from)));

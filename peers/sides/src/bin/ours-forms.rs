@@ -85,7 +85,8 @@ fn run<T: Object>(spec: InformerSpec<T>, read: fn(&T) -> bool) -> ! {
 
 /// The floor for any cache of whole `k8s-openapi` Pods: allocating and freeing them on one thread, with no IO or parsing.
 fn clone_floor() -> ! {
-    let (task, mut outcome) = (Task::from_args(), Outcome::default());
+    let task = Task::from_args();
+    let mut outcome = Outcome::default();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     // Compact storage, so that the clones do not find freed memory to reuse.
     let (_factory, pods) = runtime.block_on(sync(&task, InformerSpec::<Compact<Pod>>::new(), counting(0).0));

@@ -57,7 +57,8 @@ fn feed(feeder: &Feeder<TinyObject>, objects: usize, is_idle: impl Fn() -> bool)
 }
 
 fn on_threads(objects: usize) -> Figures {
-    let (factory, (count, wait)) = (informer_blocking::Factory::offline(), reconciles(objects));
+    let factory = informer_blocking::Factory::offline();
+    let (count, wait) = reconciles(objects);
     let (informer, feeder) = factory.fed(FedSpec::new()).expect("a new factory");
     let controller = informer_blocking::Controller::new(informer).workers(WORKERS);
     let running = controller.start(move |key, cx| reconcile(&key, &cx, &count));
@@ -68,7 +69,8 @@ fn on_threads(objects: usize) -> Figures {
 fn on_tokio(objects: usize) -> Figures {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     let _entered = runtime.enter();
-    let (factory, (count, wait)) = (informer_tokio::Factory::offline(), reconciles(objects));
+    let factory = informer_tokio::Factory::offline();
+    let (count, wait) = reconciles(objects);
     let (informer, feeder) = factory.fed(FedSpec::new()).expect("a new factory");
     let controller = informer_tokio::Controller::new(informer).workers(WORKERS);
     let running = controller.start(move |key, cx| std::future::ready(reconcile(&key, &cx, &count)));

@@ -1,4 +1,5 @@
-//! client-go's classic controller, without `Controller`: a handler enqueues keys, and workers get, retry, forget and finish them.
+//! client-go's classic controller, without `Controller`: a handler enqueues keys, and workers get, retry, forget and
+//! finish them.
 //!
 //! ```text
 //! cargo run --release --example workqueue_controller

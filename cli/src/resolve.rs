@@ -42,6 +42,7 @@ pub(crate) fn resolve(
     }
 }
 
+/// Finds `name` through discovery, and keeps trying if it may be a custom resource that is not installed yet.
 fn discover(client: &Client, name: &str) -> Result<Resource, String> {
     // The group of a custom resource always contains a dot.
     let names_custom_resource = name.matches('.').count() >= 2;

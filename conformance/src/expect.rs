@@ -335,6 +335,7 @@ fn compare_requests(want: &[RequestMatcher], got: &[Request], grace_ms: u64, out
     }
 }
 
+/// Describes each way in which a request differs from its matcher.
 fn request_differences(
     want: &RequestMatcher,
     got: &Request,
@@ -383,6 +384,7 @@ pub(crate) fn same_value(want: Option<&str>, got: Option<&str>) -> bool {
     }
 }
 
+/// Compares a handler's events with the expected ones, in total order or per key, and adds the differences to `out`.
 fn compare_handler(name: &str, want: &HandlerExpect, got: &[Event], grace_ms: u64, out: &mut Vec<String>) {
     match want {
         HandlerExpect::InOrder(want) => {

@@ -234,6 +234,7 @@ enum AfterResponse {
     Reset,
 }
 
+/// Serves the requests of one connection, and returns how to end it.
 fn serve(shared: &Shared, stream: &TcpStream) -> AfterResponse {
     let mut number = 0;
     let mut reader = RequestReader::new(stream, MAX_BODY);

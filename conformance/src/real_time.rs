@@ -206,6 +206,7 @@ fn sleep_until(epoch: Instant, at_ms: u64) {
     thread::sleep((epoch + Duration::from_millis(at_ms)).saturating_duration_since(Instant::now()));
 }
 
+/// Factory options that record the informer's activity, and let the script decide whether a request may connect.
 fn options(scenario: &Scenario, loopback: &Arc<Loopback>, recorder: &Recorder, token: &TokenCell) -> FactoryOptions {
     let mut options = FactoryOptions::default();
     options.seed = Some(scenario.seed);
@@ -235,6 +236,7 @@ fn spec(scenario: &Scenario) -> InformerSpec<DynamicObject> {
     InformerSpec::of(resource).configured(config).resync(Duration::from_millis(scenario.informer.resync_ms))
 }
 
+/// Adds a handler that records its events, and stalls as `spec` says.
 fn add<A: Adapter>(adapter: &A, scenario: &Scenario, spec: &HandlerSpec, recorder: &Recorder) -> Registration {
     let mut options = HandlerOptions::named(&spec.name);
     options.resync = Some(Duration::from_millis(scenario.resync_ms(spec)));

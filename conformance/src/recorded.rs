@@ -74,6 +74,7 @@ impl Peer {
     }
 }
 
+/// Why kube-runtime cannot play this scenario, if it cannot.
 fn unsupported_by_kube_rs(scenario: &Scenario) -> Option<&'static str> {
     for command in &scenario.commands {
         match command.what {

@@ -266,6 +266,7 @@ impl<'a> World<'a> {
         }
     }
 
+    /// Passes one input of the driver to the informer.
     fn drive(&mut self, what: DriverInput) {
         match what {
             DriverInput::Start => self.handle(Input::Start),

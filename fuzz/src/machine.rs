@@ -128,13 +128,13 @@ impl Script {
                     world.input(Input::Body { id, bytes: b"{" });
                 }
             },
-            reply if world.current.is_some() => self.reply(reply, data),
+            action if world.current.is_some() => self.server_action(action, data),
             _ => {}
         }
     }
 
     /// Performs the server's action `which` on the request in flight.
-    fn reply(&mut self, which: usize, data: &mut Bytes<'_>) {
+    fn server_action(&mut self, which: usize, data: &mut Bytes<'_>) {
         let world = &mut self.world;
         match which {
             8 => world.connected(),

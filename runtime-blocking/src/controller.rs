@@ -208,7 +208,7 @@ where
         }
     }
 
-    /// If no thread can be spawned, the existing workers take the keys.
+    /// Spawns one more worker thread. If no thread can be spawned, the existing workers take the keys.
     fn add_worker(self: &Arc<Self>) {
         let Some(factory) = self.factory.upgrade() else { return };
         let pool = Arc::clone(self);

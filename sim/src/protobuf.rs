@@ -20,8 +20,8 @@ struct Raw<'a> {
 
 /// Decodes a body. The nesting depth is bounded because no type in `builtin.txt` contains itself.
 pub(crate) fn to_json(body: &[u8]) -> Result<Value, String> {
-    let [type_meta, object] = leading(body.strip_prefix(b"k8s\0").ok_or("the k8s prefix is missing")?)?;
-    let [version, kind] = leading(type_meta.bytes)?.map(|raw| String::from_utf8_lossy(raw.bytes));
+    let [type_meta, object] = first_fields(body.strip_prefix(b"k8s\0").ok_or("the k8s prefix is missing")?)?;
+    let [version, kind] = first_fields(type_meta.bytes)?.map(|raw| String::from_utf8_lossy(raw.bytes));
     let of = Struct::of_kind(if kind == "DeleteOptions" { "meta/v1" } else { &version }, &kind);
     let of = of.ok_or_else(|| format!("protobuf is not simulated for kind {kind:?}; send JSON"))?;
     let mut fields = message(object.bytes, of)?;
@@ -29,6 +29,7 @@ pub(crate) fn to_json(body: &[u8]) -> Result<Value, String> {
     Ok(fields.into())
 }
 
+/// Decodes a protobuf message of the built-in struct `of` to JSON members.
 fn message(bytes: &[u8], of: &Struct) -> Result<Map<String, Value>, String> {
     let wire = split(bytes)?;
     let mut out = Map::new();
@@ -39,7 +40,7 @@ fn message(bytes: &[u8], of: &Struct) -> Result<Map<String, Value>, String> {
             found.into_iter().map(|raw| value(raw, kind)).collect::<Result<_, _>>()?
         } else if let Some(kind) = field.kind.strip_prefix("{}") {
             let entry = |raw: Raw<'_>| {
-                let [key, raw] = leading(raw.bytes)?;
+                let [key, raw] = first_fields(raw.bytes)?;
                 Ok((String::from_utf8_lossy(key.bytes).into_owned(), value(raw, kind)?))
             };
             found.into_iter().map(entry).collect::<Result<_, String>>()?
@@ -55,6 +56,7 @@ fn message(bytes: &[u8], of: &Struct) -> Result<Map<String, Value>, String> {
     Ok(out)
 }
 
+/// Decodes one protobuf value of the type `kind` to JSON.
 fn value(raw: Raw<'_>, kind: &str) -> Result<Value, String> {
     Ok(match kind {
         "string" => String::from_utf8_lossy(raw.bytes).into(),
@@ -63,14 +65,14 @@ fn value(raw: Raw<'_>, kind: &str) -> Result<Value, String> {
         "bytes" => BASE64_STANDARD.encode(raw.bytes).into(),
         "time" | "microtime" | "json" if raw.bytes.is_empty() => Value::Null,
         "time" | "microtime" => {
-            let [seconds, nanos] = leading(raw.bytes)?;
+            let [seconds, nanos] = first_fields(raw.bytes)?;
             let end = if kind == "time" { "Z".into() } else { format!(".{:06}Z", nanos.varint / 1_000) };
             rfc3339(seconds.varint.min(LATEST)).replace('Z', &end).into()
         }
-        "json" => serde_json::from_slice(leading::<1>(raw.bytes)?[0].bytes).map_err(|error| error.to_string())?,
-        "quantity" => value(leading::<1>(raw.bytes)?[0], "string")?,
+        "json" => serde_json::from_slice(first_fields::<1>(raw.bytes)?[0].bytes).map_err(|error| error.to_string())?,
+        "quantity" => value(first_fields::<1>(raw.bytes)?[0], "string")?,
         "intorstring" => {
-            let [is_string, int, string] = leading(raw.bytes)?;
+            let [is_string, int, string] = first_fields(raw.bytes)?;
             if is_string.varint == 0 { value(int, "int")? } else { value(string, "string")? }
         }
         // A list in a map is wrapped in a message.
@@ -80,7 +82,7 @@ fn value(raw: Raw<'_>, kind: &str) -> Result<Value, String> {
 }
 
 /// Fields 1 to `N` of a message.
-fn leading<const N: usize>(bytes: &[u8]) -> Result<[Raw<'_>; N], String> {
+fn first_fields<const N: usize>(bytes: &[u8]) -> Result<[Raw<'_>; N], String> {
     let wire = split(bytes)?;
     Ok(std::array::from_fn(|at| wire.iter().rfind(|raw| raw.0 == at as u64 + 1).map(|raw| raw.1).unwrap_or_default()))
 }

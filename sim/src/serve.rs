@@ -336,6 +336,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
     }
 }
 
+/// The timer thread: advances the churns and the server at each deadline.
 fn tick(shared: &Shared) {
     let mut state = shared.lock();
     while !state.stopped {

@@ -48,6 +48,7 @@ pub(crate) struct OwnerReference {
 }
 
 impl Rules {
+    /// Selects the rules that the real server applies to this resource.
     pub(crate) fn of(resource: &Resource, shape: &Shape) -> Self {
         let custom = shape.custom;
         let group = &*resource.group;

@@ -400,7 +400,7 @@ mod tests {
             let mut synced = 0;
             let mut in_flight = Vec::<Given<u64>>::new();
             let mut view = BTreeMap::<Key, u64>::new();
-            let answer =
+            let acknowledge =
                 |stream: &mut Acknowledged<u64>, view: &mut BTreeMap<Key, u64>, now, item: Given<u64>, verdict| {
                     match (&verdict, item.object()) {
                         (Verdict::Done | Verdict::GiveUp(_), None) => _ = view.remove(item.key()),

@@ -48,7 +48,8 @@ pub(super) fn hash(value: &Value) -> u64 {
     fn write(tag: u8, length: usize, bytes: &[u8], hasher: &mut Xxh64) {
         [&[tag], &(length as u64).to_le_bytes()[..], bytes].iter().for_each(|part| hasher.update(part));
     }
-    fn feed(value: &Value, hasher: &mut Xxh64) {
+    /// Hashes a value, independently of the order of its members.
+    fn hash_value(value: &Value, hasher: &mut Xxh64) {
         match value {
             Value::Object(fields) => {
                 let mut fields: Vec<_> = fields.iter().collect();
@@ -56,12 +57,12 @@ pub(super) fn hash(value: &Value) -> u64 {
                 write(b'{', fields.len(), &[], hasher);
                 for (name, field) in fields {
                     write(b'"', name.len(), name.as_bytes(), hasher);
-                    feed(field, hasher);
+                    hash_value(field, hasher);
                 }
             }
             Value::Array(items) => {
                 write(b'[', items.len(), &[], hasher);
-                items.iter().for_each(|item| feed(item, hasher));
+                items.iter().for_each(|item| hash_value(item, hasher));
             }
             Value::String(text) => write(b'"', text.len(), text.as_bytes(), hasher),
             Value::Null | Value::Bool(_) | Value::Number(_) => {
@@ -71,7 +72,7 @@ pub(super) fn hash(value: &Value) -> u64 {
         }
     }
     let mut hasher = Xxh64::new(0);
-    feed(value, &mut hasher);
+    hash_value(value, &mut hasher);
     hasher.digest()
 }
 

@@ -31,6 +31,7 @@ fn skip_below(mut message: &[u8], number: u64) -> Option<&[u8]> {
     Some(message)
 }
 
+/// Returns the JSON without `metadata.managedFields`, or `None` if that member is not found.
 pub(super) fn strip_json(json: &[u8]) -> Option<Vec<u8>> {
     #[derive(Deserialize)]
     struct Object<'a> {

@@ -633,6 +633,7 @@ impl<T> Informer<T> {
         self.work.push_back(Work::Fed(fed));
     }
 
+    /// Finishes a decode job: stages or queues its items, or discards them if they are no longer wanted.
     fn decoded(&mut self, decoded: Decoded<T>) {
         let Busy::Decoding { bytes, wanted, .. } = self.busy else {
             panic!("Input::Decoded without an outstanding Output::Decode")

@@ -315,6 +315,8 @@ impl<T> Ring<T> {
         Some(Walk::batch(batch, at, self.recreated))
     }
 
+    /// Lends the front entry to the handler as a cursor, if it is a batch or a snapshot that can be read outside the
+    /// lock.
     fn lend(&mut self) -> Option<Walk<T>> {
         if self.disconnected {
             return None;

@@ -86,6 +86,7 @@ pub(crate) fn redact_json_error(error: &serde_json::Error, input: &Value) -> Str
     if error.is_data() { redact(message, MessageOrigin::Serde(input)) } else { message.into() }
 }
 
+/// Removes the values of `input` from a serde error message.
 fn redact_serde(message: &str, input: &Value) -> String {
     if SERDE_FIELD_MESSAGES.iter().any(|start| message.starts_with(start)) {
         return message.into();
@@ -192,6 +193,7 @@ fn without_values(text: &str, input: &Value) -> String {
     result
 }
 
+/// Collects the forms in which a message may quote the values in `value`: plain, escaped, and to or from base64.
 fn collect_spellings(value: &Value, spellings: &mut Vec<String>) {
     match value {
         Value::Null | Value::Bool(_) => {}

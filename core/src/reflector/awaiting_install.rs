@@ -76,7 +76,8 @@ impl Reflector {
         }
     }
 
-    /// `document` is `None` if the request has failed. The list then reports what is wrong with the server.
+    /// Handles the response to a poll of discovery, and lists if the document has changed. `document` is `None` if the
+    /// request has failed. The list then reports what is wrong with the server.
     pub(super) fn sentinel_read(&mut self, now: Time, document: Option<&[u8]>) {
         let Some(absence) = &mut self.memory.presence.absence else { return self.begin_list(now) };
         if document.is_some_and(|document| absence.sentinel.is_unchanged(document, &self.config.resource)) {

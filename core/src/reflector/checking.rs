@@ -182,6 +182,7 @@ impl Reflector {
         self.fail(now, Phase::Listing, fault, checking.exchange.delay_after_loss(now, &self.config.tuning), Next::List);
     }
 
+    /// Records a proof that the resource is not installed. `objects` says what is known about its cached objects.
     fn not_installed(&mut self, now: Time, objects: Objects, sentinel: Sentinel) {
         let presence = &mut self.memory.presence;
         let is_first_proof = !presence.is_absent();

@@ -106,6 +106,7 @@ impl Reflector {
         self.begin_pages_at(now, freshness, limit);
     }
 
+    /// Sends the first request of a list. A `limit` of 0 turns paging off.
     fn begin_pages_at(&mut self, now: Time, freshness: Freshness, limit: u32) {
         let attempt = self.next_attempt();
         self.memory.catch_up.list_sent(attempt, &freshness);

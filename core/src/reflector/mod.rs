@@ -540,6 +540,7 @@ impl Reflector {
         self.backoff.next(delay, &self.config.tuning, &mut self.rng)
     }
 
+    /// Emits a failure, and notes whether the next request needs new credentials or a new connection.
     fn report(&mut self, now: Time, phase: Phase, fault: Fault, retry_in: Option<Duration>) {
         if fault.code == 401 {
             self.memory.refresh_credentials = true;

@@ -72,6 +72,7 @@ impl Reflector {
         }
     }
 
+    /// Handles a watch request that was rejected, or that ended before it opened.
     pub(super) fn opening_end(&mut self, now: Time, opening: Opening, end: &End) {
         self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
         if let Some((status, retry_after)) = opening.exchange.failure() {

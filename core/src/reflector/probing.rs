@@ -98,6 +98,7 @@ impl Reflector {
         }
     }
 
+    /// Handles the end of a probe's response, which gives the server's version or a failure.
     pub(super) fn probing_end(&mut self, now: Time, probing: Probing, end: &End) {
         if let Some((status, retry_after)) = probing.exchange.failure() {
             self.probing_rejected(now, &status, retry_after);

@@ -76,7 +76,8 @@ pub enum Expected {
 }
 
 impl SelectorError {
-    /// `requirement` is the byte range of the requirement that contains the error at `at`, as far as it was parsed.
+    /// Creates an error. `requirement` is the byte range of the requirement that contains the error at `at`, as far as
+    /// it was parsed.
     pub(super) fn new(
         kind: &'static str,
         text: &str,

@@ -1,8 +1,7 @@
 //! Bitset blocks of 64 slots, one per chunk of the store.
 //!
 //! The objects of an index bucket are often adjacent. A [`Block`] is a chunk's number and one bit per slot, so a
-//! namespace of 500 adjacent objects takes eight or nine blocks, and
-//! a fully selected chunk is handled in one step.
+//! namespace of 500 adjacent objects takes eight or nine blocks, and a fully selected chunk is handled in one step.
 
 use super::slot::{CHUNK, Slot};
 use smallvec::SmallVec;
@@ -59,8 +58,7 @@ pub(super) fn gather(slots: impl Iterator<Item = u32>, each: &mut impl FnMut(Blo
 
 /// Groups the slots of one page into blocks. `high` is their upper 16 bits, and `lows` their lower ones, ascending.
 ///
-/// A full chunk is recognized from its first and last slot:
-/// 64 strictly ascending values that span 63 have no gap.
+/// A full chunk is recognized from its first and last slot: 64 strictly ascending values that span 63 have no gap.
 pub(super) fn gather_lows(high: u16, lows: &[u16], each: &mut impl FnMut(Block)) {
     let number = |low: u16| u32::from(high) << PAGE_SHIFT | u32::from(low >> CHUNK_SHIFT);
     let mut rest = lows;

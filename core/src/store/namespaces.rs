@@ -62,6 +62,7 @@ impl<T> Store<T> {
         }
     }
 
+    /// Applies a commit to one namespace of a multi-namespace store, which keeps a version for each.
     pub(super) fn commit_in(&mut self, scope: CommitScope, commit: Commit<T>) -> Committed<T> {
         // The commit runs against the namespace's version.
         let mut versions = self.namespaces.take().unwrap_or_default();

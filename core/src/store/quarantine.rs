@@ -148,7 +148,7 @@ impl Rejected {
         Rejected(Arc::new((item, metadata)))
     }
 
-    /// For an object whose JSON is not available.
+    /// Describes a rejected object whose JSON is not available.
     pub(super) fn of_object<T>(object: &Obj<T>, reason: &str) -> Self {
         let metadata = LossyObjectMeta {
             name: object.key().name().into(),
@@ -166,7 +166,7 @@ impl Rejected {
 }
 
 impl From<BadItem> for Rejected {
-    /// For an item of which only the version is known.
+    /// Describes a rejected item of which only the version is known.
     fn from(item: BadItem) -> Self {
         let metadata = LossyObjectMeta { resource_version: item.version.as_str().into(), ..LossyObjectMeta::default() };
         Rejected::new(item, metadata)

@@ -65,6 +65,7 @@ impl<T> Staged<T> {
         Staged { unprobed: true, ..Staged::default() }
     }
 
+    /// Adds a decoded item to the list. It supersedes an earlier item with the same key.
     pub(crate) fn push(&mut self, item: Item<T>) {
         match item {
             Item::Unchanged(slot) => self.survivors.insert(slot),

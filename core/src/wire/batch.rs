@@ -19,7 +19,7 @@ use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
 use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
 use crate::object::protobuf::PARTIAL_KIND;
-use crate::object::protobuf::reader::{Payload, leading};
+use crate::object::protobuf::reader::{Payload, first_fields};
 use crate::object::{ContentHash, Key, Resource, repair_utf8};
 use alloc::boxed::Box;
 use alloc::format;
@@ -223,7 +223,7 @@ impl RawBatch {
 
     /// Appends a protobuf object, followed by the parts of its identity that it does not contain.
     pub(crate) fn append_protobuf(&mut self, kind: ItemKind, api_version: &str, object_kind: &str, object: &[u8]) {
-        let metadata = leading(object).and_then(|[metadata]| leading(metadata.bytes()?));
+        let metadata = first_fields(object).and_then(|[metadata]| first_fields(metadata.bytes()?));
         let [name, _, namespace, _, uid, version] = metadata.unwrap_or([Payload::Absent; 6]);
         let [namespace, name, uid, version] =
             [namespace, name, uid, version].map(|text| repair_utf8(text.bytes().unwrap_or_default()));

@@ -148,6 +148,7 @@ impl Gunzip {
         self.part == Part::Boundary
     }
 
+    /// Consumes input until there is output, and returns its range. `None` means that more input is needed.
     fn advance(&mut self, input: &mut &[u8]) -> Result<Option<core::ops::Range<usize>>, GzipError> {
         loop {
             match self.part {

@@ -77,6 +77,7 @@ pub fn go(peer: &str, module: &str, of: &str) -> Result<PathBuf, Unbuilt> {
     Ok(program)
 }
 
+/// Runs a build command. The error has the last lines of its output.
 fn run(peer: &str, command: &mut Command) -> Result<(), Unbuilt> {
     let unbuilt = |why: String| Unbuilt { peer: peer.to_string(), why };
     let shown = std::iter::once(command.get_program()).chain(command.get_args());

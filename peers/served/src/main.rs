@@ -123,16 +123,17 @@ fn list(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
     peer.respond("200 OK", "application/json", &[&head, items, tail])
 }
 
+/// Serves a watch of Pods: the initial events if they were requested, and then what each command asks for.
 fn watch(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
-    let (counts, asked): (_, Receiver<Command>) = channel();
+    let (sender, commands): (_, Receiver<Command>) = channel();
     let mut body = peer.stream("application/json")?;
     if get.is("sendInitialEvents", "true") {
         shared.prepared.added(|parts| body.chunk(parts))?;
         body.chunk(&[shared.prepared.end_of_initial_events()])?;
         body.flush()?;
     }
-    shared.watches.lock().expect("no watch panics").push_back(counts);
-    while let Ok(command) = asked.recv() {
+    shared.watches.lock().expect("no watch panics").push_back(sender);
+    while let Ok(command) = commands.recv() {
         match command {
             Command::Events(count) => shared.prepared.modified(count).try_for_each(|event| body.chunk(&[event]))?,
             Command::Expired => {

@@ -122,6 +122,7 @@ impl Transport {
         std::iter::from_fn(|| self.idle.take()).find_map(|mut wire| wire.is_usable().then_some(wire))
     }
 
+    /// Opens a new connection, and performs its proxy and TLS handshakes.
     fn connect(&self, outgoing: &Outgoing, limits: &Limits, watcher: &dyn Watcher) -> Result<Wire, Fault> {
         watcher.dialing()?;
         self.route.reload_files();

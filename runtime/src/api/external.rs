@@ -36,7 +36,7 @@ pub struct ExternalClient {
 }
 
 impl ExternalClient {
-    /// `url` may name another server than `settings` does.
+    /// Creates the state for requests to `url`, which may name another server than `settings` does.
     pub fn new(settings: &ClientSettings, url: &str) -> Self {
         let endpoint = Endpoint::parse(url).ok();
         let server: Arc<str> = endpoint.as_ref().map_or("an unsupported URL".into(), |url| url.to_string().into());

@@ -139,6 +139,7 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         Ok(())
     }
 
+    /// Chooses the next request from the object in a response.
     fn received(&mut self, Stored { metadata, object }: Stored<T>) -> Result<Next, Error> {
         let uid = self.object.uid();
         if self.goal != Goal::Add && !uid.is_empty() && uid != *metadata.uid {
@@ -170,6 +171,7 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         Next::Done
     }
 
+    /// Builds the JSON patch that adds or removes the finalizer, with its preconditions.
     fn patch(&self) -> Vec<Value> {
         const LIST: &str = "/metadata/finalizers";
         // A removal is not guarded by the version, which the cleanup's own writes have changed.

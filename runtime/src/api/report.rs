@@ -83,6 +83,7 @@ impl ApiRequest {
 }
 
 impl Written {
+    /// Reads the written object from a response. `None` unless it is a successful write to one object.
     pub(super) fn read(request: &ApiRequest, code: u16, body: &[u8]) -> Option<Self> {
         if request.written_resource().is_none() || !(200..300).contains(&code) {
             return None;

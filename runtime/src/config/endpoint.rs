@@ -232,6 +232,7 @@ fn unix(text: &str) -> Option<Result<Endpoint, String>> {
     None
 }
 
+/// Builds the endpoint of a Unix socket, after validating its path.
 fn on_socket(path: &str, base_path: &str) -> Result<Endpoint, String> {
     if cfg!(not(unix)) {
         return Err("this system has no Unix sockets; use http:// or https://".to_owned());

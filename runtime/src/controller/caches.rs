@@ -24,7 +24,7 @@ pub(super) struct SourceCaches {
 }
 
 impl SourceCaches {
-    /// `workers` is notified when a held key may have become ready.
+    /// Tracks the caches `all`. `workers` is notified when a held key may have become ready.
     pub(super) fn new(all: Vec<Arc<dyn AnyCache>>, reconcile_undecodable: bool, workers: &Arc<Signal>) -> Self {
         let namespaces: Vec<_> = all.iter().filter_map(|cache| cache.namespaces().cloned()).collect();
         namespaces.iter().for_each(|set| set.subscribe(workers));

@@ -27,6 +27,8 @@ pub(super) struct Failure {
 pub(super) struct Failures(BTreeMap<Key, Failure>);
 
 impl Failures {
+    /// Records a failed reconcile, or forgets the key after a successful one. At the limit, the oldest failure is
+    /// evicted.
     pub(super) fn record(&mut self, finished: &Finished, trigger: u16) {
         let previous = self.0.remove(&finished.key);
         let line;

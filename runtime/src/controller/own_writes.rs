@@ -62,7 +62,7 @@ impl ExpectedWrite {
         Some((ExpectedWrite { key, version, absence, ..expected }, evidence))
     }
 
-    /// If it returns false, `listener` is notified when that may have changed.
+    /// True if the cache shows the write, or is gone. Otherwise `listener` is notified when that may have changed.
     pub(super) fn has_arrived(&self, listener: &Arc<ChangeListener>) -> bool {
         let Some(cache) = self.cache.upgrade() else { return true };
         self.is_in(&cache) || {

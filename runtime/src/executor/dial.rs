@@ -66,6 +66,7 @@ async fn round_trip(socket: &mut impl Socket, mut send: &[u8], mut receive: &mut
     Ok(())
 }
 
+/// Connects to a Unix socket, or tries a host's addresses in turn, each with a share of `timeout`.
 async fn connect<N: Network>(peer: &Endpoint, timeout: Duration) -> Result<N::Socket, Fault> {
     #[cfg(unix)]
     if let Some(path) = peer.unix_socket() {

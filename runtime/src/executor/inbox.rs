@@ -68,6 +68,7 @@ impl Inbox {
         Poll::Pending
     }
 
+    /// Takes the next event. If there is none, it registers `waker` for the next send.
     fn next_or_register(&mut self, waker: Option<&Waker>) -> Option<Event> {
         if self.taken.is_empty() {
             let mut channel = self.channel.lock();
@@ -184,6 +185,7 @@ impl ResponseSink {
         Poll::Pending
     }
 
+    /// Queues an event for the driver, and waits while the channel is full.
     fn send(&self, event: Event) -> impl Future<Output = ()> {
         let mut event = Some(event);
         poll_fn(move |cx| {

@@ -35,7 +35,7 @@ impl Lease {
         Lease::counted(handle)
     }
 
-    /// For a lease that the registry has counted.
+    /// Wraps a reference that the registry has counted already.
     pub(crate) fn counted<T: Send + Sync + 'static>(handle: &InformerHandle<T>) -> Self {
         Lease(Arc::clone(&handle.0) as Arc<dyn Leasable + Send + Sync>)
     }

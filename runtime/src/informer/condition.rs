@@ -111,6 +111,7 @@ impl<T: Send + Sync + 'static, F: FnMut(Option<&Obj<T>>) -> bool> ConditionWait<
         if is_synced || inner.namespaces.is_some() { &inner.status.store_changed } else { &inner.shared.changed }
     }
 
+    /// Tests the condition on the states that were recorded since the last check, and decides whether to keep waiting.
     fn check(&mut self, timed_out: bool) -> Result<Progress<T>, Error> {
         let inner = Arc::clone(&self.inner);
         let generations = [false, true].map(|is_synced| Self::signal(&inner, is_synced).generation());

@@ -192,7 +192,7 @@ impl NamespaceSet {
         self.shared.wake.notify();
     }
 
-    /// For the driver: the namespaces to watch, if they may have changed.
+    /// Returns the namespaces that the driver should watch, if they may have changed.
     pub(super) fn take_update(&self) -> Option<BTreeSet<String>> {
         if !self.edited.swap(false, Ordering::AcqRel) {
             return None;
@@ -207,7 +207,7 @@ impl NamespaceSet {
         Some(names)
     }
 
-    /// For the driver: records a status, after the cache reflects it.
+    /// Records a namespace's status. The driver calls this after the cache reflects it.
     pub(super) fn publish(&self, namespace: &str, status: NamespaceStatus) {
         if let Some(entry) = self.state.lock().entries.get_mut(namespace) {
             entry.status = status;
@@ -232,7 +232,7 @@ impl NamespaceSet {
         self.state.lock().entries.get(namespace).is_some_and(|entry| entry.confirmed >= round.0)
     }
 
-    /// For the driver: the rounds that single namespaces were asked for.
+    /// Takes the rounds of catching up that were requested for single namespaces.
     pub(super) fn take_rounds(&self) -> BTreeMap<String, u64> {
         if !self.has_rounds.swap(false, Ordering::SeqCst) {
             return BTreeMap::new();
@@ -240,7 +240,7 @@ impl NamespaceSet {
         std::mem::take(&mut self.state.lock().rounds)
     }
 
-    /// For the driver: a namespace has completed a round.
+    /// Records that a namespace has completed a round of catching up.
     pub(super) fn confirm(&self, namespace: &str, round: u64) {
         if let Some(entry) = self.state.lock().entries.get_mut(namespace) {
             entry.confirmed = round;

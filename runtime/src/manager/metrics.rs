@@ -75,6 +75,7 @@ impl Collector for Scrape {
     }
 }
 
+/// Encodes the metrics of each controller.
 fn controllers(out: &mut DescriptorEncoder, statuses: &[(&str, ControllerStatus)]) -> fmt::Result {
     let results = statuses.iter().flat_map(|(name, ControllerStatus { counts, .. })| {
         [("success", counts.done), ("requeue_after", counts.requeued), ("error", errors(counts))]

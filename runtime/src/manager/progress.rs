@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Write};
 /// Returns to the start of the line and erases it.
 const ERASE_LINE: &str = "\r\x1b[K";
 
-/// Dropping it erases the line.
+/// A progress line on a terminal. Dropping it erases the line.
 pub(super) struct ProgressLine {
     is_terminal: bool,
     shown: String,

@@ -48,7 +48,7 @@ fn install() -> io::Result<impl Iterator<Item = i32> + Send> {
     Ok(std::iter::repeat_with(move || signals.wait()).flatten())
 }
 
-/// On Windows, signal-hook can only set a flag.
+/// Installs the handlers and returns the signals as they arrive. On Windows, signal-hook can only set a flag.
 #[cfg(windows)]
 fn install() -> io::Result<impl Iterator<Item = i32> + Send> {
     use crate::sync::atomic::{AtomicUsize, Ordering};

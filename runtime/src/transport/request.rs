@@ -155,7 +155,8 @@ impl Outgoing {
         sends < MAX_SENDS && (unread || (self.repeatable && dead && !answered && !opened))
     }
 
-    /// Must be called right before the request is written to a connection. On an error, it must not be written.
+    /// Checks the write fences. Must be called right before the request is written to a connection. On an error, it
+    /// must not be written.
     #[doc(hidden)]
     pub fn before_send(&self) -> Result<(), Fault> {
         self.gate.as_ref().map_or(Ok(()), |gate| gate.pass())

@@ -114,6 +114,7 @@ impl Route {
         self.complete(outgoing, credential)
     }
 
+    /// Adds a fetched credential, and what a proxy needs, to a request. It is copied only if it changes.
     fn complete<'a>(
         &self,
         outgoing: &'a Outgoing,

@@ -187,6 +187,7 @@ fn column(column: &Value, path: &str, causes: &mut Vec<Cause>) {
     }
 }
 
+/// Validates the `selectableFields` of one version against its schema.
 fn selectable_fields(fields: &[Value], schema: &Value, path: &str, causes: &mut Vec<Cause>) {
     let mut seen = BTreeSet::new();
     for (at, field) in fields.iter().enumerate() {
@@ -214,6 +215,7 @@ fn selectable_fields(fields: &[Value], schema: &Value, path: &str, causes: &mut 
     }
 }
 
+/// Validates `spec.conversion`.
 fn conversion(conversion: &Value, causes: &mut Vec<Cause>) {
     const CLIENT: &str = "spec.conversion.webhookClientConfig";
     const REVIEWS: &str = "spec.conversion.conversionReviewVersions";

@@ -67,6 +67,7 @@ fn pod(spec: &Value, path: &str, causes: &mut Vec<Cause>) {
     }
 }
 
+/// Reports a container's duplicate port names, and its fields that exclude each other.
 fn container(container: &Value, path: &str, causes: &mut Vec<Cause>) {
     port_names(container, path, causes);
     for (at, variable) in items(&container["env"]).iter().enumerate() {

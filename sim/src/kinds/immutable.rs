@@ -91,6 +91,7 @@ fn stateful_set(new: Value, old: Value) -> Vec<Cause> {
     Vec::from_iter((new != old).then(|| Cause::forbidden("spec", why)))
 }
 
+/// Returns the forbidden changes in an update of a Pod.
 fn pod(new: Value, old: Value) -> Vec<Cause> {
     for list in ["containers", "initContainers"] {
         if items(&new["spec"][list]).len() != items(&old["spec"][list]).len() {
@@ -177,7 +178,7 @@ fn normalize(value: &mut Value, has_quantities: bool) {
     }
 }
 
-/// In thousandths, which is the server's precision.
+/// Parses a quantity, in thousandths, which is the server's precision.
 fn quantity(value: &Value) -> Option<f64> {
     let number = value.as_f64().or_else(|| {
         let digits = text(value).trim_end_matches(|letter: char| letter.is_ascii_alphabetic());

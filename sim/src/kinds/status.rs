@@ -42,6 +42,7 @@ fn fill(value: &mut Value, schema: Schema<'_>) {
     }
 }
 
+/// Computes a Pod's quality-of-service class from its CPU and memory requests and limits.
 fn qos_class(spec: &Value) -> &'static str {
     let containers = items(&spec["containers"]).iter().chain(items(&spec["initContainers"]));
     // Resources of the whole Pod take precedence over those of its containers.

@@ -61,6 +61,7 @@ impl Changes {
         changes
     }
 
+    /// Records the fields at and below `path` that differ between `old` and `new`, as written or removed.
     fn compare(&mut self, old: Option<&Value>, new: Option<&Value>, schema: Schema<'_>, path: Path) {
         if old == new {
             return;

@@ -135,6 +135,7 @@ impl Managers {
         });
     }
 
+    /// Fails with the real server's 409 if one of these managers owns a field in `written`.
     fn check_conflicts(&self, written: &FieldSet, api_version: &str) -> Result<(), Status> {
         let mut causes = Vec::new();
         let mut sections = Vec::new();

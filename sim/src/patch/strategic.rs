@@ -47,6 +47,7 @@ pub(crate) fn merge(target: &mut Value, patch: &Value, schema: Schema<'_>) -> Re
     Ok(())
 }
 
+/// Merges the items of a strategic merge patch into a list, and follows their `$patch` directives.
 fn merge_list(live: &[Value], patch: &[Value], schema: Schema<'_>) -> Result<Vec<Value>, String> {
     if patch.iter().any(|item| item["$patch"] == "replace") {
         return Ok(patch.iter().filter(|item| item.get("$patch").is_none()).cloned().collect());

@@ -69,6 +69,7 @@ fn should(path: &str, value: impl std::fmt::Display, rule: String) -> Cause {
     Cause::invalid(path.to_owned(), value, format_args!("{path} in body should {rule}"))
 }
 
+/// Checks `allOf`, `anyOf`, `oneOf` and `not`.
 fn check_alternatives(value: &Value, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
     let passes = |schema: &&Value| {
         let mut causes = Vec::new();

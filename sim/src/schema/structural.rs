@@ -341,6 +341,7 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Checks that the keys of a map list are distinct, suitable properties of its `item`.
     fn check_keys(&self, item: &Node<'_>, causes: &mut Vec<Cause>) {
         let mut seen = BTreeSet::new();
         for name in self.schema.texts(LIST_KEYS) {

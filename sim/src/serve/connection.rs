@@ -81,6 +81,7 @@ impl Connection {
         self.out().call = Some(id);
     }
 
+    /// Buffers a response head, and chooses how its body is framed.
     pub(super) fn head(&self, status: u16, headers: &[(&'static str, String)]) {
         let mut head = format!("HTTP/1.1 {status} {}\r\n", reason(status));
         for (name, value) in headers {

@@ -201,6 +201,7 @@ impl WireOptions {
 }
 
 impl Server {
+    /// Handles the delete of one named object.
     pub(super) fn delete_one(&mut self, target: &Target, request: &HttpRequest) -> Result<Reply, Status> {
         let options = DeleteOptions::parse(request)?;
         self.set_dry_run(options.dry_run);

@@ -45,6 +45,7 @@ impl Server {
         self.replace(target, &text, Replace::ByPatch, options)
     }
 
+    /// Handles a server-side apply, which creates the object if it is missing.
     fn apply(&mut self, target: &Target, body: &[u8], mut options: WriteOptions) -> Result<Reply, Status> {
         let config = self.read_configuration(target, body)?;
         let stored = if target.is_status() { Some(self.find(target)?) } else { self.find(target).ok() };

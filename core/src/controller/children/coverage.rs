@@ -131,6 +131,7 @@ impl Node<'_> {
         }
     }
 
+    /// The worst coverage among the items of a list whose items have keys, including their order.
     fn check_keyed_list(self, list: &[Value]) -> Coverage {
         let owned = ListKeys::of(self.ours);
         let positions = pair(&owned.keys, items(self.live), &owned.names);

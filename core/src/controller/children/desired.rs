@@ -186,6 +186,7 @@ fn normalize_child(body: &mut Value, options: &Options) {
     }
 }
 
+/// The fields that are left to other clients: those that the options name, and those that are released by default.
 fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
     let mut released = Vec::new();
     for pointer in &options.released {
@@ -253,6 +254,7 @@ fn key(metadata: &Value, resource: &Resource, parent: &Parent) -> Result<Key, St
     }
 }
 
+/// Removes the metadata that the server owns, and sets the namespace and ownership of a child.
 fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: &Options) -> Result<(), String> {
     for name in SERVER_METADATA.iter().chain(&["namespace"]) {
         remove(metadata, name);

@@ -32,7 +32,7 @@ pub struct Parent {
 }
 
 impl Parent {
-    /// Fails if the object was not read from a server.
+    /// Describes the parent `object` of a reconcile. Fails if the object was not read from a server.
     pub fn new<T: Object>(object: &Obj<T>, manager: Arc<str>) -> Result<Self, OwnerError> {
         let metadata = object.metadata();
         Ok(Parent {

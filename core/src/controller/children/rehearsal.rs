@@ -13,7 +13,7 @@ pub struct Rehearsal {
 }
 
 impl Rehearsal {
-    /// `stored` is from the server.
+    /// Starts from `stored`, the object as the server has it.
     pub fn new(stored: Value) -> Self {
         Rehearsal { current: stored.clone(), stored }
     }
@@ -52,7 +52,7 @@ impl Rehearsal {
     }
 }
 
-/// As in RFC 7386.
+/// Applies a JSON merge patch (RFC 7386).
 fn merge(target: &mut Value, patch: &Value) {
     if !patch.is_object() {
         return target.clone_from(patch);

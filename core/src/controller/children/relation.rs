@@ -29,7 +29,7 @@ pub(super) enum Relation<'a> {
 }
 
 impl<'a> Relation<'a> {
-    /// `was_applied` is true if this process has applied an object with the same uid for `parent`.
+    /// Classifies `live`. `was_applied` is true if this process has applied an object with the same uid for `parent`.
     pub(super) fn of(live: &'a Value, parent: &Parent, was_applied: bool) -> Self {
         let owner = controller(&live["metadata"]);
         if let Some(owner) = owner.filter(|owner| owner["uid"] != parent.reference.uid) {

@@ -89,6 +89,7 @@ fn is_selected(item: &Value, segment: &str) -> bool {
     item["name"].is_string() && (segment == "*" || item["name"] == segment)
 }
 
+/// Removes the field at `path` from `value`. Fails if the path cannot select the items of a list.
 fn remove_from(value: &mut Value, path: &[String]) -> Result<(), &'static str> {
     let Some((segment, rest)) = path.split_first() else { return Ok(()) };
     let Some(list) = value.as_array_mut() else {

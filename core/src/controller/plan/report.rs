@@ -76,6 +76,7 @@ impl fmt::Debug for Plan {
     }
 }
 
+/// Writes the text report of one parent, or of the operator itself if `parent` is `None`.
 fn write_entry(f: &mut fmt::Formatter<'_>, parent: Option<&ObjectName>, entry: &Entry) -> fmt::Result {
     match parent {
         Some(parent) if entry.is_held => writeln!(f, "{parent} (held: its rollout waits until it is released)")?,

@@ -66,7 +66,8 @@ impl Kind {
     }
 }
 
-/// `report` is a status or a condition. A generation that is not a number counts as absent.
+/// True if `report` describes an older generation of `object`. `report` is a status or a condition. A generation that
+/// is not a number counts as absent.
 fn is_outdated(report: &Value, object: &Value) -> bool {
     let generations = report["observedGeneration"].as_i64().zip(object["metadata"]["generation"].as_i64());
     generations.is_some_and(|(observed, current)| observed < current)

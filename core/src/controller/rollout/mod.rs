@@ -50,6 +50,8 @@ pub struct Rollout {
 }
 
 impl Rollout {
+    /// Creates a rollout to this revision of the operator.
+    ///
     /// `revision` must change whenever the operator may produce other children for the same spec, for example with its version
     /// or its default image. It has 1 to 128 ASCII characters and no spaces, and is not `none`; otherwise `may_roll_out` fails.
     pub fn new(revision: impl Into<String>) -> Self {
@@ -117,7 +119,7 @@ impl RolloutRules {
         RolloutRules(rollout)
     }
 
-    /// Fails if the revision could not be stored.
+    /// Validates the revision. Fails if it could not be stored.
     pub fn check(&self) -> Result<(), String> {
         let revision = self.revision();
         let is_valid = (1..=MAX_REVISION_BYTES).contains(&revision.len())

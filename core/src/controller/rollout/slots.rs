@@ -33,7 +33,7 @@ struct Reservation {
 }
 
 impl Slots {
-    /// With this many slots.
+    /// Creates `limit` free slots.
     pub fn new(limit: usize) -> Self {
         Slots { limit, reservations: BTreeMap::new(), waiting: BTreeSet::new() }
     }

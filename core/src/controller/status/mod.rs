@@ -44,7 +44,7 @@ pub struct StatusUpdate {
 }
 
 impl StatusUpdate {
-    /// `generation` is that of the object which the status was computed from.
+    /// Creates an update. `generation` is that of the object which the status was computed from.
     pub fn new(
         fields: &impl Serialize,
         conditions: Vec<Condition>,
@@ -127,7 +127,7 @@ pub struct StatusWrite {
 }
 
 impl StatusWrite {
-    /// `now` is in RFC 3339 format.
+    /// Prepares the write of `update` to the object `cached`. `now` is in RFC 3339 format.
     pub fn new(update: StatusUpdate, last: Option<&StatedFields>, cached: &Value, now: String) -> Self {
         let earlier: Option<Value> = last.and_then(|last| serde_json::from_str(&last.shape).ok());
         let is_cache_tracked = !managed_fields(cached).is_empty();

@@ -113,6 +113,7 @@ impl<T> MultiNamespace<T> {
         }
     }
 
+    /// Creates the informer of one more namespace, with the current clock, backpressure and round of catching up.
     fn add(&mut self, now: Time, namespace: String) {
         let name = Arc::from(namespace.as_str());
         let mut config = self.config.clone();

@@ -22,7 +22,7 @@ pub(super) struct Value<'node, 'a> {
 }
 
 impl<'a> Value<'_, 'a> {
-    /// `wanted` is `None` if the type accepts any member.
+    /// Opens this node as an object. `wanted` is `None` if the type accepts any member.
     #[inline]
     fn members(self, wanted: Option<&[&str]>) -> Result<ObjectAccess<'a>, Invalid> {
         let (message, bytes, root) = if let Node::Struct(message, bytes) = *self.node {

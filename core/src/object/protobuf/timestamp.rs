@@ -12,6 +12,7 @@ const SHIFT_SECONDS: i64 = 5 * 146_097 * 86_400;
 /// The years 0 to 9999.
 const VALID: core::ops::Range<i64> = -62_167_219_200..253_402_300_800;
 
+/// Formats Unix seconds, and optionally microseconds, as RFC 3339 in `buffer`.
 pub(super) fn format(seconds: i64, micros: Option<u32>, buffer: &mut [u8; 27]) -> Result<&str, Invalid> {
     if !VALID.contains(&seconds) || micros > Some(999_999) {
         return Err(Invalid);

@@ -13,7 +13,7 @@ fn probing() -> World {
     config.reflector.tuning.catch_up_relist_bytes = 0;
     let mut world = World::with(config, 1);
     world.input(Input::Start);
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     world.head(200);
     world.input(Input::CatchUp(1));
     assert_eq!(world.request(), "/api/v1/pods?limit=1");
@@ -22,7 +22,7 @@ fn probing() -> World {
 
 fn watching_for_version_9() -> World {
     let mut world = probing();
-    world.reply(200, &list("9", &[]));
+    world.send_response(200, &list("9", &[]));
     assert!(world.request().ends_with("resourceVersion=5&timeoutSeconds=3"));
     world.head(200);
     world
@@ -35,7 +35,7 @@ fn catch_up_before_the_start_makes_the_first_list_consistent() {
         world.input(Input::CatchUp(1));
         world.input(Input::Start);
         assert_eq!(world.request(), CONSISTENT_LIST);
-        world.reply(200, &list("9", &[]));
+        world.send_response(200, &list("9", &[]));
         assert_eq!((world.informer.caught_up(), world.watch_version()), (1, "9".into()));
     }
     let mut world = World::preloaded(config(ListStrategy::Auto), 1, &[("a", "4")], "5");
@@ -52,12 +52,12 @@ fn catch_up_is_not_confirmed_by_a_read_that_was_sent_earlier() {
     let mut world = World::listing();
     for round in [1, 2] {
         world.input(Input::CatchUp(round));
-        world.reply(200, &list("5", &[]));
+        world.send_response(200, &list("5", &[]));
         assert_eq!((world.informer.caught_up(), world.request()), (round - 1, CONSISTENT_LIST.into()));
     }
     let mut world = probing();
     world.input(Input::CatchUp(2));
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     assert_eq!((world.informer.caught_up(), world.request()), (1, "/api/v1/pods?limit=1".into()));
 }
 
@@ -96,17 +96,17 @@ fn catch_up_falls_back_to_a_consistent_list() {
     expired.back_off(800);
     let [mut failed, mut opaque, mut restored] = [(); 3].map(|()| probing());
     for step in [800, 1_600, 3_200] {
-        failed.reply(500, &status(500, "InternalError"));
+        failed.send_response(500, &status(500, "InternalError"));
         failed.back_off(step);
         if step < 3_200 {
             assert_eq!(failed.request(), PROBE);
         }
     }
-    opaque.reply(200, &list("opaque", &[]));
-    restored.reply(200, &list("3", &[]));
+    opaque.send_response(200, &list("opaque", &[]));
+    restored.send_response(200, &list("3", &[]));
     for mut world in [ended, stalled, expired, failed, opaque, restored] {
         assert_eq!((world.informer.caught_up(), world.request()), (0, CONSISTENT_LIST.into()));
-        world.reply(200, &list("9", &[]));
+        world.send_response(200, &list("9", &[]));
         assert_eq!((world.informer.caught_up(), world.stored().len()), (1, 0));
     }
 }
@@ -117,11 +117,11 @@ fn catch_up_skips_one_backoff_however_often_it_is_requested() {
     world.broken();
     world.input(Input::CatchUp(1));
     assert_eq!(world.request(), CONSISTENT_LIST);
-    world.reply(403, &status(403, "Forbidden"));
+    world.send_response(403, &status(403, "Forbidden"));
     world.input(Input::CatchUp(2));
     assert!(!world.has_sent());
     world.back_off(800);
-    world.reply(200, &list("9", &[]));
+    world.send_response(200, &list("9", &[]));
     assert_eq!(world.informer.caught_up(), 2);
 }
 
@@ -130,13 +130,13 @@ fn catch_up_never_answers_overload_with_a_list() {
     for code in [429, 503] {
         let mut world = probing();
         for _ in 0..10 {
-            world.reply(code, &status(code, "Busy"));
+            world.send_response(code, &status(code, "Busy"));
             world.wake();
             assert_eq!(world.request(), PROBE);
         }
-        world.reply(200, &list("9", &[]));
+        world.send_response(200, &list("9", &[]));
         for _ in 0..4 {
-            world.reply(code, &status(code, "Busy"));
+            world.send_response(code, &status(code, "Busy"));
             world.wake();
             assert!(world.request().ends_with("resourceVersion=5&timeoutSeconds=3"));
         }
@@ -157,7 +157,7 @@ fn catch_up_is_paced_and_stops_listing_when_it_is_repeated() {
             assert_eq!(world.wake().as_millis(), 800);
         }
         lists += u64::from(world.request() == CONSISTENT_LIST);
-        world.reply(200, &list("9", &[]));
+        world.send_response(200, &list("9", &[]));
         assert_eq!((world.informer.caught_up(), world.watch_version()), (round, "9".into()));
         world.head(200);
     }

@@ -127,7 +127,7 @@ fn suspend_in_other_states_only_forces_a_fresh_connection() {
     world.wall_clock(NOW);
     world.wall_clock(NOW + Duration::from_secs(86_400));
     world.sent();
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     assert!(world.sent().fresh_connection);
 }
 

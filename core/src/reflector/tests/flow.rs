@@ -14,10 +14,10 @@ use std::vec::Vec;
 /// One world in each state except `Stopped`, with its earlier requests consumed.
 pub(super) fn worlds_in_every_state() -> Vec<World> {
     let mut backoff = World::listing();
-    backoff.reply(500, "");
+    backoff.send_response(500, "");
     let mut finished = World::listing();
     finished.lazy = true;
-    finished.reply(200, &list("5", &[("a", "4")]));
+    finished.send_response(200, &list("5", &[("a", "4")]));
     let mut worlds = std::vec![
         World::new(ListStrategy::Paged),
         World::listing(),
@@ -88,7 +88,7 @@ fn refresh_lists_the_newest_state_from_every_started_state() {
             world.head(200);
             world.body(&(event("ADDED", "b", "8") + &end_marker("9")));
         } else {
-            world.reply(200, &list("9", &[("b", "8")]));
+            world.send_response(200, &list("9", &[("b", "8")]));
         }
         while world.work() {}
         assert_eq!((world.stored(), world.store.version().as_str()), (std::vec!["ns/b@8".into()], "9"), "from {phase}");
@@ -102,13 +102,13 @@ fn refresh_decodes_unchanged_objects_and_a_relist_does_not() {
     world.delivered(1);
     world.input(Input::Refresh);
     // This also holds if the list has to be retried.
-    world.reply(500, "");
+    world.send_response(500, "");
     world.back_off(800);
-    world.reply(200, &list("9", &[("a", "4")]));
+    world.send_response(200, &list("9", &[("a", "4")]));
     assert_eq!(world.delivered(1), ["updated ns/a@4 (was 4) by Relist"]);
-    world.reply(410, "");
+    world.send_response(410, "");
     world.pass(60_000);
-    world.reply(200, &list("9", &[("a", "4")]));
+    world.send_response(200, &list("9", &[("a", "4")]));
     assert_eq!(world.delivered(1), [""; 0]);
 }
 
@@ -126,7 +126,7 @@ fn too_deeply_nested_object_is_reported_and_blocks_nothing() {
     world.request();
     world.add_handler(1, None);
     let item = object("a", "4");
-    world.reply(200, &format!(r#"{{"metadata":{{"resourceVersion":"5"}},"items":[{},{item}]}}"#, deep("3")));
+    world.send_response(200, &format!(r#"{{"metadata":{{"resourceVersion":"5"}},"items":[{},{item}]}}"#, deep("3")));
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "5".into()));
     let message = "ns/deep at version 3 cannot be used: it is nested too deeply";
     assert!(world.failure().message.starts_with(message), "{}", world.failure());
@@ -179,14 +179,14 @@ fn strict_decode_fails_a_list_with_an_undecodable_object() {
     world.input(Input::Start);
     world.request();
     for step in [800, 1_600] {
-        world.reply(200, bad);
+        world.send_response(200, bad);
         assert_eq!(world.failure().reason, "Undecodable");
         assert!(world.failure().message.starts_with("ns/bad at version 3 cannot be used: "), "{}", world.failure());
         assert!(!world.failure().quarantined && world.failure().to_string().starts_with("pods: the list failed ("));
         world.back_off(step);
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
     }
-    world.reply(200, &list("6", &[("a", "4")]));
+    world.send_response(200, &list("6", &[("a", "4")]));
     assert_eq!((world.stored().join(""), world.watch_version()), ("ns/a@4".into(), "6".into()));
 }
 
@@ -258,7 +258,7 @@ fn big(name: &str, version: &str, size: usize) -> String {
 #[test]
 fn body_pauses_above_4_mib_without_timeouts_until_half_is_decoded() {
     let mut world = World::listing();
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     let timeout: u64 = world.sent().query_value("timeoutSeconds").unwrap().parse().unwrap();
     world.head(200);
     world.lazy = true;
@@ -465,7 +465,7 @@ fn decoded_items_of_an_aborted_list_are_not_visible() {
     world.broken();
     world.back_off(800);
     while world.work() {}
-    world.reply(200, &list("6", &[("a", "4")]));
+    world.send_response(200, &list("6", &[("a", "4")]));
     while world.work() {}
     assert_eq!(world.stored(), ["ns/a@4"]);
 }
@@ -541,10 +541,10 @@ fn handlers_receive_the_whole_store_at_sync_or_when_added_later() {
     let mut world = World::listing();
     world.add_handler(1, None);
     assert_eq!(world.delivered(1), [""; 0]);
-    world.reply(500, "");
+    world.send_response(500, "");
     world.back_off(800);
     assert!(!world.informer.has_synced(), "a failed list does not sync");
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     assert_eq!(world.delivered(1), ["added ns/a@4 by List"]);
     assert!(world.listeners[&1].synced && world.informer.has_synced());
     world.head(200);
@@ -558,11 +558,11 @@ fn handlers_receive_the_whole_store_at_sync_or_when_added_later() {
 fn relist_notifies_deletions_first_then_changes_in_order() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    world.reply(200, &list("5", &[("a", "1"), ("b", "2"), ("c", "3")]));
+    world.send_response(200, &list("5", &[("a", "1"), ("b", "2"), ("c", "3")]));
     world.delivered(1);
-    world.reply(410, "");
+    world.send_response(410, "");
     world.pass(60_000);
-    world.reply(200, &list("9", &[("d", "8"), ("c", "7"), ("a", "1")]));
+    world.send_response(200, &list("9", &[("d", "8"), ("c", "7"), ("a", "1")]));
     assert_eq!(
         world.delivered(1),
         [
@@ -577,11 +577,11 @@ fn relist_notifies_deletions_first_then_changes_in_order() {
 fn duplicate_key_in_a_relist_keeps_the_last_object_and_notifies_once() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    world.reply(200, &list("5", &[("a", "1"), ("a", "2")]));
+    world.send_response(200, &list("5", &[("a", "1"), ("a", "2")]));
     assert_eq!((world.delivered(1), world.stored()), (vec!["added ns/a@2 by List".into()], vec!["ns/a@2".into()]));
-    world.reply(410, "");
+    world.send_response(410, "");
     world.pass(60_000);
-    world.reply(200, &list("9", &[("n", "6"), ("a", "7"), ("n", "8"), ("a", "9")]));
+    world.send_response(200, &list("9", &[("n", "6"), ("a", "7"), ("n", "8"), ("a", "9")]));
     assert_eq!(world.delivered(1), ["added ns/n@8 by Relist", "updated ns/a@9 (was 2) by Relist"]);
 }
 
@@ -589,11 +589,11 @@ fn duplicate_key_in_a_relist_keeps_the_last_object_and_notifies_once() {
 fn recreated_object_is_notified_as_delete_and_add() {
     let mut world = World::listing();
     world.add_handler(1, None);
-    world.reply(200, &list("5", &[("a", "1")]));
-    world.reply(410, "");
+    world.send_response(200, &list("5", &[("a", "1")]));
+    world.send_response(410, "");
     world.pass(60_000);
     world.delivered(1);
-    world.reply(200, &list("9", &[("a", "8")]).replace("u-a", "u-other"));
+    world.send_response(200, &list("9", &[("a", "8")]).replace("u-a", "u-other"));
     assert_eq!(world.delivered(1), ["deleted ns/a@1 (final state unknown) by Relist", "added ns/a@8 by Relist"]);
 }
 
@@ -634,7 +634,7 @@ fn watch_timeout_is_capped_at_a_day() {
     config.reflector.min_watch_timeout = Duration::MAX;
     let mut world = World::with(config, 1);
     world.input(Input::Start);
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     let timeout: u64 = world.sent().query_value("timeoutSeconds").unwrap().parse().unwrap();
     assert!((86_400..=172_800).contains(&timeout));
 }

@@ -127,7 +127,7 @@ impl World {
     pub(super) fn opening() -> Self {
         let mut world = World::listing();
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
-        world.reply(200, &list("5", &[("a", "4")]));
+        world.send_response(200, &list("5", &[("a", "4")]));
         assert!(world.request().starts_with("/api/v1/pods?watch=true"));
         assert_eq!(world.phase(), Phase::Opening);
         world
@@ -405,7 +405,7 @@ impl World {
     }
 
     /// Sends a whole response to the request in flight, but stops if the informer cancels it.
-    pub(super) fn reply(&mut self, status: u16, body: &str) {
+    pub(super) fn send_response(&mut self, status: u16, body: &str) {
         let id = self.id();
         self.head(status);
         if self.current == Some(id) && !body.is_empty() {
@@ -417,7 +417,7 @@ impl World {
     }
 
     /// Responds with an error and a `Retry-After` header.
-    pub(super) fn reply_later(&mut self, status: u16, retry_after: &str) {
+    pub(super) fn send_response_later(&mut self, status: u16, retry_after: &str) {
         let mut head = Head::new(status);
         head.set("retry-after", retry_after);
         self.head_with(&head);

@@ -25,7 +25,7 @@ fn health_separates_contact_from_events_and_recovers_at_the_watch_headers() {
     let mut world = World::listing();
     assert_eq!(world.health(), Health::default(), "no response yet");
     world.pass(100);
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     let listed = Some(world.now);
     assert_eq!((world.health().last_contact, world.health().last_event), (listed, None));
     world.pass(100);
@@ -66,11 +66,11 @@ fn failing_lists_degrade_from_the_first_failure_and_keep_the_cache() {
     for _ in 0..10 {
         let wait = world.failure().retry_in.unwrap().as_millis() as u64 + 1;
         world.pass(wait);
-        world.reply(500, &status(500, "InternalError"));
+        world.send_response(500, &status(500, "InternalError"));
         assert_eq!((world.degraded(), world.stored().join(" ")), (since, "ns/a@4".into()), "the cache stays readable");
     }
     world.pass(60_000);
-    world.reply(200, &list("9", &[("b", "8")]));
+    world.send_response(200, &list("9", &[("b", "8")]));
     assert_eq!(world.degraded(), since, "until the watch is open");
     world.head(200);
     assert_eq!((world.degraded(), world.stored().join(" ")), (None, "ns/b@8".into()));
@@ -79,11 +79,11 @@ fn failing_lists_degrade_from_the_first_failure_and_keep_the_cache() {
 #[test]
 fn outage_ends_only_with_a_watch_that_lasts_or_delivers() {
     let mut world = World::opening();
-    world.reply(405, "");
+    world.send_response(405, "");
     let since = Some(world.now);
     for version in ["6", "7"] {
         world.pass(60_000);
-        world.reply(200, &list(version, &[("a", "4")]));
+        world.send_response(200, &list(version, &[("a", "4")]));
         assert_eq!(world.degraded(), since);
         world.head(200);
         assert_eq!(world.degraded(), None, "on probation");
@@ -91,11 +91,11 @@ fn outage_ends_only_with_a_watch_that_lasts_or_delivers() {
         world.close();
         assert_eq!(world.degraded(), since, "probation failed");
         world.pass(60_000);
-        world.reply(405, "");
+        world.send_response(405, "");
         assert_eq!(world.degraded(), since);
     }
     world.pass(60_000);
-    world.reply(200, &list("8", &[("a", "4")]));
+    world.send_response(200, &list("8", &[("a", "4")]));
     world.head(200);
     world.pass(1_000);
     world.broken();
@@ -120,31 +120,31 @@ fn undecodable_object_and_clean_end_do_not_degrade() {
 fn repeated_failure_is_counted_until_its_request_succeeds() {
     let mut world = World::listing();
     for _ in 0..3 {
-        world.reply(403, "");
+        world.send_response(403, "");
         world.pass(60_000);
     }
-    world.reply(500, "");
+    world.send_response(500, "");
     world.pass(60_000);
-    world.reply(500, "");
+    world.send_response(500, "");
     world.pass(60_000);
     assert_eq!(world.repeats(), [0, 1, 2, 0, 1]);
     let text = world.failure().to_string();
     assert!(text.contains("(500 InternalError), 2 times in a row; retrying in "), "{text}");
     // If only the watches are rejected, the successful lists between them do not reset the count.
     for version in ["5", "6", "7"] {
-        world.reply(200, &list(version, &[]));
-        world.reply(405, "");
+        world.send_response(200, &list(version, &[]));
+        world.send_response(405, "");
         world.pass(60_000);
     }
     assert_eq!(world.repeats()[5..], [0, 1, 2]);
-    world.reply(200, &list("8", &[]));
+    world.send_response(200, &list("8", &[]));
     world.head(200);
     world.body(&bookmark("9"));
     world.pass(1_000);
     world.close();
-    world.reply(405, "");
+    world.send_response(405, "");
     assert_eq!(world.repeats()[8..], [0], "a watch has worked since");
     world.pass(60_000);
-    world.reply(403, "");
+    world.send_response(403, "");
     assert_eq!(world.repeats()[9..], [0], "and lists, too");
 }

@@ -76,9 +76,9 @@ fn list_backoff_grows_to_30s_and_pages_do_not_reset_it() {
     let mut world = World::listing();
     for step in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000, 30_000] {
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
-        world.reply(200, &page("5", "next", &[("a", "1")]));
+        world.send_response(200, &page("5", "next", &[("a", "1")]));
         assert_eq!(world.request(), "/api/v1/pods?limit=500&continue=next");
-        world.reply(500, "");
+        world.send_response(500, "");
         world.back_off(step);
     }
     assert!(world.store.is_empty(), "an incomplete list is not visible");
@@ -94,7 +94,7 @@ fn refused_connections_have_their_own_backoff_up_to_3s() {
         world.back_off(step);
     }
     world.request();
-    world.reply(500, "");
+    world.send_response(500, "");
     world.back_off(800);
 }
 
@@ -107,12 +107,12 @@ fn broken_truncated_or_invalid_list_backs_off() {
         world.body("{\"kind\":");
         world.broken();
     });
-    fails("list 0 Undecodable", |world| world.reply(200, "{\"kind\":\"PodList\","));
-    fails("list 0 Undecodable", |world| world.reply(200, ""));
-    fails("list 0 Undecodable", |world| world.reply(200, "<html>welcome</html>"));
-    fails("list 0 Undecodable", |world| world.reply(200, &list("", &[])));
-    fails("list 0 Undecodable", |world| world.reply(200, &list("0", &[])));
-    fails("list 500 InternalError", |world| world.reply(200, &status(500, "InternalError")));
+    fails("list 0 Undecodable", |world| world.send_response(200, "{\"kind\":\"PodList\","));
+    fails("list 0 Undecodable", |world| world.send_response(200, ""));
+    fails("list 0 Undecodable", |world| world.send_response(200, "<html>welcome</html>"));
+    fails("list 0 Undecodable", |world| world.send_response(200, &list("", &[])));
+    fails("list 0 Undecodable", |world| world.send_response(200, &list("0", &[])));
+    fails("list 500 InternalError", |world| world.send_response(200, &status(500, "InternalError")));
     fails("list 0 Undecodable", |world| {
         let mut head = Head::new(200);
         head.set("content-encoding", "br");
@@ -122,7 +122,7 @@ fn broken_truncated_or_invalid_list_backs_off() {
     for code in [301, 400, 401, 403, 404, 429, 500, 503] {
         let mut world = World::listing();
         world.request();
-        world.reply(code, "");
+        world.send_response(code, "");
         assert_eq!(world.failure().code, code);
         world.back_off(800);
         let again = world.sent();
@@ -136,18 +136,18 @@ fn retry_after_is_capped_at_60s_plus_jitter() {
     for (asked, low, high) in [("5", 5_000, 6_250), ("86400", 60_000, 75_000), ("0", 800, 1_600), ("soon", 800, 1_600)]
     {
         let mut world = World::listing();
-        world.reply_later(503, asked);
+        world.send_response_later(503, asked);
         world.back_off_in(low, high);
         // The step has advanced meanwhile, so retries stay slow when the server stops sending `Retry-After`.
-        world.reply(503, "");
+        world.send_response(503, "");
         world.back_off(1_600);
     }
     let mut world = World::listing();
     let text = r#"{"kind":"Status","reason":"TooManyRequests","details":{"retryAfterSeconds":30},"code":429}"#;
-    world.reply(429, text);
+    world.send_response(429, text);
     world.back_off_in(30_000, 37_500);
     let mut world = World::listing();
-    world.reply(200, text);
+    world.send_response(200, text);
     world.back_off_in(30_000, 37_500);
 }
 
@@ -155,11 +155,11 @@ fn retry_after_is_capped_at_60s_plus_jitter() {
 fn paged_list_has_the_version_of_its_first_page() {
     let mut world = World::listing();
     world.request();
-    world.reply(200, &page("5", "x", &[]));
+    world.send_response(200, &page("5", "x", &[]));
     assert_eq!(world.request(), "/api/v1/pods?limit=500&continue=x");
-    world.reply(200, &page("6", "y z", &[("a", "1"), ("b", "2")]));
+    world.send_response(200, &page("6", "y z", &[("a", "1"), ("b", "2")]));
     assert_eq!(world.request(), "/api/v1/pods?limit=500&continue=y%20z");
-    world.reply(200, &page("7", "", &[("c", "3")]));
+    world.send_response(200, &page("7", "", &[("c", "3")]));
     assert_eq!(world.watch_version(), "5");
     assert_eq!(world.stored(), ["ns/a@1", "ns/b@2", "ns/c@3"]);
     assert_eq!((world.store.version(), world.informer.stats().lists), (VersionRef::of("5"), 1));
@@ -168,9 +168,9 @@ fn paged_list_has_the_version_of_its_first_page() {
 #[test]
 fn endless_paging_fails() {
     let mut world = World::listing();
-    world.reply(200, &page("5", "x", &[]));
-    world.reply(200, &page("5", "y", &[]));
-    world.reply(200, &page("5", "x", &[]));
+    world.send_response(200, &page("5", "x", &[]));
+    world.send_response(200, &page("5", "y", &[]));
+    world.send_response(200, &page("5", "x", &[]));
     assert!(
         world.failure().message.contains("the server repeated a continue token (3 pages read)"),
         "{}",
@@ -182,8 +182,8 @@ fn endless_paging_fails() {
     config.reflector.tuning.pages = 2;
     let mut world = World::with(config, 1);
     world.input(crate::informer::Input::Start);
-    world.reply(200, &page("5", "x", &[]));
-    world.reply(200, &page("5", "y", &[]));
+    world.send_response(200, &page("5", "x", &[]));
+    world.send_response(200, &page("5", "y", &[]));
     assert!(world.failure().message.contains("it has too many pages (2 pages read)"), "{}", world.failure());
     world.back_off(800);
 }
@@ -192,11 +192,11 @@ fn endless_paging_fails() {
 fn expired_continue_token_relists_immediately_without_paging() {
     let mut world = World::listing();
     world.request();
-    world.reply(200, &page("5", "x", &[("gone", "1")]));
+    world.send_response(200, &page("5", "x", &[("gone", "1")]));
     world.request();
-    world.reply(410, &status(410, "Expired"));
+    world.send_response(410, &status(410, "Expired"));
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0");
-    world.reply(200, &list("9", &[("a", "8")]));
+    world.send_response(200, &list("9", &[("a", "8")]));
     assert_eq!(world.watch_version(), "9");
     assert_eq!(world.stored(), ["ns/a@8"], "the aborted list left nothing");
 }
@@ -206,9 +206,9 @@ fn expired_token_of_an_unpaged_list_backs_off() {
     let mut world = World::listing();
     for want in ["?limit=500&resourceVersion=0", "?resourceVersion=0", "?limit=500", ""] {
         assert_eq!(world.request(), std::format!("/api/v1/pods{want}"));
-        world.reply(200, &page("5", "x", &[]));
+        world.send_response(200, &page("5", "x", &[]));
         world.request();
-        world.reply(410, "");
+        world.send_response(410, "");
     }
     world.back_off(800);
     assert_eq!(world.request(), "/api/v1/pods?limit=500", "the newest state, in pages");
@@ -220,7 +220,7 @@ fn gzipped_error_body_is_parsed() {
     let body = gzip_member(0, &[too_large().as_bytes()]).0;
     for pieces in [1, body.len()] {
         let mut world = World::opening();
-        world.reply(410, "");
+        world.send_response(410, "");
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5");
         let mut head = Head::new(504);
@@ -252,17 +252,17 @@ fn expired_or_too_large_version_requests_the_newest_state_then_backs_off() {
         [(410, status(410, "Expired")), (410, String::new()), (200, status(410, "Gone")), (504, too_large())]
     {
         let mut world = World::opening();
-        world.reply(403, "");
+        world.send_response(403, "");
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5", "a cache can serve it, whole");
         world.reasons();
-        world.reply(code, &body);
+        world.send_response(code, &body);
         assert_eq!(world.failure().retry_in, Some(core::time::Duration::ZERO));
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "the newest, with pages");
-        world.reply(code, &body);
+        world.send_response(code, &body);
         world.back_off(1_600);
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "still the newest");
-        world.reply(200, &list("9", &[]));
+        world.send_response(200, &list("9", &[]));
         assert_eq!(world.watch_version(), "9");
     }
 }
@@ -270,10 +270,10 @@ fn expired_or_too_large_version_requests_the_newest_state_then_backs_off() {
 #[test]
 fn other_504_retries_the_same_list() {
     let mut world = World::opening();
-    world.reply(403, "");
+    world.send_response(403, "");
     world.back_off(800);
     world.request();
-    world.reply(504, &status(504, "Timeout"));
+    world.send_response(504, &status(504, "Timeout"));
     world.back_off(1_600);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5");
 }
@@ -281,15 +281,15 @@ fn other_504_retries_the_same_list() {
 #[test]
 fn stale_list_is_rejected_once_and_the_newest_state_accepted() {
     let mut world = World::opening();
-    world.reply(403, "");
+    world.send_response(403, "");
     world.back_off(800);
     world.request();
     world.reasons();
-    world.reply(200, &list("3", &[("old", "2")]));
+    world.send_response(200, &list("3", &[("old", "2")]));
     assert_eq!(world.reasons(), ["list 0 StaleList"]);
     assert_eq!(world.stored(), ["ns/a@4"], "a stale list is not applied");
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
-    world.reply(200, &list("3", &[("old", "2")]));
+    world.send_response(200, &list("3", &[("old", "2")]));
     assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"], "restored from a backup");
     assert_eq!(world.watch_version(), "3");
     assert_eq!(world.stored(), ["ns/old@2"]);
@@ -298,31 +298,31 @@ fn stale_list_is_rejected_once_and_the_newest_state_accepted() {
 #[test]
 fn list_after_restore_applies_new_content_under_a_reused_version() {
     let mut world = World::opening();
-    world.reply(410, "");
+    world.send_response(410, "");
     world.back_off(800);
     world.request();
-    world.reply(200, &list("9", &[("a", "4"), ("b", "3")]));
+    world.send_response(200, &list("9", &[("a", "4"), ("b", "3")]));
     world.add_handler(1, None);
     world.delivered(1);
-    world.reply(403, "");
+    world.send_response(403, "");
     world.back_off(1_600);
     world.request();
-    world.reply(200, &list("4", &[("a", "4"), ("b", "3")]));
+    world.send_response(200, &list("4", &[("a", "4"), ("b", "3")]));
     world.reasons();
     let other = |version| {
         list(version, &[("a", "4"), ("b", "3")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#)
     };
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
-    world.reply(200, &other("4"));
+    world.send_response(200, &other("4"));
     assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"]);
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/a@4 ns/b@3".into(), "4".into()));
     assert_eq!(world.delivered(1), ["updated ns/a@4 (was 4) by Relist"], "unchanged content is not notified");
     assert!(world.store.get("ns/a").unwrap().json().contains("other"));
     // The same content again causes no update.
-    world.reply(403, "");
+    world.send_response(403, "");
     world.back_off(3_200);
     world.request();
-    world.reply(200, &other("4"));
+    world.send_response(200, &other("4"));
     assert_eq!((world.delivered(1), world.watch_version()), (std::vec![], "4".into()));
 }
 
@@ -331,10 +331,10 @@ fn refused_as_stale() -> World {
     let mut world = World::opening();
     world.add_handler(1, None);
     world.delivered(1);
-    world.reply(403, "");
+    world.send_response(403, "");
     world.back_off(800);
     world.request();
-    world.reply(200, &list("4", &[("a", "4")]));
+    world.send_response(200, &list("4", &[("a", "4")]));
     world
 }
 
@@ -342,7 +342,7 @@ fn refused_as_stale() -> World {
 fn relist_applies_new_content_under_the_same_version() {
     let mut world = refused_as_stale();
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
-    world.reply(
+    world.send_response(
         200,
         &list("9", &[("a", "4"), ("c", "7")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#),
     );
@@ -355,11 +355,14 @@ fn versions_stay_untrusted_after_a_rollback_until_a_list_is_committed() {
     let mut world = refused_as_stale();
     world.request();
     // The first page reveals the older version, and the last page never arrives.
-    world.reply(200, &page("4", "more", &[("a", "4")]));
-    world.reply(500, "");
+    world.send_response(200, &page("4", "more", &[("a", "4")]));
+    world.send_response(500, "");
     world.back_off(1_600);
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
-    world.reply(200, &list("4", &[("a", "4")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#));
+    world.send_response(
+        200,
+        &list("4", &[("a", "4")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#),
+    );
     assert_eq!(world.delivered(1), ["updated ns/a@4 (was 4) by Relist"]);
     assert_eq!(world.reasons().iter().filter(|reason| reason.contains("VersionWentBackwards")).count(), 1);
 }
@@ -367,11 +370,11 @@ fn versions_stay_untrusted_after_a_rollback_until_a_list_is_committed() {
 #[test]
 fn incomparable_list_versions_are_accepted() {
     let mut world = World::opening();
-    world.reply(403, "");
+    world.send_response(403, "");
     world.back_off(800);
     world.request();
     world.reasons();
-    world.reply(200, &list("abc", &[]));
+    world.send_response(200, &list("abc", &[]));
     assert_eq!(world.reasons(), [""; 0]);
     assert_eq!(world.watch_version(), "abc");
 }
@@ -382,9 +385,9 @@ fn list_at_our_own_version_is_trusted_until_its_watch_expires() {
     world.body(&error_event(410, "Expired"));
     world.back_off(800);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5");
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     assert_eq!(world.watch_version(), "5");
-    world.reply(410, &status(410, "Expired"));
+    world.send_response(410, &status(410, "Expired"));
     world.back_off(1_600);
     assert_eq!(world.request(), "/api/v1/pods?limit=500", "that cache is as far behind as its watch");
 
@@ -392,7 +395,7 @@ fn list_at_our_own_version_is_trusted_until_its_watch_expires() {
     let mut world = World::watching();
     world.body(&error_event(410, "Expired"));
     world.back_off(800);
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     world.head(200);
     world.body(&event("MODIFIED", "a", "6"));
     world.body(&error_event(410, "Expired"));
@@ -405,7 +408,7 @@ fn complete_list_awaits_its_commit_without_a_deadline() {
     let mut world = World::listing();
     world.request();
     world.lazy = true;
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     assert_eq!((world.phase(), world.deadline), (Phase::Listing, None));
     assert!(world.work() && !world.has_sent(), "decoded, and no watch yet");
     assert_eq!((world.phase(), world.deadline, world.informer.has_synced()), (Phase::Listing, None, false));
@@ -421,7 +424,7 @@ fn undecodable_item_is_reported_and_the_list_continues() {
         {"metadata":{"namespace":"ns","name":"bad","uid":"u","resourceVersion":"3","labels":7}},
         {"metadata":{"namespace":"ns","uid":"nameless"}},
         {"metadata":{"namespace":"ns","name":"a","uid":"u","resourceVersion":"4"}}]}"#;
-    world.reply(200, bad);
+    world.send_response(200, bad);
     assert_eq!(world.reasons(), ["list 0 Undecodable", "list 0 Undecodable"]);
     assert_eq!(world.stored(), ["ns/a@4"]);
     assert!(world.informer.has_synced());
@@ -435,15 +438,15 @@ fn continue_token_in_a_status_is_never_followed() {
         "metadata":{"resourceVersion":"9","continue":"mixes-two-states"}}"#;
     for code in [410, 200] {
         let mut world = World::listing();
-        world.reply(200, &page("5", "next", &[("a", "4")]));
-        world.reply(code, gone);
+        world.send_response(200, &page("5", "next", &[("a", "4")]));
+        world.send_response(code, gone);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=0", "{code}: unpaged, from the beginning");
-        world.reply(code, gone);
+        world.send_response(code, gone);
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "{code}");
-        world.reply(code, gone);
+        world.send_response(code, gone);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?limit=500", "{code}");
-        world.reply(200, &list("9", &[("b", "8")]));
+        world.send_response(200, &list("9", &[("b", "8")]));
         assert_eq!(world.stored(), ["ns/b@8"], "{code}: nothing of the first page is left");
         assert!(world.log.iter().all(|line| !line.contains("mixes")), "{code}");
     }

@@ -9,7 +9,7 @@ use std::string::ToString;
 #[test]
 fn watch_requests_bookmarks_and_a_timeout_of_5_to_10_minutes() {
     let mut world = World::listing();
-    world.reply(200, &super::harness::list("5", &[]));
+    world.send_response(200, &super::harness::list("5", &[]));
     let request = world.sent();
     let timeout: u64 = request.query_value("timeoutSeconds").unwrap().parse().unwrap();
     assert!((300..=600).contains(&timeout));
@@ -42,9 +42,9 @@ fn transient_watch_errors_retry_the_same_watch() {
         ("watch 0 ConnectionRefused", World::refused),
         ("watch 0 ConnectionReset", World::broken),
         ("watch 0 ConnectionReset", World::close),
-        ("watch 401 Unauthorized", |world| world.reply(401, "")),
-        ("watch 429 TooManyRequests", |world| world.reply(429, "")),
-        ("watch 500 InternalError", |world| world.reply(500, "")),
+        ("watch 401 Unauthorized", |world| world.send_response(401, "")),
+        ("watch 429 TooManyRequests", |world| world.send_response(429, "")),
+        ("watch 500 InternalError", |world| world.send_response(500, "")),
         ("watch 503 ServiceUnavailable", |world| {
             world.head(503);
             world.sleep(5_000, "body of a failure");
@@ -66,13 +66,13 @@ fn transient_watch_errors_retry_the_same_watch() {
 fn unresumable_watch_errors_relist() {
     for code in [400, 403, 404, 405, 410] {
         let mut world = World::opening();
-        world.reply(code, "");
+        world.send_response(code, "");
         assert_eq!(world.failure().code, code);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5", "{code}");
     }
     let mut world = World::opening();
-    world.reply(504, &too_large());
+    world.send_response(504, &too_large());
     world.back_off(800);
     assert_eq!(world.request(), "/api/v1/pods?limit=500", "no cache of this server can have our version");
     let mut world = World::opening();
@@ -91,12 +91,12 @@ fn five_consecutive_internal_errors_relist() {
     let mut world = World::opening();
     let mut step = 800;
     for _ in 0..4 {
-        world.reply(500, &status(500, "InternalError"));
+        world.send_response(500, &status(500, "InternalError"));
         world.back_off(step);
         step *= 2;
         assert_eq!(world.watch_version(), "5");
     }
-    world.reply(500, "");
+    world.send_response(500, "");
     world.back_off(12_800);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5");
 }
@@ -113,19 +113,19 @@ fn event_or_clean_end_resets_the_count_of_internal_errors() {
         world.head(200);
         world.pass(2_000);
         world.close();
-        world.reply(500, "");
+        world.send_response(500, "");
         world.pass(60_000);
     };
     for between in [bookmarked, ended] {
         let mut world = World::opening();
         for _ in 0..4 {
-            world.reply(500, "");
+            world.send_response(500, "");
             world.pass(60_000);
         }
         between(&mut world);
         for _ in 0..3 {
             assert_eq!(world.phase(), Phase::Opening);
-            world.reply(500, "");
+            world.send_response(500, "");
             world.pass(60_000);
         }
         world.watch_version();
@@ -135,7 +135,7 @@ fn event_or_clean_end_resets_the_count_of_internal_errors() {
 #[test]
 fn storage_read_error_relists() {
     let mut world = World::opening();
-    world.reply(500, &status(500, "StorageReadError"));
+    world.send_response(500, &status(500, "StorageReadError"));
     world.back_off(800);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5");
 }
@@ -143,7 +143,7 @@ fn storage_read_error_relists() {
 #[test]
 fn retry_after_of_a_watch_is_obeyed() {
     let mut world = World::opening();
-    world.reply_later(429, "7");
+    world.send_response_later(429, "7");
     world.back_off_in(7_000, 8_750);
     assert_eq!(world.watch_version(), "5");
 }
@@ -152,10 +152,10 @@ fn retry_after_of_a_watch_is_obeyed() {
 fn expired_watch_after_every_list_still_backs_off() {
     let mut world = World::opening();
     for step in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000] {
-        world.reply(410, "");
+        world.send_response(410, "");
         world.back_off(step);
         let version = (world.now.as_millis()).to_string();
-        world.reply(200, &super::harness::list(&version, &[("a", "4")]));
+        world.send_response(200, &super::harness::list(&version, &[("a", "4")]));
         assert_eq!(world.watch_version(), version, "each list is progress");
     }
 }

@@ -63,7 +63,7 @@ impl World {
     #[track_caller]
     fn respond(&mut self, path: &str, code: u16, body: &str) {
         assert_eq!(self.sent().path, path);
-        self.reply(code, body);
+        self.send_response(code, body);
     }
 
     #[track_caller]
@@ -106,7 +106,7 @@ fn optional_resource_syncs_while_absent_and_is_listed_when_it_appears() {
             world.body(&(event("ADDED", "a", "4") + &end_marker("5")));
         } else {
             assert_eq!(world.request(), format!("{LIST}?limit=500"), "a consistent read");
-            world.reply(200, &list("5", &[("a", "4")]));
+            world.send_response(200, &list("5", &[("a", "4")]));
         }
         assert_eq!((world.changes(), world.delivered(1).len()), (["NotInstalled", "Synced", "Installed"].into(), 1));
         assert_eq!((world.failures.len(), world.informer.health().degraded_since), (0, None));
@@ -330,7 +330,7 @@ fn five_absent_resources_share_their_requests_and_notice_an_install_within_30s()
                         _ => (404, PAGE.into()),
                     };
                     requests_at_rest += u32::from((400..4_000).contains(&second));
-                    world.reply(code, &body);
+                    world.send_response(code, &body);
                 }
                 // Open the watch that follows the first list, or it would time out and count as a failure.
                 if world.phase() == Phase::Opening {

@@ -252,14 +252,14 @@ fn failing() -> Vec<Reply> {
 fn longest_possible_round_equals_the_bound() {
     let mut world = World::streaming();
     let expires_behind_its_first_page = |world: &mut World| {
-        world.reply(200, &page("5", "next", &[]));
-        world.reply(410, "");
+        world.send_response(200, &page("5", "next", &[]));
+        world.send_response(410, "");
     };
-    world.reply(500, "");
+    world.send_response(500, "");
     for _ in 0..3 {
         expires_behind_its_first_page(&mut world);
     }
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     assert_eq!((world.phase(), world.attempts.len() as u64), (Phase::Opening, ROUND + FIRST));
     assert!(world.attempts.iter().all(|at| *at == world.attempts[0]));
     world.reply(&Reply::Good(bookmark("6") + &error_event(410, "Expired"), None));
@@ -267,11 +267,11 @@ fn longest_possible_round_equals_the_bound() {
     world.attempts.clear();
     // The first request after the delay is in flight.
     world.attempts.push(world.now);
-    world.reply(500, "");
+    world.send_response(500, "");
     for _ in 0..2 {
         expires_behind_its_first_page(&mut world);
     }
-    world.reply(200, &list("7", &[]));
+    world.send_response(200, &list("7", &[]));
     assert_eq!((world.phase(), world.attempts.len() as u64), (Phase::Opening, ROUND));
     assert!(world.attempts.iter().all(|at| *at == world.now));
 }
@@ -331,14 +331,14 @@ fn watch_that_closes_after_one_event_is_reopened_every_800ms() {
 fn lists_followed_by_expired_watches_are_applied_and_still_back_off() {
     let mut world = World::listing();
     for round in 0..200 {
-        world.reply(200, &list(&format!("{}", 10 + round), &[("a", &format!("{}", 5 + round))]));
+        world.send_response(200, &list(&format!("{}", 10 + round), &[("a", &format!("{}", 5 + round))]));
         assert_eq!(world.stored(), [format!("ns/a@{}", 5 + round)], "each list is progress");
-        world.reply(200, &error_event(410, "Expired"));
+        world.send_response(200, &error_event(410, "Expired"));
         let wait = world.failure().retry_in.unwrap();
         assert!(wait >= step(round) && wait < 2 * step(round), "{round}: {wait:?}");
         world.pass(wait.as_millis() as u64 + 1);
     }
-    world.reply(200, &list("900", &[("a", "899")]));
+    world.send_response(200, &list("900", &[("a", "899")]));
     world.head(200);
     world.body(&event("MODIFIED", "a", "901"));
     assert_eq!(world.stored(), ["ns/a@901"], "the first successful watch continues normally");
@@ -357,7 +357,7 @@ fn paging_with_unique_tokens_stops_at_the_page_limit() {
             world.now = world.deadline.unwrap().at;
             world.input(Input::Tick);
         }
-        world.reply(200, &page("5", &format!("t{n}"), &[]));
+        world.send_response(200, &page("5", &format!("t{n}"), &[]));
     }
     assert_eq!((lists, world.failures.len()), (9, 10));
     assert!(world.failure().message.contains("it has too many pages (50 pages read)"), "{}", world.failure());
@@ -378,7 +378,7 @@ impl Fleet {
         for seed in 0..machines {
             let mut world = World::with(config(ListStrategy::Paged), seed as u64 * 7_919 + 1);
             world.input(Input::Start);
-            world.reply(200, &list("5", &[("a", "4")]));
+            world.send_response(200, &list("5", &[("a", "4")]));
             world.head(200);
             assert_eq!(world.phase(), Phase::Watching);
             world.attempts.clear();
@@ -402,7 +402,7 @@ impl Fleet {
             if now >= end {
                 // The server is back. An informer that received five internal errors lists first.
                 if world.phase() == Phase::Listing {
-                    world.reply(200, &list("5", &[("a", "4")]));
+                    world.send_response(200, &list("5", &[("a", "4")]));
                 }
                 world.head(200);
                 assert_eq!((world.phase(), world.stored().len()), (Phase::Watching, 1));

@@ -7,9 +7,9 @@ use crate::reflector::Phase;
 fn resource_without_versions_is_polled_and_only_changes_are_notified() {
     let mut world = World::streaming();
     world.add_handler(1, None);
-    world.reply(405, "");
+    world.send_response(405, "");
     let both = list("", &[("a", ""), ("b", "")]);
-    world.reply(200, &both);
+    world.send_response(200, &both);
     assert_eq!(world.delivered(1), ["added ns/a@ by List", "added ns/b@ by List"]);
     let changed = list("", &[("a", "")]).replace(r#""name":"a""#, r#""name":"a","labels":{"x":"y"}"#);
     for (body, notified) in [
@@ -21,7 +21,7 @@ fn resource_without_versions_is_polled_and_only_changes_are_notified() {
         assert_eq!((world.phase(), world.informer.health().degraded_since), (Phase::Polling, None));
         assert!((30..38).contains(&world.wake().as_secs()));
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
-        world.reply(200, &body);
+        world.send_response(200, &body);
         assert_eq!(world.delivered(1).join(", "), notified);
     }
     assert_eq!(world.reasons(), ["streaming 405 MethodNotAllowed"]);
@@ -30,9 +30,9 @@ fn resource_without_versions_is_polled_and_only_changes_are_notified() {
 #[test]
 fn list_without_a_version_never_replaces_a_versioned_cache() {
     let mut world = World::opening();
-    world.reply(405, "");
+    world.send_response(405, "");
     world.back_off(800);
-    world.reply(200, &list("", &[]));
+    world.send_response(200, &list("", &[]));
     assert_eq!(world.failure().reason, "Undecodable");
     assert_eq!(world.stored(), ["ns/a@4"]);
 }
@@ -40,7 +40,7 @@ fn list_without_a_version_never_replaces_a_versioned_cache() {
 #[test]
 fn item_without_a_version_in_a_versioned_list_is_quarantined() {
     let mut world = World::listing();
-    world.reply(200, &list("5", &[("a", ""), ("b", "4")]));
+    world.send_response(200, &list("5", &[("a", ""), ("b", "4")]));
     assert_eq!(world.stored(), ["ns/b@4"]);
     assert!(world.failure().quarantined);
 }
@@ -49,10 +49,10 @@ fn item_without_a_version_in_a_versioned_list_is_quarantined() {
 fn rejected_watches_lead_to_polling_until_one_is_accepted() {
     let mut world = World::opening();
     for round in 0..6 {
-        world.reply(405, "");
+        world.send_response(405, "");
         assert_eq!(world.phase(), if round < 3 { Phase::Backoff } else { Phase::Polling });
         world.wake();
-        world.reply(200, &list("5", &[("a", "4")]));
+        world.send_response(200, &list("5", &[("a", "4")]));
     }
     world.head(200);
     assert_eq!((world.phase(), world.failures.len()), (Phase::Watching, 3));

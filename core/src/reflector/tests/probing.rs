@@ -88,7 +88,7 @@ fn event_bookmark_and_list_delay_the_probe_but_whitespace_does_not() {
     world.pass(140_000);
     world.body(&error_event(410, "Expired"));
     world.pass(1_600);
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     world.head(200);
     world.quiet(595_000);
     world.sleep(5_000, "version probe");
@@ -131,7 +131,7 @@ fn probe_that_is_not_older_resumes_the_watch_and_repeats_in_ten_minutes() {
         let mut world = World::probing();
         assert_eq!(world.request(), PROBE);
         world.pass(3_000);
-        world.reply(200, &page(newest, "more", &[("other", "3")]));
+        world.send_response(200, &page(newest, "more", &[("other", "3")]));
         assert_eq!((world.phase(), world.watch_version()), (Phase::Opening, "6".into()), "{newest}");
         assert_eq!((world.reasons().len(), world.stored().join(" ")), (0, "ns/a@4".into()), "{newest}");
         for _ in 0..4 {
@@ -145,7 +145,7 @@ fn probe_that_is_not_older_resumes_the_watch_and_repeats_in_ten_minutes() {
         }
         assert_eq!(world.request(), PROBE, "{newest}");
         world.reasons();
-        world.reply(200, &list("6", &[]));
+        world.send_response(200, &list("6", &[]));
         assert_eq!(world.watch_version(), "6", "{newest}");
     }
 }
@@ -153,7 +153,7 @@ fn probe_that_is_not_older_resumes_the_watch_and_repeats_in_ten_minutes() {
 #[test]
 fn probe_interval_counts_from_the_last_probe_response() {
     let mut world = World::probing();
-    world.reply(200, &list("6", &[]));
+    world.send_response(200, &list("6", &[]));
     let answered = world.now;
     world.head(200);
     world.quiet(595_000);
@@ -167,11 +167,11 @@ fn rollback_is_reported_once_and_relisted_immediately() {
     world.add_handler(1, None);
     world.delivered(1);
     assert_eq!(world.request(), PROBE);
-    world.reply(200, &page("3", "more", &[("old", "2")]));
+    world.send_response(200, &page("3", "more", &[("old", "2")]));
     assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"]);
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
     assert_eq!(world.stored(), ["ns/a@4"], "nothing is deleted before the list arrives");
-    world.reply(200, &list("3", &[("old", "2")]));
+    world.send_response(200, &list("3", &[("old", "2")]));
     assert_eq!(world.reasons(), [""; 0], "it was already reported");
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/old@2".into(), "3".into()));
     assert_eq!(world.delivered(1), ["deleted ns/a@4 (final state unknown) by Relist", "added ns/old@2 by Relist"]);
@@ -186,7 +186,7 @@ fn rollback_relist_uses_the_list_strategy() {
     world.pass(5_000);
     assert_eq!(world.request(), PROBE);
     world.reasons();
-    world.reply(200, &list("3", &[]));
+    world.send_response(200, &list("3", &[]));
     assert_eq!(world.stream_version().as_deref(), Some(""));
     world.head(200);
     world.body(&end_marker("4"));
@@ -199,9 +199,12 @@ fn rollback_relist_applies_new_content_under_a_reused_version() {
     let mut world = World::probing();
     world.add_handler(1, None);
     world.delivered(1);
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     world.request();
-    world.reply(200, &list("5", &[("a", "4")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#));
+    world.send_response(
+        200,
+        &list("5", &[("a", "4")]).replace(r#""name":"a""#, r#""name":"a","labels":{"is":"other"}"#),
+    );
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/a@4".into(), "5".into()));
     assert_eq!(world.delivered(1), ["updated ns/a@4 (was 4) by Relist"]);
     assert!(world.store.get("ns/a").unwrap().json().contains("other"));
@@ -210,27 +213,27 @@ fn rollback_relist_applies_new_content_under_a_reused_version() {
 #[test]
 fn rollback_relist_is_retried_before_any_watch() {
     let mut world = World::probing();
-    world.reply(200, &list("3", &[]));
+    world.send_response(200, &list("3", &[]));
     for step in [800, 1_600] {
         assert_eq!(world.request(), "/api/v1/pods?limit=500");
-        world.reply(503, "");
+        world.send_response(503, "");
         world.back_off(step);
     }
     assert_eq!(world.request(), "/api/v1/pods?limit=500");
     // The server may have passed our old version by now, reusing versions for different content.
-    world.reply(200, &list("9", &[("b", "8")]));
+    world.send_response(200, &list("9", &[("b", "8")]));
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/b@8".into(), "9".into()));
     assert_eq!(world.reasons().iter().filter(|reason| reason.contains("VersionWentBackwards")).count(), 1);
 }
 
 #[test]
 fn failed_probe_is_reported_and_the_watch_resumes_after_backoff() {
-    World::probe_fails("list 403 Forbidden", |world| world.reply(403, ""));
-    World::probe_fails("list 404 NotFound", |world| world.reply(404, "404 page not found"));
-    World::probe_fails("list 500 InternalError", |world| world.reply(500, &status(500, "InternalError")));
-    World::probe_fails("list 410 Expired", |world| world.reply(410, &status(410, "Expired")));
-    World::probe_fails("list 504 Timeout", |world| world.reply(504, &super::harness::too_large()));
-    World::probe_fails("list 410 Expired", |world| world.reply(200, &status(410, "Expired")));
+    World::probe_fails("list 403 Forbidden", |world| world.send_response(403, ""));
+    World::probe_fails("list 404 NotFound", |world| world.send_response(404, "404 page not found"));
+    World::probe_fails("list 500 InternalError", |world| world.send_response(500, &status(500, "InternalError")));
+    World::probe_fails("list 410 Expired", |world| world.send_response(410, &status(410, "Expired")));
+    World::probe_fails("list 504 Timeout", |world| world.send_response(504, &super::harness::too_large()));
+    World::probe_fails("list 410 Expired", |world| world.send_response(200, &status(410, "Expired")));
     World::probe_fails("list 0 ConnectionRefused", World::refused);
     World::probe_fails("list 0 ConnectionReset", World::broken);
     World::probe_fails("list 0 ConnectionReset", World::close);
@@ -239,9 +242,9 @@ fn failed_probe_is_reported_and_the_watch_resumes_after_backoff() {
         world.body("{\"kind\":\"PodList\",\"metadata\":{\"resourceVersion\":\"1\"},");
         world.broken();
     });
-    World::probe_fails("list 0 Undecodable", |world| world.reply(200, "{\"kind\":\"PodList\",\"metadata\":{"));
-    World::probe_fails("list 0 Undecodable", |world| world.reply(200, "<html>"));
-    World::probe_fails("list 0 Undecodable", |world| world.reply(200, "{\"kind\":\"Table\",\"rows\":[]}"));
+    World::probe_fails("list 0 Undecodable", |world| world.send_response(200, "{\"kind\":\"PodList\",\"metadata\":{"));
+    World::probe_fails("list 0 Undecodable", |world| world.send_response(200, "<html>"));
+    World::probe_fails("list 0 Undecodable", |world| world.send_response(200, "{\"kind\":\"Table\",\"rows\":[]}"));
     World::probe_fails("list 0 Undecodable", |world| {
         let mut head = Head::new(200);
         head.set("content-encoding", "br");
@@ -281,11 +284,14 @@ fn probe_has_the_timeouts_of_a_list_and_two_minutes_in_total() {
 #[test]
 fn probe_obeys_retry_after() {
     let mut world = World::probing();
-    world.reply_later(429, "7");
+    world.send_response_later(429, "7");
     world.back_off_in(7_000, 8_750);
     assert_eq!(world.watch_version(), "6");
     let mut world = World::probing();
-    world.reply(200, r#"{"kind":"Status","code":429,"reason":"TooManyRequests","details":{"retryAfterSeconds":3}}"#);
+    world.send_response(
+        200,
+        r#"{"kind":"Status","code":429,"reason":"TooManyRequests","details":{"retryAfterSeconds":3}}"#,
+    );
     world.back_off_in(3_000, 3_750);
     assert_eq!(world.watch_version(), "6");
 }
@@ -293,7 +299,7 @@ fn probe_obeys_retry_after() {
 #[test]
 fn failed_probe_repeats_in_ten_minutes_and_401_refreshes_credentials() {
     let mut world = World::probing();
-    world.reply(401, "");
+    world.send_response(401, "");
     let failed = world.now;
     world.back_off(800);
     assert!(world.sent().refresh_credentials);
@@ -345,7 +351,7 @@ fn outage_and_suspend_do_not_count_towards_the_probe() {
     world.close();
     let begin = world.now;
     for _ in 0..4 {
-        world.reply(503, "");
+        world.send_response(503, "");
         world.pass(900_000);
     }
     let outage = world.now.since(begin);
@@ -376,7 +382,7 @@ fn probe_can_be_stopped_and_refreshed() {
     let id = world.id();
     world.input(Input::Refresh);
     assert_eq!(world.cancelled.last(), Some(&id.0));
-    world.reply(200, &list("7", &[("a", "4")]));
+    world.send_response(200, &list("7", &[("a", "4")]));
     assert_eq!((world.stored().join(" "), world.watch_version()), ("ns/a@4".into(), "7".into()));
 }
 
@@ -407,13 +413,13 @@ fn probe_can_be_disabled_and_a_zero_interval_does_not_spin() {
         config.reflector.tuning.version_probe = probe;
         let mut world = World::with(config, 1);
         world.input(Input::Start);
-        world.reply(200, &list("5", &[]));
+        world.send_response(200, &list("5", &[]));
         let start = world.now;
         let mut probes = 0;
         while world.now < start + Duration::from_millis(8_000) {
             if world.current.is_some() && world.last.as_ref().is_some_and(|request| request.target() == PROBE) {
                 probes += 1;
-                world.reply(200, &list("5", &[]));
+                world.send_response(200, &list("5", &[]));
             } else if world.phase() == Phase::Opening {
                 world.head(200);
             } else {
@@ -431,13 +437,13 @@ fn probe_omits_selectors_unless_that_is_forbidden() {
     config.reflector.field_selector = Some("b=c".into());
     let mut world = World::with(config, 7);
     world.input(Input::Start);
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     world.head(200);
     world.quiet(600_000);
     world.reasons();
     assert_eq!(world.request(), PROBE);
-    world.reply(403, "");
+    world.send_response(403, "");
     assert_eq!(world.request(), "/api/v1/pods?limit=1&labelSelector=a&fieldSelector=b%3Dc");
-    world.reply(403, "");
+    world.send_response(403, "");
     assert_eq!(world.reasons(), ["list 403 Forbidden"]);
 }

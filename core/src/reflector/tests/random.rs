@@ -130,7 +130,7 @@ fn take(world: &mut World, step: &Step, bodies: &[String]) {
         Step::Good => {
             let awaits_head = world.current.is_some_and(|id| world.informer.reflector().reading() != Some(id));
             match world.phase() {
-                Phase::Listing if world.current.is_some() => world.reply(200, &list("12", &[("a", "12")])),
+                Phase::Listing if world.current.is_some() => world.send_response(200, &list("12", &[("a", "12")])),
                 Phase::Streaming => {
                     if awaits_head {
                         world.head(200);
@@ -333,7 +333,7 @@ proptest! {
             world.body(&(event("ADDED", "a", "4") + &end_marker("5")));
             world.broken();
         } else {
-            world.reply(200, &list("5", &[("a", "4")]));
+            world.send_response(200, &list("5", &[("a", "4")]));
         }
         prop_assert_eq!(world.stored(), ["ns/a@4"]);
         let replies: Vec<_> = replies.into_iter().map(|reply| (0, reply)).collect();
@@ -397,7 +397,7 @@ impl Server {
                     self.version,
                     items.join(",")
                 );
-                world.reply(200, &body);
+                world.send_response(200, &body);
                 return;
             }
             if request.query_value("sendInitialEvents").is_some() {
@@ -409,7 +409,7 @@ impl Server {
             }
             let from: u64 = request.query_value("resourceVersion").expect("a watch has one").parse().expect("a number");
             if from < self.compacted {
-                world.reply(410, &status(410, "Expired"));
+                world.send_response(410, &status(410, "Expired"));
                 return;
             }
             self.open = Some((id, from));
@@ -569,7 +569,7 @@ proptest! {
 fn silent_server_times_out_repeatedly() {
     let mut world = World::with(config_of(ListStrategy::Paged, 1), 1);
     world.input(Input::Start);
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     world.run_against(&[(0, Reply::Good(String::new(), None))], 40);
     assert_eq!((world.stored().join(" "), world.attempts.len()), ("ns/a@4".into(), 40));
 }

@@ -25,7 +25,7 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
         let uptime = [0, 2_000, 20_000][case as usize / 16 % 3];
         let mut world = World::with(config(ListStrategy::Paged), case);
         world.input(Input::Start);
-        world.reply(200, &list("5", &[]));
+        world.send_response(200, &list("5", &[]));
         world.head(200);
         let next_request = |world: &mut World| {
             if world.phase() == Phase::Backoff {
@@ -47,18 +47,18 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
             }
             if starting {
                 next_request(&mut world);
-                world.reply_later(503, "5");
+                world.send_response_later(503, "5");
             }
             let ready = world.now;
             next_request(&mut world);
-            world.reply_later(429, "1");
+            world.send_response_later(429, "1");
             next_request(&mut world);
             if expires && world.phase() == Phase::Opening {
-                world.reply(200, &error_event(410, "Expired"));
+                world.send_response(200, &error_event(410, "Expired"));
                 next_request(&mut world);
             }
             if world.phase() == Phase::Listing {
-                world.reply(200, &list(&version.to_string(), &[]));
+                world.send_response(200, &list(&version.to_string(), &[]));
             }
             world.head(200);
             assert_eq!(world.phase(), Phase::Watching);
@@ -71,11 +71,11 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
 fn repeated_expiry_backs_off_despite_retries_in_between() {
     let mut world = World::opening();
     for (version, step) in [("6", 800), ("7", 3_200), ("8", 12_800), ("9", 30_000)] {
-        world.reply_later(429, "1");
+        world.send_response_later(429, "1");
         world.wake();
-        world.reply(200, &error_event(410, "Expired"));
+        world.send_response(200, &error_event(410, "Expired"));
         world.back_off(step);
-        world.reply(200, &list(version, &[]));
+        world.send_response(200, &list(version, &[]));
     }
 }
 
@@ -112,9 +112,9 @@ fn streaming_list_without_a_marker_falls_back_despite_live_events() {
         world.body(&noise);
         world.sleep(5_000, "silence of a body");
         assert_eq!(world.reasons(), ["streaming 0 StreamingListUnsupported"]);
-        world.reply(200, &list("9", &[("c", "8")]));
+        world.send_response(200, &list("9", &[("c", "8")]));
         assert_eq!(world.stored(), ["ns/c@8"]);
-        world.reply(410, "");
+        world.send_response(410, "");
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=9");
     }
@@ -160,7 +160,7 @@ fn frame_below_the_cursor_is_applied_reported_and_followed_by_the_newest_list() 
         assert_eq!(world.stored().join(" "), stored);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?limit=500");
-        world.reply(200, &list("9", &[("c", "2")]));
+        world.send_response(200, &list("9", &[("c", "2")]));
         assert_eq!(world.stored(), ["ns/c@2"]);
         assert_eq!(world.reasons(), ["watch 0 VersionWentBackwards"]);
     }
@@ -177,9 +177,9 @@ fn equal_and_opaque_versions_are_not_below_the_cursor() {
 fn server_that_always_replays_old_events_is_backed_off() {
     let mut world = World::opening();
     for step in [800, 1_600, 3_200, 6_400] {
-        world.reply(200, &event("ADDED", "a", "4"));
+        world.send_response(200, &event("ADDED", "a", "4"));
         world.back_off(step);
-        world.reply(200, &list("5", &[("a", "4")]));
+        world.send_response(200, &list("5", &[("a", "4")]));
     }
 }
 
@@ -191,7 +191,7 @@ fn expiry_is_recognised_by_its_message() {
         "etcdserver: mvcc: required revision has been compacted",
     ] {
         let mut world = World::opening();
-        world.reply(500, body);
+        world.send_response(500, body);
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5", "{body}");
     }
@@ -203,7 +203,7 @@ fn progress_is_reported_at_most_once_a_second() {
     for (name, remaining) in [("a", 3), ("b", 2), ("c", 1)] {
         world.pass(600);
         let count = format!(r#""remainingItemCount":{remaining},"continue""#);
-        world.reply(200, &page("5", name, &[(name, "1")]).replace(r#""continue""#, &count));
+        world.send_response(200, &page("5", name, &[(name, "1")]).replace(r#""continue""#, &count));
     }
     let reports: Vec<_> = world.log.iter().filter(|line| line.starts_with("Progress")).collect();
     assert_eq!(reports, ["Progress(ListProgress { objects: 2, bytes: 152, total: Some(4) })"]);

@@ -91,9 +91,9 @@ fn three_missing_end_markers_disable_streaming() {
         world.back_off(step);
     }
     assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0");
-    world.reply(200, &list("9", &[]));
+    world.send_response(200, &list("9", &[]));
     assert!(world.store.is_empty());
-    world.reply(410, "");
+    world.send_response(410, "");
     world.back_off(6_400);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=9");
 }
@@ -117,11 +117,11 @@ fn end_marker_resets_the_count_of_failed_streams() {
 fn unsupported_streaming_list_is_requested_once() {
     for code in [400, 405, 406, 415, 422] {
         let mut world = World::streaming();
-        world.reply(code, "");
+        world.send_response(code, "");
         assert_eq!(world.failure().retry_in, Some(Duration::ZERO));
         assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "{code}");
-        world.reply(200, &list("9", &[]));
-        world.reply(410, "");
+        world.send_response(200, &list("9", &[]));
+        world.send_response(410, "");
         world.back_off(800);
         assert_eq!(world.request(), "/api/v1/pods?resourceVersion=9", "{code}");
     }
@@ -131,11 +131,11 @@ fn unsupported_streaming_list_is_requested_once() {
 fn other_errors_fall_back_to_pages_for_one_list() {
     for code in [301, 401, 403, 404, 500, 503] {
         let mut world = World::streaming();
-        world.reply(code, "");
+        world.send_response(code, "");
         let pages = world.sent();
         assert_eq!(pages.target(), "/api/v1/pods?limit=500&resourceVersion=0", "{code}");
         assert_eq!(pages.refresh_credentials, code == 401);
-        world.reply(500, "");
+        world.send_response(500, "");
         world.back_off(800);
         assert_eq!(world.stream_version().as_deref(), Some(""), "{code}");
     }
@@ -165,16 +165,16 @@ fn other_errors_fall_back_to_pages_for_one_list() {
 #[test]
 fn streaming_list_backs_off_from_an_overloaded_server() {
     let mut world = World::streaming();
-    world.reply(429, "");
+    world.send_response(429, "");
     world.back_off(800);
     assert_eq!(world.stream_version().as_deref(), Some(""));
-    world.reply_later(503, "5");
+    world.send_response_later(503, "5");
     world.back_off_in(5_000, 6_250);
     assert_eq!(world.stream_version().as_deref(), Some(""));
     world.refused();
     world.back_off(800);
     assert_eq!(world.stream_version().as_deref(), Some(""));
-    world.reply_later(422, "2");
+    world.send_response_later(422, "2");
     world.back_off_in(2_000, 2_500);
     assert_eq!(world.request(), "/api/v1/pods?limit=500&resourceVersion=0", "no streaming list follows the delay");
 }
@@ -188,10 +188,10 @@ fn expired_streaming_list_requests_the_newest_state_then_backs_off() {
         world.body(&error_event(410, "Expired"));
         world.back_off(800);
         assert_eq!(world.stream_version().as_deref(), Some("9"));
-        world.reply(code, &body);
+        world.send_response(code, &body);
         assert_eq!(world.failure().retry_in, Some(Duration::ZERO));
         assert_eq!(world.stream_version().as_deref(), Some(""));
-        world.reply(code, &body);
+        world.send_response(code, &body);
         world.back_off(1_600);
         assert_eq!(world.stream_version().as_deref(), Some(""));
         world.head(200);
@@ -240,7 +240,7 @@ fn streaming_strategy_never_falls_back_to_pages() {
     world.input(Input::Start);
     for step in [800, 1_600, 3_200, 6_400] {
         assert_eq!(world.stream_version().as_deref(), Some(""));
-        world.reply(422, "");
+        world.send_response(422, "");
         world.back_off(step);
     }
     for step in [12_800, 25_600, 30_000, 30_000] {

@@ -58,7 +58,7 @@ fn three_short_watches_relist() {
     world.close();
     world.back_off(3_200);
     assert_eq!(world.request(), "/api/v1/pods?resourceVersion=5");
-    world.reply(200, &list("5", &[("a", "4")]));
+    world.send_response(200, &list("5", &[("a", "4")]));
     world.head(200);
     world.close();
     world.back_off(6_400);
@@ -103,9 +103,9 @@ fn event_bookmark_or_ten_open_seconds_reset_the_backoff() {
             (9_999, String::new(), 1_600),
         ] {
             let mut world = World::opening();
-            world.reply(403, "");
+            world.send_response(403, "");
             world.back_off(800);
-            world.reply(200, &list("5", &[("a", "4")]));
+            world.send_response(200, &list("5", &[("a", "4")]));
             world.head(200);
             world.pass(millis);
             if !body.is_empty() {
@@ -162,7 +162,7 @@ fn silence_counts_from_the_last_byte_including_whitespace() {
 #[test]
 fn watch_is_cancelled_10s_after_its_timeout() {
     let mut world = World::listing();
-    world.reply(200, &list("5", &[]));
+    world.send_response(200, &list("5", &[]));
     let timeout = timeout(&mut world);
     world.head(200);
     for _ in 0..timeout / 100 {

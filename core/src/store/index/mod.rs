@@ -144,7 +144,8 @@ impl Index {
         }
     }
 
-    /// `values` must be valid UTF-8. They are passed as bytes so that a comparison need not validate them again.
+    /// Replaces the values that `slot` is indexed under. `values` must be valid UTF-8. They are passed as bytes so that
+    /// a comparison need not validate them again.
     fn set<'a>(&mut self, slot: Slot, values: impl IntoIterator<Item = &'a [u8]>) {
         let mut values = values.into_iter();
         let first = values.next();

@@ -123,6 +123,7 @@ impl FrameDecoder {
         !self.buffer.is_partial() && self.opening.at_the_end().is_none()
     }
 
+    /// Parses frames from `at`, and appends their events to `out`. Stops after the first control frame, and returns it.
     fn read(&mut self, bytes: &[u8], at: &mut usize, out: &mut RawBatch) -> Result<Option<Control>, WireError> {
         while let Some(&byte) = bytes.get(*at) {
             if !self.buffer.is_partial() {

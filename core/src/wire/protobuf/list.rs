@@ -70,6 +70,7 @@ impl List {
         if is_complete { Ok(self.end) } else { Err(WireError::Truncated) }
     }
 
+    /// Decides from a field's tag and length whether to read it, enter it or skip it.
     fn begin_field(&mut self, tag: u64, length: u64) -> Result<(), WireError> {
         let start = self.offset + self.header.len() as u64;
         let end = start.saturating_add(length);

@@ -353,6 +353,7 @@ impl Watched {
         self.events.push(Event { at_ms, what });
     }
 
+    /// Records a watcher error in the outcome's terms.
     fn error(&mut self, error: &watcher::Error) {
         let streaming = lock(&self.wire).phase == Phase::Streaming;
         let phase = match error {

@@ -71,6 +71,7 @@ impl DiscoveryRequests {
         self.found
     }
 
+    /// Records the resources of an aggregated document, and queues a request for each version in a legacy one.
     fn add_groups(&mut self, root: Root) {
         for group in root.items.into_iter().flatten() {
             let name = &group.metadata.name;

@@ -144,6 +144,7 @@ impl Pending<'_> {
         }
     }
 
+    /// Waits for the fetch to finish, or fails when `timeout` completes.
     #[cfg(feature = "async")]
     pub(crate) async fn wait_async(self, timeout: impl Future) -> Fetched {
         use std::pin::pin;

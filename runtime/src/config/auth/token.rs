@@ -128,6 +128,7 @@ impl TokenFile {
         self.current_by(now, force, TokenFile::read)
     }
 
+    /// Returns the cached token, or calls `read` if that is too old or `force` is set.
     fn current_by(
         &self,
         now: Instant,

@@ -77,7 +77,8 @@ pub(super) fn parse(text: &str) -> Result<Document, ConfigError> {
     Ok(document)
 }
 
-/// In YAML, `---` or `...` at the start of a line always ends a document, even inside a string.
+/// Returns the first YAML document of `text`. In YAML, `---` or `...` at the start of a line always ends a document,
+/// even inside a string.
 fn first_document(text: &str) -> &str {
     let mut end = 0;
     let mut has_content = false;

@@ -206,6 +206,7 @@ impl Exec {
 }
 
 impl AuthProvider {
+    /// Validates the `auth-provider` section of `user` in `file`. Only `oidc` is supported.
     fn resolve(&self, file: &Path, user: &str) -> Result<Oidc, ConfigError> {
         let name = self.name.as_deref().unwrap_or_default();
         if name != "oidc" {

@@ -15,6 +15,7 @@ const CHUNK: usize = 64 * 1024;
 pub(super) type Chunk = Result<Vec<u8>, Fault>;
 pub(super) type Response = (Head, Box<dyn Iterator<Item = Chunk> + Send>);
 
+/// Encodes a custom source's list as an HTTP response, whose body is serialized one chunk at a time.
 pub(super) fn list<T: Serialize + Send + 'static>(result: Result<(Vec<T>, Version), SourceError>) -> Response {
     let (objects, version) = match result {
         Ok((_, version)) if version.is_unset() => {

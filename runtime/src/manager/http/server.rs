@@ -79,7 +79,8 @@ impl Drop for Server {
     }
 }
 
-/// As in Go, `[::]` means every address of both families, whatever the system's default, and works without IPv6.
+/// Opens the listener. As in Go, `[::]` means every address of both families, whatever the system's default, and works
+/// without IPv6.
 fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     if address.ip() != Ipv6Addr::UNSPECIFIED {
         return TcpListener::bind(address);
@@ -99,6 +100,7 @@ fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
     thread::Builder::new().name("informer-http".into()).spawn(work)
 }
 
+/// Accepts connections, and serves each on its own thread. At the limit, the oldest one is closed.
 fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
     let close = |stream: Weak<TcpStream>| _ = stream.upgrade().map(|stream| stream.shutdown(Shutdown::Both));
     let mut open: VecDeque<Weak<TcpStream>> = VecDeque::new();

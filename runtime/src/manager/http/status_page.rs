@@ -254,6 +254,7 @@ fn controller_row(controller: &ControllerCore, status: &ControllerStatus) -> [St
     ]
 }
 
+/// The cells of one informer's row. They must not quote the content of an object.
 fn informer_row(informer: &InformerHealth, now: Instant) -> [String; 7] {
     let age = |since| seconds(now.saturating_duration_since(since));
     let state = match informer.degraded_since {

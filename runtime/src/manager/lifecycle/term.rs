@@ -65,6 +65,8 @@ impl ManagerCore {
         }
     }
 
+    /// Makes this replica a standby once the work of its lost term has ended. Returns whether it is one now, or `None`
+    /// if the work has outlasted `until`.
     fn finish_term(&mut self, now: Instant, until: Instant) -> Option<bool> {
         let tasks = &self.handle.0.tasks;
         let reconcile = self.handle.factory().running_reconcile();

@@ -27,6 +27,7 @@ impl KeyProvider for Loader {
     }
 }
 
+/// Loads an RSA key in PKCS #8 or PKCS #1 form.
 fn rsa(der: &[u8]) -> Option<Key> {
     let pair = Arc::new(RsaKeyPair::from_pkcs8(der).or_else(|_| RsaKeyPair::from_der(der)).ok()?);
     let paddings: [(Scheme, &'static dyn RsaEncoding); 6] = [

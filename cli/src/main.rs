@@ -12,7 +12,7 @@ mod watch;
 
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
-use terminal::tell;
+use terminal::print_message;
 
 /// Kubernetes informers on the command line.
 #[derive(Parser)]
@@ -40,11 +40,11 @@ const EXIT_CODES: &str =
 
 /// Exit codes, the same for every command.
 mod exit {
-    /// What was asked for was done.
+    /// The command succeeded.
     pub(crate) const DONE: u8 = 0;
     /// A scenario's expectations do not hold.
     pub(crate) const DIFFERS: u8 = 1;
-    /// Standard output could not be written, or nobody read it: what was printed is not all there was.
+    /// Standard output could not be written or was not read, so the output is incomplete.
     pub(crate) const LOST: u8 = 1;
     /// A bad argument, selector, kubeconfig or file, or a resource name that could not be resolved.
     pub(crate) const BAD_INPUT: u8 = 2;
@@ -60,12 +60,12 @@ fn main() -> ExitCode {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
             // A configuration error can have several lines, such as the install hint of a credential plugin.
-            format!("informer: {error}").lines().for_each(|line| tell(format_args!("{line}")));
+            format!("informer: {error}").lines().for_each(|line| print_message(format_args!("{line}")));
             let mut source = error.source();
             while let Some(cause) = source {
                 // Most errors already say what their cause says.
                 if !error.to_string().contains(&cause.to_string()) {
-                    tell(format_args!("  because: {cause}"));
+                    print_message(format_args!("  because: {cause}"));
                 }
                 source = cause.source();
             }
@@ -75,4 +75,4 @@ fn main() -> ExitCode {
 }
 
 /// An error that prevents a command from starting.
-type Refusal = Box<dyn std::error::Error>;
+type StartError = Box<dyn std::error::Error>;

@@ -1,7 +1,8 @@
-//! Lines on standard output: JSON as scenarios have it, or a table. A closed pipe ends the program cleanly.
+//! Prints events to standard output, as a table or in the JSON format of scenarios. A closed pipe ends the program
+//! cleanly.
 
 use crate::diff::diff;
-use crate::terminal::{show_progress, tell};
+use crate::terminal::{print_message, show_progress};
 use clap::{Args, ValueEnum};
 use informer_core::informer::Notice;
 use informer_core::listener::{Cause, Notification};
@@ -17,7 +18,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-/// How lines look.
+/// The output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub(crate) enum Form {
     /// Aligned columns.
@@ -49,6 +50,7 @@ pub(crate) enum Wake {
     Failed(io::Error),
 }
 
+/// Formats events and writes them to standard output, from any thread.
 pub(crate) struct Output {
     form: Form,
     details: Details,
@@ -68,6 +70,7 @@ impl Output {
         }
     }
 
+    /// Prints one notification that `handler` has received.
     pub(crate) fn event(&self, handler: &str, notification: &Notification<DynamicObject>) {
         let (kind, object, initial, known) = match notification {
             Notification::Added { object, initial, .. } => ("add", object, *initial, true),
@@ -89,7 +92,8 @@ impl Output {
         let whole = after.as_ref().filter(|_| self.details.objects);
         if self.form == Form::Table {
             let note = if known { "" } else { " (final state unknown)" };
-            let (key, version) = (Escaped(object.key()), Escaped(object.version()));
+            let key = Escaped(object.key());
+            let version = Escaped(object.version());
             let mut text = format!("{at:>9}  {handler:<4} {kind:<8} {key:<48} {version:>12}  {cause}{note}");
             let mut indent = |line: &dyn Display| text += &format!("\n{:16}{}", "", Escaped(line));
             changes.iter().flatten().for_each(|change| indent(change));
@@ -131,9 +135,9 @@ impl Output {
             Observed::Notice { notice: Notice::Progress(progress), .. } => {
                 show_progress(&format!("syncing: {progress}"))
             }
-            Observed::HandlerPanic { .. } => tell(format_args!("informer: {observed}")),
+            Observed::HandlerPanic { .. } => print_message(format_args!("informer: {observed}")),
             Observed::HandlerDisconnected { handler } => {
-                tell(format_args!("informer: handler {handler} fell behind"));
+                print_message(format_args!("informer: handler {handler} fell behind"));
             }
             Observed::Notice { .. } | Observed::Reconcile(_) | _ => {}
         }
@@ -160,7 +164,7 @@ impl Output {
 
     fn failure(&self, failure: &Failure) {
         match self.form {
-            Form::Table => tell(format_args!("informer: {failure}")),
+            Form::Table => print_message(format_args!("informer: {failure}")),
             Form::Json => self.json(json!({
                 "type": "error", "atMs": self.at_ms(), "phase": failure.phase_name(), "code": failure.code,
                 "reason": failure.reason, "message": failure.to_string(), "repeats": failure.repeats,
@@ -170,9 +174,11 @@ impl Output {
     }
 
     pub(crate) fn store(&self, lister: &Lister<DynamicObject>) {
-        let (version, snapshot) = (lister.version(), lister.snapshot());
+        let version = lister.version();
+        let snapshot = lister.snapshot();
         if self.form == Form::Table {
-            let (at, count) = (self.at_ms(), snapshot.len());
+            let at = self.at_ms();
+            let count = snapshot.len();
             let text = match version.is_empty() {
                 true => format!("{at:>9}  store    empty: no list was complete"),
                 false => format!("{at:>9}  store    {count} objects at version {}", Escaped(&version)),
@@ -195,13 +201,13 @@ impl Output {
         self.line(&escape_json(value.to_string()));
     }
 
-    /// A reader that went away wants no more lines: that is a clean stop.
+    /// Prints a line. If the reader has closed the pipe, it requests a clean stop.
     fn line(&self, line: &str) {
         let mut out = self.out.lock().unwrap_or_else(PoisonError::into_inner);
         show_progress("");
         if let Err(error) = writeln!(out, "{line}").and_then(|()| out.flush()) {
             let gone = error.kind() == io::ErrorKind::BrokenPipe;
-            // The main thread may have gone already; then it is stopping.
+            // The send fails only if the main thread is already stopping.
             let _ = self.wake.send(if gone { Wake::Stop } else { Wake::Failed(error) });
         }
     }
@@ -210,7 +216,7 @@ impl Output {
 /// The object as JSON, with `apiVersion` and `kind` even if it came from a list that omits them.
 fn content(object: &Obj<DynamicObject>) -> Option<Value> {
     serde_json::to_value(&**object)
-        .inspect_err(|error| tell(format_args!("informer: cannot print {object:?}: {error}")))
+        .inspect_err(|error| print_message(format_args!("informer: cannot print {object:?}: {error}")))
         .ok()
 }
 

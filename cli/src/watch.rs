@@ -1,8 +1,8 @@
-//! `informer watch`: one informer, printed.
+//! `informer watch`: runs one informer and prints its events.
 
 use crate::output::{Details, Form, Output, Wake};
 use crate::resolve::resolve;
-use crate::{Refusal, exit, pipe, tell};
+use crate::{StartError, exit, pipe, print_message};
 use clap::{Args, ValueEnum};
 use informer_core::listener::Notification;
 use informer_core::reflector::ListStrategy;
@@ -22,12 +22,11 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::Duration;
 
-/// How long a stop may take before the process ends all the same.
-const STOP_WITHIN: Duration = Duration::from_secs(2);
+/// How long to wait for the informer to stop before exiting anyway.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long the last line may take to be read. A reader that is alive but does not read would else keep a process that
-/// was told to stop.
-const LAST_LINE_WITHIN: Duration = Duration::from_secs(2);
+/// How long to wait for the last line to be written. Otherwise a reader that has stopped reading would block the exit.
+const LAST_LINE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -122,7 +121,7 @@ struct Selection<'a> {
 }
 
 impl Options {
-    fn config(&self) -> Result<Config, Refusal> {
+    fn config(&self) -> Result<Config, StartError> {
         let mut config = match (&self.server, &self.kubeconfig) {
             (Some(url), _) => Config::from_url(url)?,
             (None, Some(path)) => Config::from_kubeconfig(path, self.context.as_deref())?,
@@ -136,12 +135,12 @@ impl Options {
         if let Some(token) = &self.token {
             config = config.with_token(token.clone());
         }
-        // A token that cannot be sent, or whose file is not there, is told before any request.
+        // Report an invalid token or a missing token file before any request.
         config.authorization(false)?;
         Ok(if self.insecure { config.insecure(true) } else { config })
     }
 
-    fn selection(&self) -> Result<Selection<'_>, Refusal> {
+    fn selection(&self) -> Result<Selection<'_>, StartError> {
         let namespace = self.namespace.as_deref().filter(|namespace| !namespace.is_empty() && !self.all_namespaces);
         let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         if let Some(invalid) = namespace.filter(|namespace| !namespace.bytes().all(fits)) {
@@ -152,7 +151,7 @@ impl Options {
         Ok(Selection { namespace, labels, fields })
     }
 
-    fn spec(&self, resource: Resource, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, Refusal> {
+    fn spec(&self, resource: Resource, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, StartError> {
         let mut spec = InformerSpec::of(resource.clone());
         spec = spec.resync(Duration::from_secs(self.resync)).strategy(match self.list {
             Strategy::Auto => ListStrategy::Auto,
@@ -175,7 +174,7 @@ impl Options {
     }
 }
 
-/// One of the runtimes, with the words that `watch` needs of it.
+/// A running informer on any of the runtimes.
 enum Running {
     Tokio(tokio::runtime::Runtime, informer_tokio::Factory, informer_tokio::Informer<DynamicObject>),
     Smol(informer_smol::Factory, informer_smol::Informer<DynamicObject>),
@@ -188,7 +187,7 @@ impl Running {
         config: Config,
         spec: InformerSpec<DynamicObject>,
         observed: FactoryOptions,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, StartError> {
         Ok(match options.runtime {
             RuntimeName::Tokio => {
                 let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -216,7 +215,8 @@ impl Running {
 
     fn handle(&self, name: &str, output: Arc<Output>) -> Registration {
         let mut options = HandlerOptions::named(name);
-        let (who, on_synced) = (name.to_string(), Arc::clone(&output));
+        let who = name.to_string();
+        let on_synced = Arc::clone(&output);
         let named = who.clone();
         options.on_synced = Some(Arc::new(move || on_synced.synced(&named)));
         let handler = move |notification: &Notification<_>| output.event(&who, notification);
@@ -252,20 +252,21 @@ impl Running {
     fn stop(self) {
         let stopped = match self {
             Running::Tokio(runtime, factory, _) => {
-                let stopped = runtime.block_on(factory.stop(STOP_WITHIN));
+                let stopped = runtime.block_on(factory.stop(STOP_TIMEOUT));
                 runtime.shutdown_timeout(Duration::ZERO);
                 stopped
             }
-            Running::Smol(factory, _) => smol::block_on(factory.stop(STOP_WITHIN)),
-            Running::Blocking(factory, _) => factory.stop(STOP_WITHIN),
+            Running::Smol(factory, _) => smol::block_on(factory.stop(STOP_TIMEOUT)),
+            Running::Blocking(factory, _) => factory.stop(STOP_TIMEOUT),
         };
         if let Err(error) = stopped {
-            tell(format_args!("informer: {error}"));
+            print_message(format_args!("informer: {error}"));
         }
     }
 }
 
-pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
+/// Watches until a signal arrives or standard output closes, and returns the exit code.
+pub(crate) fn run(options: Options) -> Result<u8, StartError> {
     let (wake, woken) = mpsc::channel();
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGUSR1])?;
     let on_signal = wake.clone();
@@ -276,7 +277,8 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     });
     let on_gone = wake.clone();
     pipe::when_closed(move || drop(on_gone.send(Wake::Stop)));
-    let (config, selection) = (options.config()?, options.selection()?);
+    let config = options.config()?;
+    let selection = options.selection()?;
     let Some(resource) = resolve(&options.resource, &config, wake.clone(), &woken)? else { return Ok(exit::DONE) };
     let spec = options.spec(resource, &selection)?;
     let output = Arc::new(Output::new(options.output, options.details, wake));
@@ -293,7 +295,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     }
     let lister = running.lister();
     running.start();
-    // Printed by a thread of its own: a reader that does not read holds up that thread, and not the stop.
+    // Print on a separate thread, so that a stalled reader cannot block the stop.
     let (printer, stores) = mpsc::channel::<Sender<()>>();
     thread::spawn(move || {
         for printed in stores {
@@ -303,7 +305,7 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     });
     let print = || {
         let (printed, is_printed) = mpsc::channel();
-        // The thread ends with this channel, and not before.
+        // The send cannot fail, because the thread runs until this channel closes.
         let _ = printer.send(printed);
         is_printed
     };
@@ -317,12 +319,12 @@ pub(crate) fn run(options: Options) -> Result<u8, Refusal> {
     };
     running.stop();
     if let Some(error) = failed {
-        tell(format_args!("informer: standard output: {error}"));
+        print_message(format_args!("informer: standard output: {error}"));
         return Ok(exit::LOST);
     }
-    if print().recv_timeout(LAST_LINE_WITHIN).is_err() {
-        tell(format_args!(
-            "informer: standard output: nobody read it for {LAST_LINE_WITHIN:?}; the last lines are lost"
+    if print().recv_timeout(LAST_LINE_TIMEOUT).is_err() {
+        print_message(format_args!(
+            "informer: standard output: nobody read it for {LAST_LINE_TIMEOUT:?}; the last lines are lost"
         ));
         return Ok(exit::LOST);
     }

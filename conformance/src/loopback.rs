@@ -58,6 +58,7 @@ pub struct Loopback {
     acceptor: Option<JoinHandle<()>>,
 }
 
+/// The state that the listener shares with the threads of its connections.
 #[derive(Debug)]
 struct Shared {
     /// Time 0 for recorded requests.
@@ -191,6 +192,7 @@ impl Drop for Loopback {
     }
 }
 
+/// Accepts connections until the server stops, and serves each on its own thread.
 fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
     for stream in listener.incoming() {
         let mut state = shared.state();
@@ -224,14 +226,15 @@ fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
 /// What happens to a connection after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AfterResponse {
-    /// It stays open for another request.
+    /// The connection stays open for another request.
     Reuse,
-    /// It is closed.
+    /// The connection is closed.
     Close,
-    /// It is reset.
+    /// The connection is reset.
     Reset,
 }
 
+/// Serves the requests of one connection, and returns how to end it.
 fn serve(shared: &Shared, stream: &TcpStream) -> AfterResponse {
     let mut number = 0;
     let mut reader = RequestReader::new(stream, MAX_BODY);
@@ -313,6 +316,7 @@ enum Framing {
     None,
 }
 
+/// Writes a scripted response with its delays, counted from `arrived`.
 fn send_response(
     shared: &Shared,
     mut stream: &TcpStream,
@@ -386,10 +390,10 @@ fn response_head(timeline: &Timeline, framing: Framing) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{pairs, served};
+    use crate::fixtures::{pairs, scenario_with_server};
 
     fn serve(server: &str) -> Loopback {
-        Loopback::start(Script::new(&served(server).server), Instant::now()).unwrap()
+        Loopback::start(Script::new(&scenario_with_server(server).server), Instant::now()).unwrap()
     }
 
     fn send_request(stream: &mut TcpStream, target: &str, headers: &str) {

@@ -35,6 +35,7 @@ pub struct Script {
     unexpected: Option<String>,
 }
 
+/// A rule of the script: which requests it matches, how many more, and its response.
 #[derive(Clone, Debug)]
 struct Entry {
     when: When,
@@ -193,10 +194,10 @@ impl Timeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{pairs, served};
+    use crate::fixtures::{pairs, scenario_with_server};
 
     fn script(server: &str) -> Script {
-        Script::new(&served(server).server)
+        Script::new(&scenario_with_server(server).server)
     }
 
     fn status(answer: Answer) -> u16 {

@@ -1,8 +1,8 @@
-//! An answer over HTTP/1.1: any cut gives the same, a reader that has all of it before it agrees on what is complete and
-//! where it ends, and what broke or was cut short never looks complete.
+//! HTTP/1.1 responses. The result does not depend on chunking, a reference parser agrees on whether and where the
+//! response ends, and a broken or truncated response never looks complete.
 //!
-//! First byte: how the answer is cut. Second byte: behind it the connection stays open, ends, or breaks. The rest is what
-//! the server sends.
+//! The first byte selects the chunking, and the second whether the connection then stays open, closes or breaks. The
+//! rest is what the server sends.
 
 use crate::bytes::{Bytes, cut};
 use informer_core::{Key, Resource};
@@ -12,7 +12,7 @@ use informer_runtime::transport::error::Fault;
 use informer_runtime::transport::http1::{BUFFER, Exchange, Part};
 use informer_runtime::transport::request::Outgoing;
 
-/// What becomes of the connection behind the bytes.
+/// What happens to the connection after the last byte.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Then {
     Open,
@@ -20,39 +20,41 @@ enum Then {
     Breaks,
 }
 
-/// An answer as it was understood.
+/// A parsed response.
 #[derive(PartialEq, Eq, Debug)]
-struct Answer {
+struct Parsed {
     status: Option<u16>,
     body: Vec<u8>,
     end: End,
 }
 
+/// The state of a response after the last byte.
 #[derive(PartialEq, Eq, Debug)]
 enum End {
-    /// It is complete, and whether the connection serves another request.
+    /// The response is complete. True if the connection can be reused.
     Done(bool),
-    /// More is to come.
+    /// The response is incomplete.
     Waits,
     Fault(String),
 }
 
-/// Reads one input.
+/// Checks one fuzz input.
 ///
 /// # Panics
 ///
-/// If something is wrong.
+/// If a check fails.
 pub fn run(data: &[u8]) {
     let mut data = Bytes::new(data);
-    let (seed, then) = (data.byte(), [Then::Open, Then::Ends, Then::Breaks][data.below(3)]);
+    let seed = data.byte();
+    let then = [Then::Open, Then::Ends, Then::Breaks][data.below(3)];
     let bytes = data.rest();
-    let answer = read(&[bytes], then);
-    assert_eq!(answer, read(&cut(bytes, seed), then), "cut by {seed}");
-    assert_eq!(answer, read(&cut(bytes, 0), then), "byte by byte");
+    let parsed = read(&[bytes], then);
+    assert_eq!(parsed, read(&cut(bytes, seed), then), "cut by {seed}");
+    assert_eq!(parsed, read(&cut(bytes, 0), then), "byte by byte");
     let whole = naive(bytes, then == Then::Ends);
-    match (&answer.end, whole) {
+    match (&parsed.end, whole) {
         (End::Done(idle), Some(whole)) => {
-            assert_eq!((answer.status, &answer.body[..]), (Some(whole.status), &whole.body[..]));
+            assert_eq!((parsed.status, &parsed.body[..]), (Some(whole.status), &whole.body[..]));
             assert_eq!(*idle, whole.kept && whole.used == bytes.len() && then == Then::Open);
         }
         (End::Done(_), None) => panic!("it is not complete"),
@@ -61,7 +63,8 @@ pub fn run(data: &[u8]) {
     }
 }
 
-fn read(pieces: &[&[u8]], then: Then) -> Answer {
+/// Parses a response with our client, reading it in these pieces.
+fn read(pieces: &[&[u8]], then: Then) -> Parsed {
     let config = Config::from_url("http://a").expect("a URL");
     let nodes = Resource::cluster("", "v1", "nodes", "Node");
     let call = ApiRequest::get(&nodes, &Key::new("", "n")).expect("a call");
@@ -70,48 +73,49 @@ fn read(pieces: &[&[u8]], then: Then) -> Answer {
     exchange.sent(exchange.unsent().len());
 
     let mut pieces = pieces.iter().copied().filter(|piece| !piece.is_empty());
-    let (mut piece, mut is_over) = (&[][..], false);
-    let mut answer = Answer { status: None, body: Vec::new(), end: End::Waits };
+    let mut piece = &[][..];
+    let mut is_over = false;
+    let mut parsed = Parsed { status: None, body: Vec::new(), end: End::Waits };
     loop {
-        let waits = match answer.status {
+        let waits = match parsed.status {
             None => exchange.head().map(|head| {
-                answer.status = head.map(|head| head.status);
-                answer.status.is_none()
+                parsed.status = head.map(|head| head.status);
+                parsed.status.is_none()
             }),
             Some(_) => match exchange.part() {
                 Ok(Part::Bytes(bytes)) => {
                     assert!(!bytes.is_empty() && bytes.len() <= BUFFER);
-                    answer.body.extend(bytes);
+                    parsed.body.extend(bytes);
                     Ok(false)
                 }
                 Ok(Part::Wait) => Ok(true),
                 Ok(Part::Done) => {
                     feed(&mut exchange, &mut piece, &mut pieces, then);
-                    answer.end = End::Done(exchange.is_idle());
-                    return answer;
+                    parsed.end = End::Done(exchange.is_idle());
+                    return parsed;
                 }
                 Err(fault) => Err(fault),
             },
         };
         match waits {
             Ok(false) => {}
-            Ok(true) if is_over && then == Then::Open => return answer,
+            Ok(true) if is_over && then == Then::Open => return parsed,
             Ok(true) => {
                 assert!(!is_over, "it waits for more of a connection that is over");
                 is_over = !feed(&mut exchange, &mut piece, &mut pieces, then);
             }
             Err(fault) => {
-                let again = if answer.status.is_none() { exchange.head().err() } else { exchange.part().err() };
+                let again = if parsed.status.is_none() { exchange.head().err() } else { exchange.part().err() };
                 assert_eq!(again.map(|again| again.text), Some(fault.text.clone()), "it is met again");
                 assert!(!exchange.is_idle());
-                answer.end = End::Fault(fault.text);
-                return answer;
+                parsed.end = End::Fault(fault.text);
+                return parsed;
             }
         }
     }
 }
 
-/// One read; false if there is nothing left.
+/// Passes one read to the parser. Returns false if nothing is left.
 fn feed<'a>(
     exchange: &mut Exchange,
     piece: &mut &'a [u8],
@@ -137,7 +141,7 @@ fn feed<'a>(
     true
 }
 
-/// What one finds who has all of it.
+/// The result of the reference parser, which sees all bytes at once.
 struct Whole {
     status: u16,
     body: Vec<u8>,
@@ -145,6 +149,7 @@ struct Whole {
     kept: bool,
 }
 
+/// The reference parser. `ends` is true if the connection closes after `bytes`.
 fn naive(bytes: &[u8], ends: bool) -> Option<Whole> {
     let mut rest = bytes;
     let (minor, status, headers) = loop {
@@ -169,8 +174,8 @@ fn naive(bytes: &[u8], ends: bool) -> Option<Whole> {
         () => return None,
     };
     let connection = members("connection");
-    let says = |word: &str| connection.iter().any(|option| option == word);
-    let by_version = !says("close") && (minor == 1 || says("keep-alive"));
+    let has_token = |word: &str| connection.iter().any(|option| option == word);
+    let by_version = !has_token("close") && (minor == 1 || has_token("keep-alive"));
     let one_end = match bodyless {
         true => !has("transfer-encoding") && members("content-length").iter().all(|length| length == "0"),
         false => has("transfer-encoding") != has("content-length"),
@@ -183,10 +188,10 @@ fn naive(bytes: &[u8], ends: bool) -> Option<Whole> {
     })
 }
 
-/// Names, in lower case, and values.
+/// Lower-case header names and their values.
 type Headers = Vec<(String, String)>;
 
-/// Cuts a head off: its minor version, status, and headers.
+/// Removes a head from the front of `rest`, and returns its minor version, status and headers.
 fn naive_head(rest: &mut &[u8]) -> Option<(u8, u16, Headers)> {
     let mut first = line(rest)?;
     while first.is_empty() {
@@ -223,7 +228,7 @@ fn naive_chunks(rest: &mut &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// Cuts a line off, without its end.
+/// Removes a line from the front of `rest`, and returns it without its line ending.
 fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let end = rest.iter().position(|byte| *byte == b'\n')?;
     let line = &rest[..end];

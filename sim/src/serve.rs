@@ -66,6 +66,7 @@ struct Shared {
     epoch: Instant,
 }
 
+/// The server and its open connections, behind one lock.
 struct State {
     server: Server,
     calls: HashMap<CallId, Arc<Connection>>,
@@ -335,6 +336,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
     }
 }
 
+/// The timer thread: advances the churns and the server at each deadline.
 fn tick(shared: &Shared) {
     let mut state = shared.lock();
     while !state.stopped {

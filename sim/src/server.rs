@@ -95,6 +95,7 @@ pub struct Server {
     call_warnings: Vec<String>,
 }
 
+/// A request whose response is not complete.
 #[derive(Debug)]
 struct Call {
     work: Work,
@@ -103,6 +104,7 @@ struct Call {
     queued: bool,
 }
 
+/// What an open call still has to do.
 #[derive(Debug)]
 enum Work {
     List(ListBody),
@@ -122,7 +124,7 @@ enum Work {
 }
 
 /// The result of handling a request.
-enum Answer {
+enum Reply {
     Json {
         status: u16,
         text: String,
@@ -376,6 +378,7 @@ impl Server {
         timers.map(|(at, why)| Some(Deadline { at, why })).fold(None, Deadline::sooner)
     }
 
+    /// Runs the timers that are due: those of watches, delayed requests, and waits for a version.
     fn fire(&mut self, now: Time) {
         let mut due = Vec::new();
         for (&id, call) in &mut self.calls {
@@ -407,7 +410,7 @@ impl Server {
             let status = Status::too_large(*version, self.version);
             let watch = *watch;
             self.forget(id);
-            self.respond(id, &HttpRequest::default(), if watch { Ok(Answer::WatchError(status)) } else { Err(status) });
+            self.respond(id, &HttpRequest::default(), if watch { Ok(Reply::WatchError(status)) } else { Err(status) });
         }
     }
 
@@ -449,7 +452,8 @@ impl Server {
         self.respond(id, &request, response);
     }
 
-    fn respond(&mut self, id: CallId, request: &HttpRequest, response: Result<Answer, Status>) {
+    /// Queues the outputs for a response, and keeps the call open if there is more to send.
+    fn respond(&mut self, id: CallId, request: &HttpRequest, response: Result<Reply, Status>) {
         const JSON: &str = "application/json";
         let head = |status, kind: &str, extra_headers: Vec<(&'static str, String)>| {
             let mut headers = vec![("cache-control", "no-cache, private".into()), ("content-type", kind.into())];
@@ -469,14 +473,14 @@ impl Server {
                 let retry = status.retry_after().map(|seconds| ("retry-after", seconds.to_string()));
                 send_whole(status.code(), JSON, status.json() + "\n", retry.into_iter().collect());
             }
-            Ok(Answer::Json { status, text }) => send_whole(status, JSON, text + "\n", Vec::new()),
-            Ok(Answer::Text { status, text }) => send_whole(
+            Ok(Reply::Json { status, text }) => send_whole(status, JSON, text + "\n", Vec::new()),
+            Ok(Reply::Text { status, text }) => send_whole(
                 status,
                 "text/plain; charset=utf-8",
                 text.into(),
                 vec![("x-content-type-options", "nosniff".into())],
             ),
-            Ok(Answer::List(mut list)) => {
+            Ok(Reply::List(mut list)) => {
                 let mut extra_headers = Vec::new();
                 let len = list.len();
                 if self.config.gzip && len > COMPRESS_ABOVE && accepts_gzip(request) {
@@ -488,18 +492,18 @@ impl Server {
                 self.outputs.push_back(head(200, JSON, extra_headers));
                 self.open(id, Work::List(list));
             }
-            Ok(Answer::Watch(watch)) => {
+            Ok(Reply::Watch(watch)) => {
                 self.outputs.push_back(head(200, JSON, Vec::new()));
                 self.open(id, Work::Watch(watch));
             }
-            Ok(Answer::WatchError(status)) => {
+            Ok(Reply::WatchError(status)) => {
                 let mut bytes = Vec::new();
                 push_error(&mut bytes, &status);
                 self.outputs.push_back(head(200, JSON, Vec::new()));
                 self.outputs.push_back(Output::Body { id, bytes });
                 self.outputs.push_back(Output::End { id });
             }
-            Ok(Answer::Wait { version, watch }) => {
+            Ok(Reply::Wait { version, watch }) => {
                 let until = self.clock.now() + FUTURE_VERSION_TIMEOUT;
                 self.open(id, Work::Waiting { request: request.clone(), version, until, watch });
             }
@@ -535,6 +539,7 @@ impl Server {
         self.append(other, key, converted);
     }
 
+    /// Commits a write or removal to the table `at`, and notifies that table's watches.
     fn append(&mut self, at: usize, key: &Key, new: Option<StoredObject>) -> Option<Arc<StoredObject>> {
         let new = new.map(Arc::new);
         debug_assert!(new.as_ref().is_none_or(|object| object.version() == self.version && object.key() == key));

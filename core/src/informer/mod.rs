@@ -100,10 +100,10 @@ use crate::wire::{RawBatch, RequestId};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::vec::Vec;
-use backpressure::Held;
+use backpressure::Unparsed;
 use core::fmt;
 use handlers::Handler;
-use manual::{Change, Fed, FedWork};
+use manual::{Change, Fed, ManualWork};
 
 /// The most raw bytes that small batches are merged into, which one thread decodes in about two milliseconds. Merging
 /// gives the driver batches that are worth sharing among threads. An item is never split.
@@ -112,6 +112,7 @@ pub const DECODE_BYTES: usize = 256 * 1024;
 /// The attempt number of a manually fed list. The reflector's attempts start at 1.
 const NO_ATTEMPT: u64 = 0;
 
+/// Input that waits, in order, to be decoded or queued for a commit.
 enum Work<T> {
     Fed(Fed<T>),
     Decode(Ticket, RawBatch),
@@ -121,6 +122,7 @@ enum Work<T> {
     CaughtUp(u64),
 }
 
+/// The job that the driver is doing for this informer. There is at most one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Busy {
     No,
@@ -146,15 +148,16 @@ struct FinishedList {
 pub struct Informer<T> {
     reflector: Reflector,
     strict: bool,
-    in_flight_bytes: usize,
+    /// The limit for `waiting_bytes`, from [`InformerConfig::in_flight_bytes`].
+    max_waiting_bytes: usize,
     min_resync: Duration,
     clock: Clock,
     work: VecDeque<Work<T>>,
     /// Bytes in `work`, those that are being decoded included.
     waiting_bytes: usize,
     paused: Option<RequestId>,
-    held: Option<Held>,
-    /// A request whose response has ended for the driver while some of its body was still in `held`.
+    unparsed: Option<Unparsed>,
+    /// A request whose response has ended for the driver while some of its body was still in `unparsed`.
     ended: Option<RequestId>,
     /// The request that the driver has in flight.
     sent: Option<RequestId>,
@@ -170,7 +173,7 @@ pub struct Informer<T> {
     preloaded: bool,
     fed: bool,
     /// The first list has been fed.
-    has_fed_list: bool,
+    has_manual_list: bool,
     populated: bool,
     /// The last attempt that found the resource not installed, until a later list is in the store.
     absent: Option<u64>,
@@ -209,14 +212,14 @@ impl<T> Informer<T> {
         }
         Informer {
             strict: config.strict_decode,
-            in_flight_bytes: config.in_flight_bytes,
+            max_waiting_bytes: config.in_flight_bytes,
             min_resync: config.min_resync,
             reflector,
             clock: Clock::default(),
             work: VecDeque::new(),
             waiting_bytes: 0,
             paused: None,
-            held: None,
+            unparsed: None,
             ended: None,
             sent: None,
             staged: Staged::default(),
@@ -228,7 +231,7 @@ impl<T> Informer<T> {
             handlers: Vec::new(),
             preloaded,
             fed: config.fed,
-            has_fed_list: false,
+            has_manual_list: false,
             populated: false,
             absent: None,
             unwanted: Vec::new(),
@@ -384,7 +387,7 @@ impl<T> Informer<T> {
             if may_work && self.step(now) {
                 continue;
             }
-            if !self.read_held(now) {
+            if !self.resume_parsing(now) {
                 break;
             }
         }
@@ -412,7 +415,7 @@ impl<T> Informer<T> {
             return;
         }
         assert!(
-            self.busy != Busy::No || self.is_held_up() || self.work.is_empty() && self.held.is_none(),
+            self.busy != Busy::No || self.is_held_up() || self.work.is_empty() && self.unparsed.is_none(),
             "work waits only for an outstanding Decode or Commit, or for a full handler"
         );
         if self.is_held_up() {
@@ -425,6 +428,7 @@ impl<T> Informer<T> {
         assert_eq!(waiting + decoding, self.waiting_bytes, "waiting_bytes counts every undecoded byte once");
     }
 
+    /// Turns one effect of the reflector into outputs or queued work.
     fn effect(&mut self, effect: Effect) {
         match effect {
             Effect::Send(request) => {
@@ -587,8 +591,8 @@ impl<T> Informer<T> {
             }
             Some(Work::Fed(fed)) => {
                 match fed.into_work(&mut self.unwanted) {
-                    FedWork::Changes(items) => self.queue.push_together(items, &mut self.unwanted),
-                    FedWork::List(staged, version) => {
+                    ManualWork::Changes(items) => self.queue.push_together(items, &mut self.unwanted),
+                    ManualWork::List(staged, version) => {
                         self.finished = Some(FinishedList { attempt: NO_ATTEMPT, phase: Phase::Listing });
                         self.queue.replace(staged, version);
                     }
@@ -624,11 +628,12 @@ impl<T> Informer<T> {
             !self.is_held_up(),
             "cannot feed an informer while a handler is full: check Informer::is_held_up first"
         );
-        self.has_fed_list |= fed.is_list();
-        assert!(self.has_fed_list, "the first Input::Fed must be a list, which may be empty; got {fed:?}");
+        self.has_manual_list |= fed.is_list();
+        assert!(self.has_manual_list, "the first Input::Fed must be a list, which may be empty; got {fed:?}");
         self.work.push_back(Work::Fed(fed));
     }
 
+    /// Finishes a decode job: stages or queues its items, or discards them if they are no longer wanted.
     fn decoded(&mut self, decoded: Decoded<T>) {
         let Busy::Decoding { bytes, wanted, .. } = self.busy else {
             panic!("Input::Decoded without an outstanding Output::Decode")
@@ -653,6 +658,7 @@ impl<T> Informer<T> {
         }
     }
 
+    /// Finishes a commit: reports its quarantined objects and, for a list, tells the reflector that it was applied.
     fn committed(&mut self, now: Time, receipt: Receipt<T>) {
         let Busy::Committing(list) = self.busy else {
             panic!("Input::Committed without an outstanding Output::Commit")

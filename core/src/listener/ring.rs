@@ -224,6 +224,7 @@ impl<T> Ring<T> {
         }
     }
 
+    /// Takes the next delivery from the front, and removes the entries that are used up.
     fn pop_next(&mut self) -> Option<Delivery<T>> {
         loop {
             match self.entries.front_mut()? {
@@ -314,6 +315,8 @@ impl<T> Ring<T> {
         Some(Walk::batch(batch, at, self.recreated))
     }
 
+    /// Lends the front entry to the handler as a cursor, if it is a batch or a snapshot that can be read outside the
+    /// lock.
     fn lend(&mut self) -> Option<Walk<T>> {
         if self.disconnected {
             return None;
@@ -495,6 +498,7 @@ impl<T> Ring<T> {
         self.merging = Some(last);
     }
 
+    /// Coalesces a notification with the last buffered change of its key, or appends it if there is none.
     fn merge(&mut self, notification: Notification<T>) {
         let key = notification.key();
         let hash = self.hasher.hash_one(key);

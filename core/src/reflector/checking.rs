@@ -38,6 +38,7 @@ pub(super) struct Presence {
     pub(super) is_passive: bool,
 }
 
+/// What is known while an optional resource is not installed.
 pub(super) struct Absence {
     /// The time of the first proof.
     pub(super) since: Time,
@@ -72,6 +73,7 @@ impl Presence {
     }
 }
 
+/// A proof in progress, and the response to its current request.
 pub(super) struct Checking {
     pub(super) exchange: Exchange,
     proof: Proof,
@@ -131,6 +133,7 @@ impl Reflector {
         false
     }
 
+    /// Handles the end of a response: continues the proof, or acts on its finding.
     pub(super) fn checking_end(&mut self, now: Time, checking: Checking, end: &End) {
         let Checking { exchange, mut proof, text, .. } = checking;
         let failure = exchange.failure();
@@ -179,6 +182,7 @@ impl Reflector {
         self.fail(now, Phase::Listing, fault, checking.exchange.delay_after_loss(now, &self.config.tuning), Next::List);
     }
 
+    /// Records a proof that the resource is not installed. `objects` says what is known about its cached objects.
     fn not_installed(&mut self, now: Time, objects: Objects, sentinel: Sentinel) {
         let presence = &mut self.memory.presence;
         let is_first_proof = !presence.is_absent();

@@ -149,6 +149,7 @@ pub(crate) enum Effect {
 }
 
 // There is one per informer. A box would save a kilobyte, but cost an allocation on every transition.
+/// The reflector's state. The module documentation has the transitions.
 #[allow(clippy::large_enum_variant)]
 enum State {
     Idle,
@@ -539,6 +540,7 @@ impl Reflector {
         self.backoff.next(delay, &self.config.tuning, &mut self.rng)
     }
 
+    /// Emits a failure, and notes whether the next request needs new credentials or a new connection.
     fn report(&mut self, now: Time, phase: Phase, fault: Fault, retry_in: Option<Duration>) {
         if fault.code == 401 {
             self.memory.refresh_credentials = true;

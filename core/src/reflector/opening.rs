@@ -20,6 +20,7 @@ use crate::wire::{Head, Status, Verb};
 use alloc::string::ToString;
 use alloc::vec;
 
+/// A watch request that has no response headers yet.
 pub(super) struct Opening {
     pub(super) exchange: Exchange,
 }
@@ -71,6 +72,7 @@ impl Reflector {
         }
     }
 
+    /// Handles a watch request that was rejected, or that ended before it opened.
     pub(super) fn opening_end(&mut self, now: Time, opening: Opening, end: &End) {
         self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
         if let Some((status, retry_after)) = opening.exchange.failure() {

@@ -76,7 +76,8 @@ pub enum Expected {
 }
 
 impl SelectorError {
-    /// `requirement` is the byte range of the requirement that contains the error at `at`, as far as it was parsed.
+    /// Creates an error. `requirement` is the byte range of the requirement that contains the error at `at`, as far as
+    /// it was parsed.
     pub(super) fn new(
         kind: &'static str,
         text: &str,
@@ -153,9 +154,9 @@ impl Error for SelectorError {}
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LabelPart {
-    /// Its key.
+    /// The requirement's key.
     Key,
-    /// Its value.
+    /// The requirement's value.
     Value,
     /// The number to compare its value with.
     Number,

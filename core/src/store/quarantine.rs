@@ -148,7 +148,7 @@ impl Rejected {
         Rejected(Arc::new((item, metadata)))
     }
 
-    /// For an object whose JSON is not available.
+    /// Describes a rejected object whose JSON is not available.
     pub(super) fn of_object<T>(object: &Obj<T>, reason: &str) -> Self {
         let metadata = LossyObjectMeta {
             name: object.key().name().into(),
@@ -166,7 +166,7 @@ impl Rejected {
 }
 
 impl From<BadItem> for Rejected {
-    /// For an item of which only the version is known.
+    /// Describes a rejected item of which only the version is known.
     fn from(item: BadItem) -> Self {
         let metadata = LossyObjectMeta { resource_version: item.version.as_str().into(), ..LossyObjectMeta::default() };
         Rejected::new(item, metadata)
@@ -190,9 +190,9 @@ const REASON_BYTES: usize = 1024;
 /// `Display` prints one line for a log: `web/a at version 7 cannot be used: …`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BadItem {
-    /// Its key, if the metadata could be read that far.
+    /// The item's key, if the metadata could be read that far.
     pub key: Option<Key>,
-    /// Its version; empty if it has none.
+    /// The item's version; empty if it has none.
     pub version: Version,
     /// What is wrong with it; at most 1 KiB.
     pub reason: String,

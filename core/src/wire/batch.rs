@@ -19,7 +19,7 @@ use super::json::scan::{Field, Marks, OF_ITEM, Scanner, Shape, Span, unescape};
 use super::json::value_buffer::Json;
 use super::limits::{DEPTH, MAX_FRAME_BYTES};
 use crate::object::protobuf::PARTIAL_KIND;
-use crate::object::protobuf::reader::{Payload, leading};
+use crate::object::protobuf::reader::{Payload, first_fields};
 use crate::object::{ContentHash, Key, Resource, repair_utf8};
 use alloc::boxed::Box;
 use alloc::format;
@@ -36,11 +36,11 @@ const MAX_COPIED: usize = 256 << 10;
 pub enum ItemKind {
     /// As an item of a list.
     Listed,
-    /// It was created or started to match the watch's selectors.
+    /// The object was created or started to match the watch's selectors.
     Added,
-    /// It changed.
+    /// The object changed.
     Modified,
-    /// It was deleted or stopped matching. The JSON is its last state.
+    /// The object was deleted or stopped matching. The JSON is its last state.
     Deleted,
 }
 
@@ -55,13 +55,14 @@ pub struct RawBatch {
     pub(crate) metadata_only: bool,
 }
 
+/// The position of one item in the batch's buffer, and what the parser found in it.
 #[derive(Clone)]
 struct Entry {
     start: usize,
     length: u32,
     kind: ItemKind,
     too_deep: bool,
-    /// Never set in a batch that a user can see.
+    /// The item is protobuf. Never set in a batch that a user can see.
     protobuf: bool,
     /// The identity fields, relative to `start`. A string with escapes is stored unescaped after the JSON.
     spans: [Span; OF_ITEM.end],
@@ -222,7 +223,7 @@ impl RawBatch {
 
     /// Appends a protobuf object, followed by the parts of its identity that it does not contain.
     pub(crate) fn append_protobuf(&mut self, kind: ItemKind, api_version: &str, object_kind: &str, object: &[u8]) {
-        let metadata = leading(object).and_then(|[metadata]| leading(metadata.bytes()?));
+        let metadata = first_fields(object).and_then(|[metadata]| first_fields(metadata.bytes()?));
         let [name, _, namespace, _, uid, version] = metadata.unwrap_or([Payload::Absent; 6]);
         let [namespace, name, uid, version] =
             [namespace, name, uid, version].map(|text| repair_utf8(text.bytes().unwrap_or_default()));
@@ -297,7 +298,7 @@ pub struct RawItem<'a> {
     pub api_version: &'a str,
     /// The object's `kind`. The items of a typed list have none.
     pub object_kind: &'a str,
-    /// It is nested deeper than [`Limits::depth`](super::Limits::depth) allows.
+    /// The object is nested deeper than [`Limits::depth`](super::Limits::depth) allows.
     pub too_deep: bool,
 }
 

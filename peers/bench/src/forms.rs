@@ -107,8 +107,8 @@ impl Programs {
         self.first_sync("large", quick, columns, &[(POD, &[1.5, 2.0])])
     }
 
-    /// `limits` has the wall time, CPU time and peak RSS of some forms, as ratios to client-go. Those of whole Pods only
-    /// guard against regressions, and leave a fifth for noise.
+    /// Measures the first sync. `limits` has the wall time, CPU time and peak RSS of some forms, as ratios to
+    /// client-go. Those of whole Pods only guard against regressions, and leave a fifth for noise.
     fn first_sync(
         &self,
         shape: &str,
@@ -167,7 +167,8 @@ impl Programs {
             if quick { [("15,000 Pods", 15_000), target] } else { [target, ("1,500,000 Pods", 1_500_000)] };
         let mut sides = Vec::new();
         for (name, objects) in [small, large] {
-            let (server, mut column) = (Server::start(&self.pods, objects, 0)?, self.ours((name, "compact")));
+            let server = Server::start(&self.pods, objects, 0)?;
+            let mut column = self.ours((name, "compact"));
             warm(objects / 25); // a compact Pod takes that fraction of a typed one
             column.run(&Task { server: server.address, objects, events: 0 }, None)?;
             sides.push(column.side);

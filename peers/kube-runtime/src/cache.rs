@@ -22,16 +22,16 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 /// How long to wait for a list.
-const PATIENCE: Duration = Duration::from_secs(600);
-/// Updates and reads of one mean.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// The number of updates or reads per mean.
 const CALLS: usize = 300_000;
-/// Answers of one mean: each looks at every object.
+/// The number of queries per mean. Each one scans every object.
 const SCANS: usize = 50;
-/// Keys that events go to, and beside a stalled handler.
+/// The number of keys that get events, without and with a stalled handler.
 const LIVE: [usize; 2] = [10_000, 4_000];
-/// Events that a subscriber may be behind: as much as ours keeps exactly.
+/// How many events a subscriber may lag. It equals the number that our handlers buffer before coalescing.
 const BUFFER: usize = 1_024;
-/// A writer that has not got on for so long hangs.
+/// A writer that makes no progress for this long counts as blocked.
 const HANGS: Duration = Duration::from_secs(2);
 
 fn main() {
@@ -48,6 +48,7 @@ fn main() {
     figures.print_and_exit()
 }
 
+/// Measures updates, reads and queries of kube-runtime's store.
 fn in_store(objects: usize) -> Figures {
     let mut figures = Figures::new();
     let (reader, mut writer) = store::<ConfigMap>();
@@ -61,7 +62,7 @@ fn in_store(objects: usize) -> Figures {
 
     let keys: Vec<ObjectRef<ConfigMap>> = Tiny::scattered(objects).map(key).collect();
     let get = |turn: usize| {
-        // Whoever gets an object looks into it.
+        // Read a field, as any real caller would.
         reader.get(&keys[turn % keys.len()]).expect("every key is there").metadata.name.as_ref().map(String::len)
     };
     mean_ns(keys.len(), get);
@@ -92,7 +93,7 @@ fn changes(live: usize, events: usize) -> Vec<Result<Event<ConfigMap>, Error>> {
     (0..events).map(|change| Ok(Event::Apply(object(change % live * Tiny::STRIDE % live, 2 + change)))).collect()
 }
 
-/// Everything on one thread, subscribers as tasks.
+/// Measures event delivery on one thread, with subscribers as tasks.
 fn events(runs: [(usize, usize); 3]) -> Figures {
     let mut figures = Figures::new();
     for (handlers, events) in runs {
@@ -105,11 +106,12 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
         let changes = changes(LIVE[0], events);
         let meter = Meter::start();
         runtime.block_on(async {
-            let told: Vec<_> = subscribers.into_iter().map(|subscriber| tokio::spawn(subscriber.count())).collect();
+            let delivered: Vec<_> =
+                subscribers.into_iter().map(|subscriber| tokio::spawn(subscriber.count())).collect();
             let through = stream::iter(changes).reflect_shared(writer).count().await;
             assert_eq!(through, events);
-            for told in told {
-                assert_eq!(told.await.expect("it only counts"), events, "every subscriber is told of every event");
+            for delivered in delivered {
+                assert_eq!(delivered.await.expect("it only counts"), events, "every subscriber is told of every event");
             }
         });
         figures.set(format!("event-{handlers}"), meter.cpu().as_secs_f64() * 1e6 / events as f64);
@@ -118,29 +120,29 @@ fn events(runs: [(usize, usize); 3]) -> Figures {
     figures
 }
 
-/// A subscriber that is never polled, and another one that is.
+/// Measures delivery to one subscriber while another is never polled.
 fn stalled(events: usize) -> Figures {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let (_reader, writer) = store_shared::<ConfigMap>(BUFFER);
-    let (stalled, mut other) =
-        (writer.subscribe().expect("a shared store"), writer.subscribe().expect("a shared store"));
+    let stalled = writer.subscribe().expect("a shared store");
+    let mut other = writer.subscribe().expect("a shared store");
     let changes = changes(LIVE[1], events);
-    let told = runtime.block_on(async {
+    let delivered = runtime.block_on(async {
         let through = tokio::spawn(stream::iter(changes).reflect_shared(writer).count());
-        let mut told = 0;
+        let mut delivered = 0;
         while let Ok(Some(_)) = tokio::time::timeout(HANGS, other.next()).await {
-            told += 1;
+            delivered += 1;
         }
         through.abort();
-        told
+        delivered
     });
     drop(stalled);
     let mut figures = Figures::new();
-    figures.set("stalled-others", 100.0 * f64::from(told) / events as f64);
+    figures.set("stalled-others", 100.0 * f64::from(delivered) / events as f64);
     figures
 }
 
-/// Its default: pages of 500.
+/// Measures a relist with kube-runtime's default pages of 500.
 fn relist(server: SocketAddr, objects: usize) -> Figures {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     let (listed, is_listed) = channel();
@@ -151,13 +153,13 @@ fn relist(server: SocketAddr, objects: usize) -> Figures {
         let stream = reflector(writer, watcher(pods, Config::default()).default_backoff());
         pin_mut!(stream);
         while let Some(event) = stream.next().await {
-            // What fails is the watch that expires.
+            // The only expected error is the expired watch.
             if let Ok(Event::InitDone) = event {
                 listed.send(()).expect("main waits");
             }
         }
     });
-    is_listed.recv_timeout(PATIENCE).expect("a complete list");
+    is_listed.recv_timeout(TIMEOUT).expect("a complete list");
     assert_eq!(reader.len(), objects, "all objects are in the store");
     std::thread::sleep(REST);
     let settled = Memory::now().settled_mib;
@@ -169,7 +171,7 @@ fn relist(server: SocketAddr, objects: usize) -> Figures {
         move |turn| assert!(reader.get(&keys[turn % keys.len()]).is_some(), "it stays")
     });
     expire(server).expect("a watch to expire");
-    is_listed.recv_timeout(PATIENCE).expect("a complete list");
+    is_listed.recv_timeout(TIMEOUT).expect("a complete list");
     let longest = stalls.end();
     let mut figures = Figures::new();
     figures.set("relist-stall", longest.as_secs_f64() * 1e3);

@@ -3,12 +3,12 @@
 //! It makes the Pods and events before it listens, so that serving them costs little more than the copy into the socket,
 //! and every client gets the same bytes. Then it prints `listening HOST:PORT`, and ends when its standard input does.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
 //! | `GET /api/v1/pods?limit=500[&continue=…]` | one page, as etcd would serve it |
 //! | the same with `resourceVersion=0` and no `continue` | all objects in one list, as a watch cache does |
 //! | `GET /api/v1/pods?watch=true&sendInitialEvents=true` | all objects as ADDED, the bookmark that ends them; then a watch |
-//! | `GET /api/v1/pods?watch=true` | a watch: silent until events are asked for |
+//! | `GET /api/v1/pods?watch=true` | a watch: idle until `POST /events` |
 //! | `POST /events?count=N` | sends the first N MODIFIED events on the newest watch, as fast as its client reads them |
 //! | `POST /expire` | ends the newest watch with 410 Expired, so that its client lists again |
 //! | the same `GET`s of `/apis/<group>/<version>/<plural>` | an empty collection, whose watches are silent |
@@ -30,21 +30,21 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// How long a trigger waits for a watch: clients open it right after their sync.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a trigger waits for a watch. Clients open one right after their sync.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 struct Shared {
     prepared: Prepared,
-    /// The watches that are open, the newest last: each waits for what it is to send.
-    watches: Mutex<VecDeque<Sender<Order>>>,
+    /// The open watches, newest last. Each waits for a command.
+    watches: Mutex<VecDeque<Sender<Command>>>,
 }
 
-/// What a watch is asked to send.
+/// A command to an open watch.
 #[derive(Clone, Copy)]
-enum Order {
-    /// So many events.
+enum Command {
+    /// Send this many events.
     Events(usize),
-    /// That its version is gone; then it ends.
+    /// Send 410 Gone, and end.
     Expired,
 }
 
@@ -73,37 +73,37 @@ fn main() -> ExitCode {
         for socket in listener.incoming().flatten() {
             let shared = Arc::clone(&shared);
             std::thread::spawn(move || {
-                // A client that goes away is no fault of the server.
-                let _ = converse(&shared, socket);
+                // A client may disconnect at any time.
+                let _ = serve_connection(&shared, socket);
             });
         }
     });
-    // Whoever started it holds the other end: it does not outlive them.
+    // The parent process holds the other end of the pipe, so the server exits with it.
     let _ = io::stdin().read_to_end(&mut Vec::new());
     ExitCode::SUCCESS
 }
 
 /// Serves one connection to its end.
-fn converse(shared: &Shared, socket: TcpStream) -> io::Result<()> {
+fn serve_connection(shared: &Shared, socket: TcpStream) -> io::Result<()> {
     let mut peer = Peer::new(socket)?;
     while let Some(get) = peer.request()? {
         match get.path.as_str() {
             "/api/v1/pods" if get.is("watch", "true") || get.is("watch", "1") => return watch(shared, &mut peer, &get),
             "/api/v1/pods" => list(shared, &mut peer, &get)?,
             "/events" | "/expire" => {
-                let order = match get.path.as_str() {
-                    "/expire" => Some(Order::Expired),
-                    _ => get.number("count").filter(|count| *count <= shared.prepared.events()).map(Order::Events),
+                let command = match get.path.as_str() {
+                    "/expire" => Some(Command::Expired),
+                    _ => get.number("count").filter(|count| *count <= shared.prepared.events()).map(Command::Events),
                 };
-                let started = order.is_some_and(|order| trigger(shared, order));
-                peer.answer(if started { "200 OK" } else { "409 Conflict" }, "application/json", &[b"{}"])?;
+                let started = command.is_some_and(|command| trigger(shared, command));
+                peer.respond(if started { "200 OK" } else { "409 Conflict" }, "application/json", &[b"{}"])?;
             }
             path => match Empty::of(path) {
                 Some(empty) if get.is("watch", "true") || get.is("watch", "1") => {
                     return silent(&mut peer, &empty, get.is("sendInitialEvents", "true"));
                 }
-                Some(empty) => peer.answer("200 OK", "application/json", &[empty.list().as_bytes()])?,
-                None => peer.answer("404 Not Found", "application/json", &[br#"{"kind":"Status","code":404}"#])?,
+                Some(empty) => peer.respond("200 OK", "application/json", &[empty.list().as_bytes()])?,
+                None => peer.respond("404 Not Found", "application/json", &[br#"{"kind":"Status","code":404}"#])?,
             },
         }
     }
@@ -120,22 +120,23 @@ fn list(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
         (from, None) => from.unwrap_or(0).min(all)..all,
     };
     let (head, items, tail) = shared.prepared.list(page);
-    peer.answer("200 OK", "application/json", &[&head, items, tail])
+    peer.respond("200 OK", "application/json", &[&head, items, tail])
 }
 
+/// Serves a watch of Pods: the initial events if they were requested, and then what each command asks for.
 fn watch(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
-    let (counts, asked): (_, Receiver<Order>) = channel();
+    let (sender, commands): (_, Receiver<Command>) = channel();
     let mut body = peer.stream("application/json")?;
     if get.is("sendInitialEvents", "true") {
         shared.prepared.added(|parts| body.chunk(parts))?;
         body.chunk(&[shared.prepared.end_of_initial_events()])?;
         body.flush()?;
     }
-    shared.watches.lock().expect("no watch panics").push_back(counts);
-    while let Ok(order) = asked.recv() {
-        match order {
-            Order::Events(count) => shared.prepared.modified(count).try_for_each(|event| body.chunk(&[event]))?,
-            Order::Expired => {
+    shared.watches.lock().expect("no watch panics").push_back(sender);
+    while let Ok(command) = commands.recv() {
+        match command {
+            Command::Events(count) => shared.prepared.modified(count).try_for_each(|event| body.chunk(&[event]))?,
+            Command::Expired => {
                 body.chunk(&[EXPIRED])?;
                 return body.end();
             }
@@ -145,7 +146,7 @@ fn watch(shared: &Shared, peer: &mut Peer, get: &Get) -> io::Result<()> {
     Ok(())
 }
 
-/// A watch on which nothing happens, until its client goes away.
+/// Serves a watch without events until its client disconnects.
 fn silent(peer: &mut Peer, empty: &Empty<'_>, with_end_of_initial_events: bool) -> io::Result<()> {
     let mut body = peer.stream("application/json")?;
     if with_end_of_initial_events {
@@ -155,15 +156,15 @@ fn silent(peer: &mut Peer, empty: &Empty<'_>, with_end_of_initial_events: bool) 
     peer.request().map(|_| ())
 }
 
-/// Sets the newest watch going.
-fn trigger(shared: &Shared, order: Order) -> bool {
-    let until = Instant::now() + PATIENCE;
+/// Sends a command to the newest watch.
+fn trigger(shared: &Shared, command: Command) -> bool {
+    let until = Instant::now() + TIMEOUT;
     while Instant::now() < until {
         let mut watches = shared.watches.lock().expect("no watch panics");
         if let Some(newest) = watches.back() {
-            let sent = newest.send(order).is_ok();
+            let sent = newest.send(command).is_ok();
             watches.clear();
-            // The clients of earlier ones are gone; so is this one's end of its channel, when its client is.
+            // Earlier watches belong to clients that have exited. A send fails if this watch's client has exited too.
             if sent {
                 return true;
             }

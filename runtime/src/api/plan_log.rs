@@ -13,11 +13,12 @@ impl PlanLog {
         Arc::new(PlanLog(Mutex::new(Some(Planner::default()))))
     }
 
-    /// Returns `None` once the plan is finished.
+    /// Calls `access` with the planner. Returns `None` once the plan is finished.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut Planner) -> R) -> Option<R> {
         self.0.lock().as_mut().map(access)
     }
 
+    /// Ends the plan and returns it. Later records are ignored, and a second call returns an empty plan.
     pub(crate) fn finish(&self) -> Plan {
         self.0.lock().take().unwrap_or_default().finish()
     }
@@ -31,19 +32,23 @@ pub struct PlanEntry {
 }
 
 impl PlanEntry {
-    pub(crate) fn write(&self, object: &ObjectName, effect: Effect<'_>) {
+    /// Records the effect of a write to `object`.
+    pub(crate) fn record_write(&self, object: &ObjectName, effect: Effect<'_>) {
         self.log.with(|planner| planner.write(self.parent.as_ref(), object, effect));
     }
 
+    /// True if this entry already lists a change to `object`.
     pub(crate) fn has_change(&self, object: &ObjectName) -> bool {
         self.log.with(|planner| planner.has_change(self.parent.as_ref(), object)) == Some(true)
     }
 
-    pub(crate) fn incomplete(&self, reason: &str) {
+    /// Records why a real run may make changes that this entry does not list.
+    pub(crate) fn mark_incomplete(&self, reason: &str) {
         self.log.with(|planner| planner.incomplete(self.parent.as_ref(), reason));
     }
 
-    pub(crate) fn held(&self) {
+    /// Records that the rollout of the parent is held.
+    pub(crate) fn mark_rollout_held(&self) {
         if let Some(parent) = &self.parent {
             self.log.with(|planner| planner.held(parent));
         }
@@ -54,7 +59,10 @@ impl PlanEntry {
     }
 }
 
-/// Shared by a client and all of its clones. It is never turned off, because work that a plan has started can outlive it.
+/// The switch that turns a client's writes into the dry runs of a plan.
+///
+/// A client shares it with all of its clones. It is never turned off, because work that a plan has started can outlive
+/// it.
 #[derive(Default)]
 pub struct PlanSwitch {
     is_on: AtomicBool,

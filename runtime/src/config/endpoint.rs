@@ -59,7 +59,7 @@ impl Scheme {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Endpoint {
     scheme: Scheme,
-    /// Without brackets, lower case; `localhost` for a socket.
+    /// The host in lower case, without brackets; `localhost` for a socket.
     host: String,
     port: u16,
     /// Empty, or a path with a leading slash and no trailing one.
@@ -232,6 +232,7 @@ fn unix(text: &str) -> Option<Result<Endpoint, String>> {
     None
 }
 
+/// Builds the endpoint of a Unix socket, after validating its path.
 fn on_socket(path: &str, base_path: &str) -> Result<Endpoint, String> {
     if cfg!(not(unix)) {
         return Err("this system has no Unix sockets; use http:// or https://".to_owned());

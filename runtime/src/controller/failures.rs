@@ -12,6 +12,7 @@ const MAX_KEYS: usize = 1_000;
 /// An error may quote a whole response.
 const MAX_MESSAGE_CHARS: usize = 1_000;
 
+/// The last failed reconcile of a key.
 pub(super) struct Failure {
     pub(super) trigger: u16,
     pub(super) attempts: u32,
@@ -21,10 +22,13 @@ pub(super) struct Failure {
     at: Time,
 }
 
+/// The last failure of each failing key.
 #[derive(Default)]
 pub(super) struct Failures(BTreeMap<Key, Failure>);
 
 impl Failures {
+    /// Records a failed reconcile, or forgets the key after a successful one. At the limit, the oldest failure is
+    /// evicted.
     pub(super) fn record(&mut self, finished: &Finished, trigger: u16) {
         let previous = self.0.remove(&finished.key);
         let line;

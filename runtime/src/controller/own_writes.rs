@@ -8,6 +8,7 @@ use informer_core::__private::Evidence;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
 
+/// A write that one cache is expected to show, and the ways to recognise its arrival.
 pub(super) struct ExpectedWrite {
     cache: Weak<dyn AnyCache>,
     /// Has an empty name if the write was not to one known object.
@@ -19,13 +20,14 @@ pub(super) struct ExpectedWrite {
 }
 
 impl ExpectedWrite {
-    /// Returns `None` if the write cannot affect this cache.
+    /// Describes how a write will show in `cache`. Returns `None` if it cannot affect that cache.
     pub(super) fn new(
         cache: &Arc<dyn AnyCache>,
         target: &WriteTarget,
         outcome: &WriteOutcome,
     ) -> Option<(Self, Evidence)> {
-        let (resource, status) = (&cache.scope().resource, cache.status());
+        let resource = &cache.scope().resource;
+        let status = cache.status();
         let is_affected = (&*resource.group, &*resource.plural) == (&*target.group, &*target.plural)
             && cache.shared().server == target.server
             && cache.covers(&target.namespace)
@@ -34,7 +36,7 @@ impl ExpectedWrite {
             return None;
         }
         // A manually populated cache has caught up with every round, so it gets none before the timeout.
-        let round = (!status.fed).then(Round::now);
+        let round = (!status.is_manual).then(Round::now);
         let key = Key::new(&target.namespace, "");
         let expected = ExpectedWrite { cache: Arc::downgrade(cache), key, version: None, absence: None, round };
         let written = match outcome {
@@ -43,7 +45,8 @@ impl ExpectedWrite {
             WriteOutcome::Applied(None) => return Some((expected, Evidence::Applied)),
             WriteOutcome::Applied(Some(written)) => written,
         };
-        let (key, uid) = (written.key.clone(), written.uid.as_ref().map(ToString::to_string));
+        let key = written.key.clone();
+        let uid = written.uid.as_ref().map(ToString::to_string);
         if cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), uid.as_deref())) == Some(false) {
             return None;
         }
@@ -59,7 +62,7 @@ impl ExpectedWrite {
         Some((ExpectedWrite { key, version, absence, ..expected }, evidence))
     }
 
-    /// If it returns false, `listener` is notified when that may have changed.
+    /// True if the cache shows the write, or is gone. Otherwise `listener` is notified when that may have changed.
     pub(super) fn has_arrived(&self, listener: &Arc<ChangeListener>) -> bool {
         let Some(cache) = self.cache.upgrade() else { return true };
         self.is_in(&cache) || {
@@ -75,7 +78,7 @@ impl ExpectedWrite {
             || self.round.is_some_and(|round| cache.has_caught_up_in(namespace, round))
             || !cache.covers(namespace)
             || cache.status().cannot_sync()
-            || cache.status().leaving.load(Ordering::Acquire)
+            || cache.status().stop_requested.load(Ordering::Acquire)
     }
 
     pub(super) fn catch_up(&mut self) {

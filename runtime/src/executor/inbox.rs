@@ -21,6 +21,7 @@ pub(super) enum Event {
     End(RequestId, End),
 }
 
+/// The events that wait for the driver, and the wakers of both ends.
 #[derive(Default)]
 struct Channel {
     queue: VecDeque<Event>,
@@ -67,6 +68,7 @@ impl Inbox {
         Poll::Pending
     }
 
+    /// Takes the next event. If there is none, it registers `waker` for the next send.
     fn next_or_register(&mut self, waker: Option<&Waker>) -> Option<Event> {
         if self.taken.is_empty() {
             let mut channel = self.channel.lock();
@@ -101,6 +103,7 @@ impl Inbox {
     }
 }
 
+/// The driver's commands to one request's task.
 #[derive(Default)]
 struct Control {
     paused: bool,
@@ -182,6 +185,7 @@ impl ResponseSink {
         Poll::Pending
     }
 
+    /// Queues an event for the driver, and waits while the channel is full.
     fn send(&self, event: Event) -> impl Future<Output = ()> {
         let mut event = Some(event);
         poll_fn(move |cx| {

@@ -14,11 +14,12 @@ pub struct FactoryCatchUp<'a> {
 impl<'a> FactoryCatchUp<'a> {
     /// Starts a wait for the writes made until now.
     pub fn new(factory: &'a FactoryCore) -> Result<Self, Error> {
-        guard::refuse_held(Level::Driven, "catch_up()")?;
+        guard::refuse_if_holding(Level::Driven, "catch_up()")?;
         Ok(FactoryCatchUp { factory, round: Round::now() })
     }
 
-    /// Returns `None` when done, and otherwise the generation of the factory's `changed` signal to wait past.
+    /// Checks whether every cache has caught up. Returns `None` if so, and otherwise the generation of the factory's
+    /// `changed` signal to wait past.
     pub fn poll(&self, timed_out: bool) -> Result<Option<u64>, Error> {
         let seen = self.factory.changed().generation();
         let behind: Vec<_> =

@@ -8,6 +8,7 @@ use std::ops::Deref;
 /// One counted reference to an informer; see [`Leased`].
 pub struct Lease(Arc<dyn Leasable + Send + Sync>);
 
+/// The reference count of an informer, without its object type.
 pub(super) trait Leasable {
     fn add(self: Arc<Self>);
     fn release(self: Arc<Self>);
@@ -15,14 +16,14 @@ pub(super) trait Leasable {
 
 impl<T: Send + Sync + 'static> Leasable for Inner<T> {
     fn add(self: Arc<Self>) {
-        if let Some(owner) = self.owner.upgrade() {
-            owner.retain(&self);
+        if let Some(registry) = self.registry.upgrade() {
+            registry.retain(&self);
         }
     }
 
     fn release(self: Arc<Self>) {
-        if let Some(owner) = self.owner.upgrade() {
-            owner.release(&self);
+        if let Some(registry) = self.registry.upgrade() {
+            registry.release(&self);
         }
     }
 }
@@ -34,7 +35,7 @@ impl Lease {
         Lease::counted(handle)
     }
 
-    /// For a lease that the registry has counted.
+    /// Wraps a reference that the registry has counted already.
     pub(crate) fn counted<T: Send + Sync + 'static>(handle: &InformerHandle<T>) -> Self {
         Lease(Arc::clone(&handle.0) as Arc<dyn Leasable + Send + Sync>)
     }

@@ -15,11 +15,11 @@ mod schedules;
 
 use crate::cache::mutation_detector::MutationCheck;
 use crate::error::Error;
-use crate::guard::drop_quietly;
+use crate::guard::drop_catching_panic;
 use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::source::Source;
-use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, Owner, Round, Shared, Status};
+use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, RegistryRef, Round, Shared, Status};
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
@@ -38,17 +38,19 @@ pub(crate) struct InformerRegistry {
     consistent_first_lists: bool,
 }
 
+/// A factory's informers, and the drivers that wait for a start.
 #[derive(Default)]
 struct Members {
     informers: Registry<Member>,
     unstarted: Vec<Unstarted>,
 }
 
+/// One registered informer and its users.
 struct Member {
     handle: Box<dyn Any + Send>,
     cache: Arc<dyn AnyCache>,
     status: Arc<Status>,
-    /// It was requested without a lease, so it stays until it is stopped explicitly.
+    /// The informer was requested without a lease, so it stays until it is stopped explicitly.
     pinned: bool,
     leases: usize,
 }
@@ -62,6 +64,7 @@ pub(crate) enum Hold {
     Leased,
 }
 
+/// The driver of an informer that waits for the factory's next start.
 struct Unstarted {
     status: Arc<Status>,
     drive: Box<dyn Drive>,
@@ -126,6 +129,7 @@ impl InformerRegistry {
         })
     }
 
+    /// Returns the shared informer for `spec`, and creates it if there is none. `drive` wraps the driver of a new one.
     fn get_or_create<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         mut spec: InformerSpec<T>,
@@ -176,7 +180,7 @@ impl InformerRegistry {
         let handle = member.handle.downcast_ref::<InformerHandle<T>>().expect("the registry keeps types apart").clone();
         drop(members);
         drop(dead);
-        duplicates.into_iter().for_each(drop_quietly);
+        duplicates.into_iter().for_each(drop_catching_panic);
         for setting in ignored.into_iter().chain(unused_spec.iter().flat_map(InformerSpec::ignored_if_shared)) {
             shared.observe(&Observed::Ignored(&format!("{}: {setting}", handle.0.status.subject)));
         }
@@ -268,12 +272,12 @@ impl InformerRegistry {
         let at = members.unstarted.iter().position(|other| Arc::ptr_eq(&other.status, &inner.status));
         let unstarted = at.map(|at| members.unstarted.remove(at));
         drop(members);
-        inner.leave();
+        inner.request_stop();
         drop((member, unstarted)); // outside the lock, because they hold user values
     }
 }
 
-impl<T: Send + Sync + 'static> Owner<T> for InformerRegistry {
+impl<T: Send + Sync + 'static> RegistryRef<T> for InformerRegistry {
     fn stop(&self, inner: &Arc<Inner<T>>) {
         self.remove(inner, |_| true);
     }

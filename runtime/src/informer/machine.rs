@@ -8,6 +8,7 @@ use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, O
 use informer_core::reflector::{Health, Phase};
 use informer_core::time::Time;
 
+/// A state machine with one watch, or with one watch per namespace.
 #[allow(clippy::large_enum_variant)] // nearly every informer is `Single`
 pub(super) enum Machine<T> {
     Single(Informer<T>),
@@ -91,7 +92,7 @@ impl<T> Machine<T> {
         either!(self.is_catching_up())
     }
 
-    pub(super) fn is_held_up(&self) -> bool {
+    pub(super) fn is_blocked_by_handler(&self) -> bool {
         either!(self.is_held_up())
     }
 }

@@ -38,6 +38,7 @@ pub enum RunWhen {
     Leader,
 }
 
+/// The lifecycle of a task.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
     NotStarted,
@@ -93,7 +94,8 @@ impl Task {
         self.factory.lock().take()
     }
 
-    /// The same task for the next term, with its body. The contexts of this one stay cancelled.
+    /// Creates this task again for the next term, and returns it with its body. The contexts of this one stay
+    /// cancelled.
     pub(super) fn successor(&self) -> Option<(Task, TaskBody)> {
         let factory = self.take_factory()?;
         let body = factory();
@@ -239,7 +241,7 @@ impl Run {
 impl Drop for Run {
     fn drop(&mut self) {
         // The task has ended only once what it holds is dropped.
-        guard::drop_quietly(self.body.take());
+        guard::drop_catching_panic(self.body.take());
         let task = &self.task;
         let (state, failure) = match self.result.take() {
             Some(Ok(())) => (State::Finished, None),

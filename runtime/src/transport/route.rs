@@ -30,6 +30,7 @@ pub struct Route {
     certificate: AtomicU64,
 }
 
+/// The TLS settings and the expected name of a server or proxy.
 #[derive(Debug)]
 struct TlsPeer {
     source: TlsSource,
@@ -113,6 +114,7 @@ impl Route {
         self.complete(outgoing, credential)
     }
 
+    /// Adds a fetched credential, and what a proxy needs, to a request. It is copied only if it changes.
     fn complete<'a>(
         &self,
         outgoing: &'a Outgoing,

@@ -225,7 +225,8 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Also reconciles keys whose object cannot be decoded. By default they wait until it decodes or is deleted.
+                /// Makes the controller also reconcile keys whose object cannot be decoded. By default they wait until
+                /// it decodes or is deleted.
                 ///
                 /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
                 /// old version for such an object. Every change to it triggers a reconcile, unless `labels_match` rejects it.
@@ -497,7 +498,9 @@ macro_rules! async_controller {
             {
                 let policy = Arc::new(policy);
                 self.start(move |key, cx| {
-                    let (policy, attempt, future) = (Arc::clone(&policy), cx.attempt(), reconcile(key.clone(), cx));
+                    let policy = Arc::clone(&policy);
+                    let attempt = cx.attempt();
+                    let future = reconcile(key.clone(), cx);
                     async move { future.await.map_err(|error| policy(error, &key, attempt)) }
                 })
             }

@@ -47,7 +47,8 @@ fn job(mut new: Value, mut old: Value) -> Vec<Cause> {
             remove_scheduling_fields(template);
         }
     }
-    let (new, old) = (&new["spec"], &old["spec"]);
+    let new = &new["spec"];
+    let old = &old["spec"];
     let is_elastic = new["completionMode"] == "Indexed" && new["completions"] == new["parallelism"];
     // Where `completions` is missing, the real server may have stored a default of 1 that the simulator has not.
     let may_differ = is_elastic || [new, old].iter().all(|spec| spec["completions"].as_u64().unwrap_or(1) == 1);
@@ -91,6 +92,7 @@ fn stateful_set(new: Value, old: Value) -> Vec<Cause> {
     Vec::from_iter((new != old).then(|| Cause::forbidden("spec", why)))
 }
 
+/// Returns the forbidden changes in an update of a Pod.
 fn pod(new: Value, old: Value) -> Vec<Cause> {
     for list in ["containers", "initContainers"] {
         if items(&new["spec"][list]).len() != items(&old["spec"][list]).len() {
@@ -120,6 +122,7 @@ fn pod(new: Value, old: Value) -> Vec<Cause> {
     Vec::from_iter((new != old).then(|| Cause::forbidden("spec", why)))
 }
 
+/// Returns the forbidden changes in an update of a PersistentVolumeClaim.
 fn claim(new: Value, old: Value) -> Vec<Cause> {
     let is_bound = old["status"]["phase"] == "Bound";
     let size = |claim: &Value| claim["spec"]["resources"]["requests"]["storage"].as_f64();
@@ -176,7 +179,7 @@ fn normalize(value: &mut Value, has_quantities: bool) {
     }
 }
 
-/// In thousandths, which is the server's precision.
+/// Parses a quantity, in thousandths, which is the server's precision.
 fn quantity(value: &Value) -> Option<f64> {
     let number = value.as_f64().or_else(|| {
         let digits = text(value).trim_end_matches(|letter: char| letter.is_ascii_alphabetic());

@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
-/// Adds what is wrong with `value` to `causes`. As on a real server, a part that equals its `old` value is accepted.
+/// Adds the violations of `schema` in `value` to `causes`. As on a real server, a part that equals its `old` value is
+/// accepted.
 pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
     if !schema.0.is_object() || old == Some(value) || (value.is_null() && schema.flag("nullable")) {
         return;
@@ -68,6 +69,7 @@ fn should(path: &str, value: impl std::fmt::Display, rule: String) -> Cause {
     Cause::invalid(path.to_owned(), value, format_args!("{path} in body should {rule}"))
 }
 
+/// Checks `allOf`, `anyOf`, `oneOf` and `not`.
 fn check_alternatives(value: &Value, schema: Schema<'_>, path: &str, causes: &mut Vec<Cause>) {
     let passes = |schema: &&Value| {
         let mut causes = Vec::new();

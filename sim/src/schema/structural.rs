@@ -40,7 +40,7 @@ const NOT_NESTED: [&str; 13] = [
     RULES,
 ];
 
-/// What is wrong with the schema of one version. `status` says whether the version has the status subresource.
+/// Validates the schema of one version. `status` is true if the version has the status subresource.
 pub(crate) fn validate(root: &Value, path: &str, status: bool) -> Vec<Cause> {
     let root = Node { schema: Schema(root), path: path.to_owned() };
     let nodes = root.with_descendants();
@@ -146,7 +146,8 @@ impl<'a> Node<'a> {
 
     /// "Required value" if the keyword is missing, and otherwise "Invalid value".
     fn wrong(&self, keyword: &str, why: &str) -> Cause {
-        let (path, value) = (self.at(keyword), &self.schema.0[keyword]);
+        let path = self.at(keyword);
+        let value = &self.schema.0[keyword];
         if value.is_null() { Cause::required(path, why) } else { Cause::invalid(path, value, why) }
     }
 
@@ -184,6 +185,7 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Checks this node against the rules for structural schemas, such as that it has a type.
     fn check_structure(&self, is_root: bool, causes: &mut Vec<Cause>) {
         let kind = self.schema.text("type");
         if kind == "array" && self.schema.0["items"].is_null() {
@@ -263,7 +265,8 @@ impl<'a> Node<'a> {
         if !self.has("default") || self.path.contains(".additionalProperties") {
             return;
         }
-        let (default, mut unknown) = (&self.schema.0["default"], Vec::new());
+        let default = &self.schema.0["default"];
+        let mut unknown = Vec::new();
         prune(&mut default.clone(), self.schema, "", true, &mut unknown);
         if !unknown.is_empty() {
             causes.push(self.wrong("default", "must not have unknown fields"));
@@ -271,6 +274,7 @@ impl<'a> Node<'a> {
         check(default, None, self.schema, &self.at("default"), causes);
     }
 
+    /// Reports the keywords of this node that a CRD does not support, or whose value it does not allow.
     fn check_keywords(&self, causes: &mut Vec<Cause>) {
         let unsupported = UNSUPPORTED.split(' ').filter(|keyword| self.has(keyword));
         causes.extend(unsupported.map(|keyword| self.forbidden(keyword, &format!("{keyword} is not supported"))));
@@ -282,7 +286,8 @@ impl<'a> Node<'a> {
                 causes.push(Cause::unsupported(self.at(keyword), &self.schema.0[keyword], &allowed));
             }
         }
-        let (schema, kind) = (self.schema.0, self.schema.text("type"));
+        let schema = self.schema.0;
+        let kind = self.schema.text("type");
         let is_map_and_struct = self.has("properties") && self.has(ADDITIONAL) && schema[ADDITIONAL] != true;
         let forbidden = [
             (kind == "null", "type", "type cannot be set to null, use nullable as an alternative"),
@@ -310,7 +315,8 @@ impl<'a> Node<'a> {
 
     /// Checks that the items of a set or keyed list have an identity.
     fn check_list(&self, causes: &mut Vec<Cause>) {
-        let (list_type, item) = (self.schema.text(LIST_TYPE), self.child("items"));
+        let list_type = self.schema.text(LIST_TYPE);
+        let item = self.child("items");
         if self.has(LIST_KEYS) && list_type != "map" {
             causes.push(self.wrong(LIST_TYPE, &format!("must be map if {LIST_KEYS} is non-empty")));
         }
@@ -335,6 +341,7 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Checks that the keys of a map list are distinct, suitable properties of its `item`.
     fn check_keys(&self, item: &Node<'_>, causes: &mut Vec<Cause>) {
         let mut seen = BTreeSet::new();
         for name in self.schema.texts(LIST_KEYS) {
@@ -345,7 +352,8 @@ impl<'a> Node<'a> {
                 causes.push(self.wrong(LIST_KEYS, "entries must all be names of item properties"));
                 continue;
             }
-            let (key, is_key) = (item.property(name), format!("this property is in {LIST_KEYS}"));
+            let key = item.property(name);
+            let is_key = format!("this property is in {LIST_KEYS}");
             if matches!(key.schema.text("type"), "array" | "object") {
                 causes.push(key.wrong("type", &format!("must be a scalar type if parent array's {LIST_TYPE} is map")));
             }

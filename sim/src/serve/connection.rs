@@ -17,12 +17,14 @@ use std::time::{Duration, Instant};
 /// A client that reads none of its pending data for this long is disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A client's socket, and the bytes that wait to be written to it.
 pub(super) struct Connection {
     stream: TcpStream,
     out: Mutex<Out>,
     changed: Condvar,
 }
 
+/// The output buffer of a connection, and the state of its current response.
 #[derive(Default)]
 struct Out {
     bytes: Vec<u8>,
@@ -79,6 +81,7 @@ impl Connection {
         self.out().call = Some(id);
     }
 
+    /// Buffers a response head, and chooses how its body is framed.
     pub(super) fn head(&self, status: u16, headers: &[(&'static str, String)]) {
         let mut head = format!("HTTP/1.1 {status} {}\r\n", reason(status));
         for (name, value) in headers {
@@ -192,6 +195,7 @@ impl Connection {
     }
 }
 
+/// The writer thread: sends the buffered output, and resumes a paused response when the buffer has drained.
 fn write(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     let mut batch = Vec::new();
     loop {
@@ -233,6 +237,7 @@ fn write(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     }
 }
 
+/// The reader thread: passes requests to the server, each after the previous response is complete.
 fn read(shared: &Arc<Shared>, connection: &Arc<Connection>) {
     let mut reader = RequestReader::new(&connection.stream, MAX_BODY);
     let mut call = None;

@@ -3,7 +3,7 @@
 use super::prepare::{WriteOptions, empty_object, parse, split_managed};
 use super::route::Target;
 use super::write::Replace;
-use super::{Answer, MAX_BODY, Server};
+use super::{MAX_BODY, Reply, Server};
 use crate::definition;
 use crate::message::HttpRequest;
 use crate::object::dense;
@@ -37,7 +37,7 @@ impl Server {
         target: &Target,
         request: &HttpRequest,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         if request.media_type() == APPLY {
             return self.apply(target, &request.body, options);
         }
@@ -45,11 +45,13 @@ impl Server {
         self.replace(target, &text, Replace::ByPatch, options)
     }
 
-    fn apply(&mut self, target: &Target, body: &[u8], mut options: WriteOptions) -> Result<Answer, Status> {
+    /// Handles a server-side apply, which creates the object if it is missing.
+    fn apply(&mut self, target: &Target, body: &[u8], mut options: WriteOptions) -> Result<Reply, Status> {
         let config = self.read_configuration(target, body)?;
         let stored = if target.is_status() { Some(self.find(target)?) } else { self.find(target).ok() };
         let (live, managed) = split_managed(stored.as_ref().map_or("{}", |stored| stored.json()))?;
-        let (schema, now) = (self.tables[target.table].shape.schema(), self.now_text());
+        let schema = self.tables[target.table].shape.schema();
+        let now = self.now_text();
         let mut managers = Managers::decode(&managed);
         if managers.is_empty() {
             let empty = if stored.is_some() { empty_object(schema) } else { json!({}) };
@@ -77,7 +79,8 @@ impl Server {
             Status::bad_request(format!("error decoding patch: {error}; YAML bodies are not simulated, send JSON"))
         })?;
         let table = &self.tables[target.table];
-        let (version, kind) = (text(&config["apiVersion"]), text(&config["kind"]));
+        let version = text(&config["apiVersion"]);
+        let kind = text(&config["kind"]);
         if version != table.shape.api_version || kind != table.shape.kind || !config.is_object() {
             let slash = if version.contains('/') { "" } else { "/" };
             return Err(Status::bad_request(format!("invalid object type: {slash}{version}, Kind={kind}")));
@@ -85,7 +88,8 @@ impl Server {
         if !config["metadata"]["managedFields"].is_null() {
             return Err(Status::bad_request("metadata.managedFields must be nil"));
         }
-        let (mut pruned, mut causes) = (config.clone(), Vec::new());
+        let mut pruned = config.clone();
+        let mut causes = Vec::new();
         prune(&mut pruned, table.shape.schema(), "", true, &mut Vec::new());
         check(&pruned, None, table.shape.schema(), "", &mut causes);
         if let Some(why) = causes.iter().find_map(Cause::type_error) {
@@ -133,6 +137,7 @@ pub(super) fn patched(old: &str, request: &HttpRequest, schema: Schema<'_>) -> R
     Ok(object.to_string())
 }
 
+/// Applies a JSON patch (RFC 6902), with the real server's limits and deviations.
 fn json_patched(old: &str, operations: &[PatchOperation]) -> Result<String, Status> {
     let too_large =
         |what: String| Status::new(413, "RequestEntityTooLarge", format!("Request entity too large: {what}"));

@@ -16,8 +16,11 @@ use crate::status::{Cause, Named, Status};
 use informer_core::wire::query_pairs;
 use serde_json::{Value, json};
 
-/// The most `Warning` headers in one response, and the most characters in each.
-const WARNINGS: (usize, usize) = (32, 256);
+/// The most `Warning` headers in one response.
+const MAX_WARNINGS: usize = 32;
+
+/// The most characters in one warning.
+const MAX_WARNING_CHARS: usize = 256;
 
 /// The options of a create, update or patch.
 #[derive(Debug, Default)]
@@ -33,6 +36,7 @@ pub(super) struct WriteOptions {
 }
 
 impl WriteOptions {
+    /// Parses and validates the query parameters of a write.
     pub(super) fn parse(target: &Target, request: &HttpRequest) -> Result<Self, Status> {
         let applies = request.method == "PATCH" && request.media_type() == super::patch::APPLY;
         let mut options = WriteOptions { subresource: target.subresource, ..WriteOptions::default() };
@@ -79,7 +83,7 @@ impl WriteOptions {
     }
 }
 
-/// Parses an object, and returns it without its `managedFields`, and those.
+/// Parses an object, and splits off its `managedFields`.
 pub(super) fn split_managed(json: &str) -> Result<(Value, Value), Status> {
     let mut object = parse(json.as_bytes())?;
     let managed = object.get_mut("metadata").and_then(|metadata| take(metadata, "managedFields"));
@@ -110,13 +114,16 @@ impl Server {
         let sent = draft.finish(&self.tables[target.table].shape, stored.map_or(0, StoredObject::version));
         let (original, sent_managed) = split_managed(sent.json())?;
         let (old, old_managed) = stored.map(|old| split_managed(old.json())).transpose()?.unzip();
-        let (old, old_managed) = (old.as_ref(), old_managed.unwrap_or_default());
+        let old = old.as_ref();
+        let old_managed = old_managed.unwrap_or_default();
         let mut new = original.clone();
         self.normalize(target, &mut new, old, &options)?;
 
         let table = &self.tables[target.table];
-        let (shape, schema) = (&table.shape, table.shape.schema());
-        let (manager, anonymous) = (options.manager(false), options.manager.is_empty());
+        let shape = &table.shape;
+        let schema = table.shape.schema();
+        let manager = options.manager(false);
+        let anonymous = options.manager.is_empty();
         let inherits = sent_managed.is_null() || !options.subresource.is_empty();
         let managers = options.applied.unwrap_or_else(|| {
             let mut managers = Managers::decode(if inherits { &old_managed } else { &sent_managed });
@@ -201,7 +208,10 @@ impl Server {
                 return Err(self.undecodable(target, &format!("strict decoding error: {all}")));
             }
             "Ignore" => {}
-            _ => self.warnings = unknown.take(WARNINGS.0).map(|text| text.chars().take(WARNINGS.1).collect()).collect(),
+            _ => {
+                self.warnings =
+                    unknown.take(MAX_WARNINGS).map(|text| text.chars().take(MAX_WARNING_CHARS).collect()).collect()
+            }
         }
         Ok(())
     }
@@ -225,7 +235,8 @@ impl Server {
 
     fn undecodable(&self, target: &Target, why: &str) -> Status {
         let resource = &self.tables[target.table].resource;
-        let (kind, version) = (&resource.kind, &resource.version);
+        let kind = &resource.kind;
+        let version = &resource.version;
         Status::bad_request(format!("{kind} in version {version:?} cannot be handled as a {kind}: {why}"))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::prepare::{WriteOptions, parse};
 use super::route::Target;
-use super::{Answer, Server};
+use super::{Reply, Server};
 use crate::definition::{self, Definition};
 use crate::kinds;
 use crate::message::HttpRequest;
@@ -15,16 +15,16 @@ use informer_core::rng::Rng;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Tries to find a generated name that is free, as many as the real server's.
+/// The number of attempts to generate a free name, as on the real server.
 const NAME_TRIES: usize = 8;
 
-/// What is kept of the beginning that is given for a generated name, so that the whole has 63 bytes at most.
-const GENERATED_FROM: usize = 58;
+/// The maximum length of a `generateName` prefix, so that the name has at most 63 bytes.
+const MAX_NAME_PREFIX: usize = 58;
 
-/// How an object is to be replaced.
+/// The verb that replaces an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Replace {
-    /// A uid that the new text names must be that of the old one.
+    /// An update. If the new object has a uid, it must match the stored one.
     ByPut,
     ByPatch,
 }
@@ -38,20 +38,20 @@ impl Server {
         object.ok_or_else(|| Status::missing(&self.by_plural(target)))
     }
 
-    /// The object as "not found" and "modified" name it.
+    /// Names the target by its plural, as "not found" and conflict errors do.
     pub(super) fn by_plural(&self, target: &Target) -> Named {
         let resource = &self.tables[target.table].resource;
         Named { group: resource.group.to_string(), kind: resource.plural.to_string(), name: target.name.clone() }
     }
 
-    /// The object as validation and preconditions name it.
+    /// Names the target by its kind, as validation and precondition errors do.
     pub(super) fn by_kind(&self, target: &Target) -> Named {
         let resource = &self.tables[target.table].resource;
         let group = if resource.group == "events.k8s.io" { "" } else { &resource.group };
         Named { group: group.into(), kind: resource.kind.to_string(), name: target.name.clone() }
     }
 
-    /// Reads an object out of a body and checks that it is one of the target's.
+    /// Parses a request's object, and checks that it belongs to the target.
     pub(super) fn read_draft<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
         let mut draft = self.read_typed(target, text)?;
         if !draft.namespace.is_empty() && draft.namespace != target.namespace {
@@ -63,7 +63,7 @@ impl Server {
         Ok(draft)
     }
 
-    /// Reads an object of the target's type, wherever it belongs.
+    /// Parses an object of the target's type, without checking where it belongs.
     fn read_typed<'a>(&self, target: &Target, text: &'a str) -> Result<Draft<'a>, Status> {
         let shape = &self.tables[target.table].shape;
         let kind = &shape.kind;
@@ -101,7 +101,8 @@ impl Server {
         dense(body).map_err(|error| self.unrecognized(target, &error))
     }
 
-    pub(super) fn create(&mut self, target: &Target, body: &[u8], options: WriteOptions) -> Result<Answer, Status> {
+    /// Handles a create: resets the fields that the server owns, and then prepares and stores the object.
+    pub(super) fn create(&mut self, target: &Target, body: &[u8], options: WriteOptions) -> Result<Reply, Status> {
         let text = self.body_text(target, body)?;
         let mut draft = self.read_draft(target, &text)?;
         if !target.name.is_empty() {
@@ -139,7 +140,7 @@ impl Server {
         if self.dry_run {
             text = text.replacen(r#","resourceVersion":"0""#, "", 1);
         }
-        Ok(Answer::Json { status: 201, text })
+        Ok(Reply::Json { status: 201, text })
     }
 
     /// Names, checks and stores a new object.
@@ -148,14 +149,14 @@ impl Server {
             self.generate_name(target, &mut draft);
         }
         let target = &Target { name: draft.name.clone(), ..target.clone() };
-        let causes = self.rules(target).of_new(&draft);
+        let causes = self.rules(target).validate_create(&draft);
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
         }
         let key = Key::new(&draft.namespace, &draft.name);
         if let Some(old) = self.tables[target.table].get(key.as_str()) {
-            let dying = Draft::read(old.json()).is_ok_and(|old| old.is_dying());
-            return Err(Status::exists(&self.by_plural(target), dying));
+            let is_terminating = Draft::read(old.json()).is_ok_and(|old| old.is_terminating());
+            return Err(Status::exists(&self.by_plural(target), is_terminating));
         }
         if self.is_terminating(target.table) {
             let why = "create not allowed while custom resource definition is terminating";
@@ -182,9 +183,9 @@ impl Server {
     }
 
     fn generate_name(&mut self, target: &Target, draft: &mut Draft<'_>) {
-        // Letters and digits of the real server: no vowels, so that no words come about.
+        // The real server's alphabet. It has no vowels, so that it forms no words.
         const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
-        let mut kept = draft.generate_name.len().min(GENERATED_FROM);
+        let mut kept = draft.generate_name.len().min(MAX_NAME_PREFIX);
         while !draft.generate_name.is_char_boundary(kept) {
             kept -= 1;
         }
@@ -199,12 +200,13 @@ impl Server {
         }
     }
 
+    /// Handles a PUT. For some built-in resources, it creates a missing object.
     pub(super) fn update(
         &mut self,
         target: &Target,
         request: &HttpRequest,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let text = self.body_text(target, &request.body)?;
         let creates = self.tables[target.table].shape.has_trait("upsert");
         if !creates || target.is_status() || self.find(target).is_ok() {
@@ -218,14 +220,14 @@ impl Server {
         self.create(target, &request.body, options)
     }
 
-    /// Puts another text in the place of an object.
+    /// Replaces the target with the object in `text`, after checking the uid and resource version.
     pub(super) fn replace(
         &mut self,
         target: &Target,
         text: &str,
         how: Replace,
         options: WriteOptions,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let mut draft = self.read_draft(target, text)?;
         check_name(target, &draft)?;
         let old = self.find(target)?;
@@ -246,31 +248,31 @@ impl Server {
         }
         let before = Draft::read(old.json()).expect("what is stored is JSON");
         if target.is_status() {
-            self.keep_but_status(target, &mut draft, &before);
+            self.keep_only_status_changes(target, &mut draft, &before);
         } else if table.status_subresource {
             draft.set("status", before.get("status"));
         }
-        if before.is_dying() {
+        if before.is_terminating() {
             draft.deleted.clone_from(&before.deleted);
         }
         draft.grace = draft.grace.or(before.grace);
         let text = self.prepare(target, &draft, Some(&old), options)?;
         let object = self.overwrite(target, self.read_draft(target, &text)?, &before, &old)?;
-        Ok(Answer::Json { status: 200, text: object.json().to_owned() })
+        Ok(Reply::Json { status: 200, text: object.json().to_owned() })
     }
 
-    /// What a write of the status may not change is as before: all else of custom resources, the spec of others, whose
-    /// metadata is open on this path too.
-    fn keep_but_status<'a>(&self, target: &Target, draft: &mut Draft<'a>, before: &Draft<'a>) {
+    /// Resets the parts of `draft` that a status write may not change. For a custom resource that is everything but the
+    /// status. A built-in resource also accepts most changes to its metadata.
+    fn keep_only_status_changes<'a>(&self, target: &Target, draft: &mut Draft<'a>, before: &Draft<'a>) {
         let table = &self.tables[target.table];
-        let asked = std::mem::replace(draft, before.clone());
-        draft.set("status", asked.get("status"));
+        let requested = std::mem::replace(draft, before.clone());
+        draft.set("status", requested.get("status"));
         if table.shape.custom {
             return;
         }
-        draft.set_all_meta(&asked);
-        draft.uid = asked.uid;
-        (draft.deleted, draft.grace) = (asked.deleted, asked.grace);
+        draft.set_all_meta(&requested);
+        draft.uid = requested.uid;
+        (draft.deleted, draft.grace) = (requested.deleted, requested.grace);
         match (&*table.resource.group, &*table.resource.plural) {
             ("", "pods") => {
                 draft.set_meta("ownerReferences", before.meta("ownerReferences"));
@@ -286,8 +288,8 @@ impl Server {
         Rules::of(&table.resource, &table.shape)
     }
 
-    /// Stores a new version of an object, unless nothing changed, or takes it away if it only waited for its finalizers and
-    /// has none any more. Answers what was stored, or what would have been.
+    /// Validates an update and stores it, unless nothing changed. A terminating object whose last finalizer is gone is
+    /// removed instead. Returns the resulting object.
     fn overwrite<'a>(
         &mut self,
         target: &Target,
@@ -298,7 +300,7 @@ impl Server {
         if draft.uid.is_empty() {
             draft.uid = old.uid().into();
         }
-        let causes = self.rules(target).of_update(&draft, before, target.is_status());
+        let causes = self.rules(target).validate_update(&draft, before, target.is_status());
         if !causes.is_empty() {
             return Err(Status::invalid(&self.by_kind(target), causes));
         }
@@ -319,10 +321,10 @@ impl Server {
             let counts = shape.generations && !same;
             draft.generation = before.generation.map(|generation| generation.saturating_add(counts.into()));
         }
-        if before.is_dying() && before.grace.unwrap_or(0) == 0 && draft.finalizers.is_empty() {
-            let answer = Arc::new(draft.finish(shape, old.version()));
+        if before.is_terminating() && before.grace.unwrap_or(0) == 0 && draft.finalizers.is_empty() {
+            let last_state = Arc::new(draft.finish(shape, old.version()));
             self.remove(target.table, old);
-            return Ok(answer);
+            return Ok(last_state);
         }
         if draft.same_object(before) {
             return Ok(Arc::clone(old));
@@ -403,7 +405,8 @@ fn check_name(target: &Target, draft: &Draft<'_>) -> Result<(), Status> {
 
 pub(super) fn new_uid(rng: &mut Rng) -> String {
     // Version 4, variant 1.
-    let (high, low) = (rng.next() & !0xf000 | 0x4000, rng.next() & !(3 << 62) | 1 << 63);
+    let high = rng.next() & !0xf000 | 0x4000;
+    let low = rng.next() & !(3 << 62) | 1 << 63;
     format!(
         "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
         high >> 32,

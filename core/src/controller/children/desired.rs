@@ -34,7 +34,7 @@ const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernet
 
 /// A child that is ready to be applied.
 pub struct Desired {
-    /// Its key.
+    /// The child's key.
     pub key: Key,
     /// Covers the whole body, including a Secret's values. It is only kept in memory.
     pub fingerprint: u64,
@@ -108,7 +108,7 @@ impl Desired {
         self.initial.as_ref().unwrap_or(&self.body)
     }
 
-    /// False if the child outlives its parent.
+    /// Whether the child gets an owner reference. It does not if it outlives its parent.
     pub fn has_owner(&self) -> bool {
         !self.options.outlive_parent
     }
@@ -131,7 +131,7 @@ impl Desired {
         self.options.keep_nulls && has_null_member(&self.body)
     }
 
-    /// False if a new object would not select the Pods of `live`, and so would leave them running without an owner.
+    /// Whether a new object would select the Pods of `live`. If not, they would keep running without an owner.
     pub fn selects_pods_of(&self, live: &Value) -> bool {
         let labels = &live["spec"]["template"]["metadata"]["labels"];
         members(&self.body["spec"]["selector"]["matchLabels"]).all(|(name, value)| labels[name] == *value)
@@ -186,6 +186,7 @@ fn normalize_child(body: &mut Value, options: &Options) {
     }
 }
 
+/// The fields that are left to other clients: those that the options name, and those that are released by default.
 fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
     let mut released = Vec::new();
     for pointer in &options.released {
@@ -253,6 +254,7 @@ fn key(metadata: &Value, resource: &Resource, parent: &Parent) -> Result<Key, St
     }
 }
 
+/// Removes the metadata that the server owns, and sets the namespace and ownership of a child.
 fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: &Options) -> Result<(), String> {
     for name in SERVER_METADATA.iter().chain(&["namespace"]) {
         remove(metadata, name);
@@ -261,7 +263,9 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: 
         metadata["namespace"] = key.namespace().into();
     }
     match metadata.get_mut("annotations") {
-        Some(Value::Object(annotations)) => _ = annotations.remove(ANNOTATION),
+        Some(Value::Object(annotations)) => {
+            annotations.remove(ANNOTATION);
+        }
         Some(_) => return Err(format!("metadata.annotations of {key} is not an object")),
         None => {}
     }

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// How an object with a child's name relates to the parent and its controller.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Relation<'a> {
-    /// It has this parent's marker.
+    /// The object has this parent's marker.
     Marked,
     /// We have applied it, but an edit such as `kubectl replace` has removed the marker.
     Unmarked,
@@ -20,16 +20,16 @@ pub(super) enum Relation<'a> {
     Legacy,
     /// This controller applied it for another uid: it was restored from a backup, or has outlived its parent.
     Inherited(Marker<'a>),
-    /// It has the marker of another field manager.
+    /// The object has the marker of another field manager.
     OtherManager(&'a str),
-    /// It has neither a marker nor a controlling owner.
+    /// The object has neither a marker nor a controlling owner.
     Unowned,
-    /// It has this other controlling owner.
+    /// The object has this other controlling owner.
     Controlled(&'a Value),
 }
 
 impl<'a> Relation<'a> {
-    /// `was_applied` is true if this process has applied an object with the same uid for `parent`.
+    /// Classifies `live`. `was_applied` is true if this process has applied an object with the same uid for `parent`.
     pub(super) fn of(live: &'a Value, parent: &Parent, was_applied: bool) -> Self {
         let owner = controller(&live["metadata"]);
         if let Some(owner) = owner.filter(|owner| owner["uid"] != parent.reference.uid) {

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde_json::{Value, json};
 
-/// It is raised when a member is removed or changes its meaning.
+/// The version of the JSON format. Raise it when a member is removed or changes its meaning.
 const JSON_VERSION: u32 = 1;
 
 /// How many fields of one object the text lists. The JSON has all of them.
@@ -76,6 +76,7 @@ impl fmt::Debug for Plan {
     }
 }
 
+/// Writes the text report of one parent, or of the operator itself if `parent` is `None`.
 fn write_entry(f: &mut fmt::Formatter<'_>, parent: Option<&ObjectName>, entry: &Entry) -> fmt::Result {
     match parent {
         Some(parent) if entry.is_held => writeln!(f, "{parent} (held: its rollout waits until it is released)")?,
@@ -112,7 +113,7 @@ fn short_name(object: &ObjectName, parent: Option<&ObjectName>) -> String {
     }
 }
 
-/// Ends the line.
+/// Writes up to [`MAX_FIELDS`] field paths and the number of further ones, and ends the line.
 fn write_fields(f: &mut fmt::Formatter<'_>, fields: &BTreeSet<String>) -> fmt::Result {
     for (index, field) in fields.iter().take(MAX_FIELDS).enumerate() {
         write!(f, "{} {}", if index == 0 { ':' } else { ',' }, Escaped(field))?;

@@ -50,6 +50,8 @@ pub struct Rollout {
 }
 
 impl Rollout {
+    /// Creates a rollout to this revision of the operator.
+    ///
     /// `revision` must change whenever the operator may produce other children for the same spec, for example with its version
     /// or its default image. It has 1 to 128 ASCII characters and no spaces, and is not `none`; otherwise `may_roll_out` fails.
     pub fn new(revision: impl Into<String>) -> Self {
@@ -87,22 +89,23 @@ pub struct Candidate<'a> {
     pub state: Option<&'a RolloutState>,
     /// The value of [`ROLLOUT_ANNOTATION`].
     pub annotation: Option<&'a str>,
-    /// Its `metadata.generation`.
+    /// The parent's `metadata.generation`.
     pub generation: Option<i64>,
-    /// It has children that this reconcile has not applied yet, or they were restored and wait to be adopted.
+    /// The parent has children that this reconcile has not applied yet, or they were restored and wait to be adopted.
     pub has_children: bool,
 }
 
 /// The decision about one parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admittance {
-    /// It goes ahead without a new slot, in this phase.
+    /// The parent goes ahead without a new slot, in this phase.
     Pass(Phase),
-    /// It waits for an administrator.
+    /// The parent waits for an administrator.
     Hold,
-    /// It goes ahead if a slot is free.
+    /// The parent goes ahead if a slot is free.
     NeedsSlot,
-    /// It takes a slot even beyond the limit, because its spec was edited, and only this revision can apply that.
+    /// The parent takes a slot even beyond the limit, because its spec was edited, and only this revision can apply
+    /// that.
     Edited,
 }
 
@@ -116,7 +119,7 @@ impl RolloutRules {
         RolloutRules(rollout)
     }
 
-    /// Fails if the revision could not be stored.
+    /// Validates the revision. Fails if it could not be stored.
     pub fn check(&self) -> Result<(), String> {
         let revision = self.revision();
         let is_valid = (1..=MAX_REVISION_BYTES).contains(&revision.len())

@@ -33,18 +33,18 @@ const RESERVED: [&str; 2] = ["conditions", "observedGeneration"];
 
 /// The status that a controller wants.
 pub struct StatusUpdate {
-    /// Null if only conditions are written.
+    /// The wanted status fields; null if only conditions are written.
     fields: Value,
     conditions: ConditionChanges,
     generation: Option<i64>,
     /// Differs from the controller's own, so that fields which it patches by other means are not removed.
     pub manager: String,
-    /// False if `status.observedGeneration` is another controller's.
+    /// Whether to write `status.observedGeneration`. False if it is another controller's.
     pub writes_generation: bool,
 }
 
 impl StatusUpdate {
-    /// `generation` is that of the object which the status was computed from.
+    /// Creates an update. `generation` is that of the object which the status was computed from.
     pub fn new(
         fields: &impl Serialize,
         conditions: Vec<Condition>,
@@ -87,7 +87,7 @@ impl StatusUpdate {
 /// The fields of the last successful update of an object in this process. It stands in where `managedFields` lack them.
 #[derive(Clone)]
 pub struct StatedFields {
-    /// Their [`shape`], as text because one is kept for every object.
+    /// The fields' [`shape`], as text because one is kept for every object.
     shape: Box<str>,
     /// The cached object had `managedFields`.
     was_tracked: bool,
@@ -127,7 +127,7 @@ pub struct StatusWrite {
 }
 
 impl StatusWrite {
-    /// `now` is in RFC 3339 format.
+    /// Prepares the write of `update` to the object `cached`. `now` is in RFC 3339 format.
     pub fn new(update: StatusUpdate, last: Option<&StatedFields>, cached: &Value, now: String) -> Self {
         let earlier: Option<Value> = last.and_then(|last| serde_json::from_str(&last.shape).ok());
         let is_cache_tracked = !managed_fields(cached).is_empty();

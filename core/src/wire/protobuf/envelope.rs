@@ -1,6 +1,6 @@
 //! The envelope around a protobuf object: a magic number, then a message with the type (1) and the object (2).
 
-use crate::object::protobuf::reader::{Invalid, leading};
+use crate::object::protobuf::reader::{Invalid, first_fields};
 use crate::object::protobuf::{META_VERSION, Schema};
 use crate::wire::status::Status;
 use alloc::string::String;
@@ -10,6 +10,7 @@ pub(super) const MAGIC: &[u8] = b"k8s\0";
 /// The longest accepted kind or API version. Each item of a list gets a copy.
 const MAX_TYPE_NAME: usize = 320;
 
+/// An object's type and its undecoded message.
 pub(super) struct Envelope<'a> {
     pub(super) api_version: &'a str,
     pub(super) kind: &'a str,
@@ -18,7 +19,7 @@ pub(super) struct Envelope<'a> {
 
 impl<'a> Envelope<'a> {
     pub(super) fn parse(bytes: &'a [u8]) -> Result<Self, Invalid> {
-        let [type_meta, object] = leading(bytes.strip_prefix(MAGIC).ok_or(Invalid)?)?;
+        let [type_meta, object] = first_fields(bytes.strip_prefix(MAGIC).ok_or(Invalid)?)?;
         let (api_version, kind) = parse_type(type_meta.bytes()?)?;
         Ok(Envelope { api_version, kind, object: object.bytes()? })
     }
@@ -26,7 +27,7 @@ impl<'a> Envelope<'a> {
 
 /// The API version and kind.
 pub(super) fn parse_type(type_meta: &[u8]) -> Result<(&str, &str), Invalid> {
-    let [api_version, kind] = leading(type_meta)?
+    let [api_version, kind] = first_fields(type_meta)?
         .map(|name| core::str::from_utf8(name.bytes().ok()?).ok().filter(|name| name.len() <= MAX_TYPE_NAME));
     api_version.zip(kind).ok_or(Invalid)
 }

@@ -8,7 +8,7 @@
 
 use super::buffer::Buffer;
 use super::envelope::{MAGIC, parse_status, parse_type};
-use crate::object::protobuf::reader::{Invalid, MAX_VARINT, Payload, leading, varint};
+use crate::object::protobuf::reader::{Invalid, MAX_VARINT, Payload, first_fields, varint};
 use crate::object::{Version, repair_utf8};
 use crate::wire::{ItemKind, Limits, ListEnd, RawBatch, WireError};
 use alloc::vec::Vec;
@@ -29,6 +29,7 @@ pub(crate) struct List {
     end: ListEnd,
 }
 
+/// The part of the body that is being read.
 #[derive(Clone, Copy)]
 enum Part {
     Magic,
@@ -69,6 +70,7 @@ impl List {
         if is_complete { Ok(self.end) } else { Err(WireError::Truncated) }
     }
 
+    /// Decides from a field's tag and length whether to read it, enter it or skip it.
     fn begin_field(&mut self, tag: u64, length: u64) -> Result<(), WireError> {
         let start = self.offset + self.header.len() as u64;
         let end = start.saturating_add(length);
@@ -116,7 +118,7 @@ impl List {
     }
 
     fn read_metadata(&mut self, value: &[u8]) -> Result<(), Invalid> {
-        let [_self_link, version, token, remaining] = leading(value)?;
+        let [_self_link, version, token, remaining] = first_fields(value)?;
         self.end.version = Version::new(&repair_utf8(version.bytes()?));
         self.end.continue_token = repair_utf8(token.bytes()?).into();
         self.end.remaining = if let Payload::Varint(count) = remaining { Some(count) } else { None };

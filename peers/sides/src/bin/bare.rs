@@ -1,7 +1,7 @@
-//! The bare codec: `serde_json::from_slice` into Pods, one after another, all of them kept, as a cache keeps them.
+//! The cost of decoding alone: `serde_json::from_slice` into Pods, all of which are kept, as in a cache.
 //!
-//! It reads the same bytes from the same server, page by page, into a buffer that it uses again. Only the decoding is
-//! measured: neither the reading nor finding where items begin and end, which is done before by serde_json too.
+//! It reads the same pages from the same server into a reused buffer. Reading them and splitting them into items, also
+//! with serde_json, is not measured.
 
 use informer_peers::meter::{Memory, Meter};
 use informer_peers::side::{Outcome, Task, Work};
@@ -11,7 +11,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// Items that are read before they are decoded.
+/// The number of items that are read before they are decoded.
 const PAGE: usize = 500;
 
 #[derive(serde::Deserialize)]
@@ -26,7 +26,9 @@ fn main() {
     let mut reader = BufReader::new(TcpStream::connect(task.server).expect("the server"));
     let mut body = Vec::new();
     let mut kept: Vec<Pod> = Vec::new();
-    let (mut count, mut wall, mut cpu) = (0, Duration::ZERO, Duration::ZERO);
+    let mut count = 0;
+    let mut wall = Duration::ZERO;
+    let mut cpu = Duration::ZERO;
     while count < task.objects {
         page(&mut reader, &task, count, &mut body);
         let page: Page<'_> = serde_json::from_slice(&body).expect("a list");
@@ -52,7 +54,8 @@ fn main() {
 
 /// Reads the page that begins with object number `from`.
 fn page(reader: &mut BufReader<TcpStream>, task: &Task, from: usize, body: &mut Vec<u8>) {
-    let (target, server) = (format!("/api/v1/pods?limit={PAGE}&continue={from}"), task.server);
+    let target = format!("/api/v1/pods?limit={PAGE}&continue={from}");
+    let server = task.server;
     write!(reader.get_mut(), "GET {target} HTTP/1.1\r\nHost: {server}\r\n\r\n").expect("the server reads");
     let mut length = 0;
     loop {

@@ -98,6 +98,7 @@ pub struct TokenFile {
     last: Arc<Mutex<Option<CachedToken>>>,
 }
 
+/// The token that was last read from a file.
 struct CachedToken {
     token: Secret,
     /// When the read started. `None` for a fallback token, which is used only while the file cannot be read.
@@ -127,6 +128,7 @@ impl TokenFile {
         self.current_by(now, force, TokenFile::read)
     }
 
+    /// Returns the cached token, or calls `read` if that is too old or `force` is set.
     fn current_by(
         &self,
         now: Instant,

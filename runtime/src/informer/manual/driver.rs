@@ -20,8 +20,9 @@ pub(crate) struct DriverSlot<T> {
     pub(super) shared: Arc<Shared>,
 }
 
+/// The shared driver, and the threads that wait for it.
 pub(super) struct SlotState<T> {
-    /// `None` while a thread has the driver, so that callbacks run outside this lock.
+    /// The driver. `None` while a thread has taken it, so that callbacks run outside this lock.
     pub(super) driver: Option<Box<InformerDriver<T>>>,
     /// Feeders that wait for the driver. Notifying is a system call even if there is none.
     pub(super) waiting: usize,
@@ -38,7 +39,7 @@ pub(super) struct SlotState<T> {
 /// Exclusive use of the driver. Dropping it returns the driver to the slot.
 pub(super) struct Turn<'a, T: Send + Sync + 'static> {
     slot: &'a DriverSlot<T>,
-    /// `None` only during the drop.
+    /// The driver. `None` only during the drop.
     driver: Option<Box<InformerDriver<T>>>,
     /// The driver's next deadline, if this thread has run it.
     due: Option<Time>,
@@ -55,8 +56,8 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
         mut driver: InformerDriver<T>,
         inner: &Arc<Inner<T>>,
         shared: &Arc<Shared>,
-    ) -> (Arc<Self>, FedDrive<T>) {
-        let life = driver.take_life();
+    ) -> (Arc<Self>, ManualDrive<T>) {
+        let wait_guard = driver.take_wait_guard();
         let state = SlotState {
             driver: Some(Box::new(driver)),
             waiting: 0,
@@ -66,7 +67,8 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
             adapter_deadline: None,
         };
         let slot = Arc::new(DriverSlot { state: Mutex::new(state), free: Condvar::new(), shared: Arc::clone(shared) });
-        let drive = FedDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _life: life };
+        let drive =
+            ManualDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _wait_guard: wait_guard };
         (slot, drive)
     }
 
@@ -219,14 +221,15 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
 
 /// The adapter's handle to the driver. It never waits: an event that finds the driver taken is applied at the next
 /// wake-up.
-pub(crate) struct FedDrive<T: Send + Sync + 'static> {
+pub(crate) struct ManualDrive<T: Send + Sync + 'static> {
     slot: Arc<DriverSlot<T>>,
     inner: Arc<Inner<T>>,
     /// The event that could not be delivered because a feeder had the driver.
     deferred: Option<DeferredEvent>,
-    _life: Option<Life>,
+    _wait_guard: Option<Life>,
 }
 
+/// An event from the adapter that waits until the driver is free.
 #[derive(Clone, Copy)]
 enum DeferredEvent {
     Tick,
@@ -242,7 +245,7 @@ impl DeferredEvent {
     }
 }
 
-impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
+impl<T: Send + Sync + 'static> Drive for ManualDrive<T> {
     fn handle(&mut self, now: Time, event: IoEvent<'_>) {
         // This informer sends no requests, so every event is a stop or a tick.
         let event = if matches!(event, IoEvent::Stop) {
@@ -282,7 +285,7 @@ impl<T: Send + Sync + 'static> Drive for FedDrive<T> {
     }
 }
 
-impl<T: Send + Sync + 'static> Drop for FedDrive<T> {
+impl<T: Send + Sync + 'static> Drop for ManualDrive<T> {
     /// Stops the informer, because nothing else would close its handlers.
     fn drop(&mut self) {
         self.slot.end();

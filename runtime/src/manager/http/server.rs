@@ -23,6 +23,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Returns the content for a path. It must bound the number of its calls that block.
 type Route = dyn Fn(&str) -> Content + Send + Sync;
 
+/// The status and body of a response.
 pub(super) struct Content {
     status: StatusCode,
     media_type: &'static str,
@@ -78,7 +79,8 @@ impl Drop for Server {
     }
 }
 
-/// As in Go, `[::]` means every address of both families, whatever the system's default, and works without IPv6.
+/// Opens the listener. As in Go, `[::]` means every address of both families, whatever the system's default, and works
+/// without IPv6.
 fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     if address.ip() != Ipv6Addr::UNSPECIFIED {
         return TcpListener::bind(address);
@@ -98,6 +100,7 @@ fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
     thread::Builder::new().name("informer-http".into()).spawn(work)
 }
 
+/// Accepts connections, and serves each on its own thread. At the limit, the oldest one is closed.
 fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
     let close = |stream: Weak<TcpStream>| _ = stream.upgrade().map(|stream| stream.shutdown(Shutdown::Both));
     let mut open: VecDeque<Weak<TcpStream>> = VecDeque::new();
@@ -121,6 +124,7 @@ fn accept(listener: &TcpListener, closing: &AtomicBool, route: Arc<Route>) {
     open.into_iter().for_each(close);
 }
 
+/// Reads one request from the connection, and writes the response that `route` gives for it.
 fn respond(mut stream: &TcpStream, route: &Route) -> Result<(), Box<dyn std::error::Error>> {
     stream.set_read_timeout(Some(IO_TIMEOUT))?;
     stream.set_write_timeout(Some(IO_TIMEOUT))?;

@@ -9,6 +9,7 @@ use rustls_pki_types::{AlgorithmIdentifier, PrivateKeyDer, SubjectPublicKeyInfoD
 use std::fmt;
 use std::sync::Arc;
 
+/// Parses private keys for rustls.
 #[derive(Debug)]
 pub(super) struct Loader;
 
@@ -26,6 +27,7 @@ impl KeyProvider for Loader {
     }
 }
 
+/// Loads an RSA key in PKCS #8 or PKCS #1 form.
 fn rsa(der: &[u8]) -> Option<Key> {
     let pair = Arc::new(RsaKeyPair::from_pkcs8(der).or_else(|_| RsaKeyPair::from_der(der)).ok()?);
     let paddings: [(Scheme, &'static dyn RsaEncoding); 6] = [
@@ -105,6 +107,7 @@ impl SigningKey for Key {
 
 type Sign = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
 
+/// A private key with the signature scheme that was chosen for a handshake.
 #[derive(Clone)]
 struct SchemeSigner(Scheme, Arc<Sign>);
 

@@ -2,7 +2,7 @@
 //!
 //! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
 //!   controllers are idle, so that tests need no sleeps. With kube-controller-manager, workloads roll out there too.
-//! - [`Explorer`] checks that a controller's results follow from its inputs, and then runs it through a workload many times,
+//! - [`Explorer`] checks that the same inputs produce the same cluster state, and then runs a list of steps many times,
 //!   each time with one crash, failed request, stale cache or missed change. `docs/exploration.md` describes it.
 //!
 //! The manual's page `docs/testing.md` has examples.

@@ -12,7 +12,7 @@ use std::time::SystemTime;
 /// An object's values by path, as in `spec.ports[0].port`.
 pub(crate) type Fields = BTreeMap<String, String>;
 
-/// Objects by [label](Names::label). Objects with one `generateName` share a label.
+/// Objects by [id](Names::object_id). Objects with one `generateName` share an id.
 pub(crate) type State = BTreeMap<String, Vec<Fields>>;
 
 /// Replaces a date and time, or a Unix time.
@@ -54,7 +54,7 @@ pub(crate) fn capture_with(server: &Server, mut names: Names) -> (State, Names) 
     }
     let mut state = State::new();
     for (resource, value, object) in &objects {
-        state.entry(names.label(resource, object.key())).or_default().push(names.masked_fields(value));
+        state.entry(names.object_id(resource, object.key())).or_default().push(names.masked_fields(value));
     }
     state.values_mut().for_each(|group| group.sort());
     (state, names)
@@ -71,7 +71,7 @@ impl Names {
     }
 
     /// How findings name an object: `configmaps default/web`, or `pods default/web-*` if its name is generated.
-    pub(crate) fn label(&self, resource: &Resource, key: &Key) -> String {
+    pub(crate) fn object_id(&self, resource: &Resource, key: &Key) -> String {
         format!("{resource} {}", self.mask(key.as_str()))
     }
 

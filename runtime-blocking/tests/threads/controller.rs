@@ -219,5 +219,5 @@ fn run_returns_on_factory_stop_which_is_refused_inside_a_reconciler() {
 
 /// Returns an informer whose factory has been dropped.
 fn orphaned_informer(served: &informer_sim::Served) -> informer_blocking::Informer<ConfigMap> {
-    factory(&served).informer()
+    factory(served).informer()
 }

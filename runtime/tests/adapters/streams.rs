@@ -91,6 +91,7 @@ fn item_consumers_share_the_stream_and_converge_on_the_cache() {
                 let mut items = items.clone();
                 let copies = Arc::clone(&copies);
                 background!({
+                    #[allow(clippy::while_let_on_iterator)] // on the async runtimes it is a stream
                     while let Some(item) = wait!(items.next()) {
                         if item.attempt() == 1 {
                             item.retry("the first attempt always fails");

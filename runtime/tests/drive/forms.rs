@@ -535,7 +535,7 @@ fn concurrent_consumers_converge_on_the_cache() {
                     busy.lock().remove(item.key());
                     // Do not retry a deletion: it would be delivered again, and the key is already removed from the
                     // view.
-                    if item.object().is_some() && failed.fetch_add(1, Ordering::Relaxed) % 3 == 0 {
+                    if item.object().is_some() && failed.fetch_add(1, Ordering::Relaxed).is_multiple_of(3) {
                         item.retry("now and then");
                     } else {
                         item.done();

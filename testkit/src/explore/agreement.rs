@@ -19,12 +19,12 @@ impl Baseline<'_> {
                 // The controller may or may not see the state between two writes of a step, as if it had been down.
                 let race = Plan { first: step.saturating_sub(1), last: step, fault: Kind::Down };
                 let is_exempt = |difference: &Difference| {
-                    let (label, path) = &difference.place;
-                    self.rules.ignores(label, path) || self.is_intended(&race, step, other, &difference.place)
+                    let (object_id, path) = &difference.field_ref;
+                    self.rules.ignores(object_id, path) || self.is_intended(&race, step, other, &difference.field_ref)
                 };
                 let differences = counts(first, other).into_iter().filter(|it| !is_exempt(it));
                 let orders =
-                    orders(first, other).into_iter().filter(|it| !self.rules.ignores(&it.place.0, &it.place.1));
+                    orders(first, other).into_iter().filter(|it| !self.rules.ignores(&it.field_ref.0, &it.field_ref.1));
                 found.extend(differences.chain(orders).next().map(|difference| (step, difference)));
             }
         }
@@ -33,11 +33,11 @@ impl Baseline<'_> {
 }
 
 fn counts(first: &Outcome, other: &Outcome) -> Vec<Difference> {
-    let labels: BTreeSet<&String> =
+    let object_ids: BTreeSet<&String> =
         [first, other].into_iter().flat_map(|it| it.state.keys().chain(it.deleted.keys())).collect();
-    let difference = |label: &String| {
-        let existing = [first, other].map(|outcome| outcome.state.get(label).map_or(0, Vec::len));
-        let deleted = [first, other].map(|outcome| outcome.deleted.get(label).copied().unwrap_or(0));
+    let difference = |object_id: &String| {
+        let existing = [first, other].map(|outcome| outcome.state.get(object_id).map_or(0, Vec::len));
+        let deleted = [first, other].map(|outcome| outcome.deleted.get(object_id).copied().unwrap_or(0));
         let how = match (existing, deleted) {
             (_, [a, b]) if a != b => {
                 format!("it was deleted {a} time(s) in one run without faults, and {b} in another")
@@ -45,23 +45,23 @@ fn counts(first: &Outcome, other: &Outcome) -> Vec<Difference> {
             ([a, b], _) if a != b => format!("there are {a} in one run without faults, and {b} in another"),
             _ => return None,
         };
-        Some(Difference::new(label, how).because(RACE_CAUSE))
+        Some(Difference::new(object_id, how).because(RACE_CAUSE))
     };
-    labels.into_iter().filter_map(difference).collect()
+    object_ids.into_iter().filter_map(difference).collect()
 }
 
 fn orders(first: &Outcome, other: &Outcome) -> Vec<Difference> {
     let mut found = Vec::new();
-    for label in &first.children {
-        let groups = [first, other].map(|outcome| outcome.state.get(label).map_or(&[][..], Vec::as_slice));
+    for object_id in &first.children {
+        let groups = [first, other].map(|outcome| outcome.state.get(object_id).map_or(&[][..], Vec::as_slice));
         let [[a], [b]] = groups else { continue };
-        if first.stated_child(label).is_some_and(|child| child.keeps_values) {
+        if first.stated_child(object_id).is_some_and(|child| child.keeps_values) {
             continue;
         }
         let lists = differing(a, b).filter(|path| !is_informational(path)).filter_map(|it| order::reordered(a, b, it));
         for list in lists {
             let how = "has another order in each of two runs without faults";
-            found.push(Difference::in_field(&(label.clone(), list.into()), how).because(order::CAUSE));
+            found.push(Difference::in_field(&(object_id.clone(), list.into()), how).because(order::CAUSE));
         }
     }
     found

@@ -1,7 +1,7 @@
 //! [`Baseline`]: what the runs without faults did. It yields the faults to try, and judges their outcomes.
 
 use super::dependence::Dependence;
-use super::difference::{CHILD_MARKER, Difference, Place, differing, is_informational, is_secret, quote, values};
+use super::difference::{CHILD_MARKER, Difference, FieldRef, differing, is_informational, is_secret, quote, values};
 use super::history::Outcome;
 use super::order;
 use super::plan::{Kind, Plan};
@@ -28,9 +28,9 @@ pub(super) struct Baseline<'a> {
     pub(super) reads: BTreeMap<usize, usize>,
     /// The steps after which the configuration of a child first differed between the runs.
     pub(super) unstable_steps: BTreeSet<usize>,
-    /// The paths that differ between those runs, by label. The empty path stands for the number of objects.
+    /// The paths that differ between those runs, by id. The empty path stands for the number of objects.
     unstable: BTreeMap<String, BTreeSet<String>>,
-    pub(super) random: BTreeSet<Place>,
+    pub(super) random: BTreeSet<FieldRef>,
     pub(super) rules: &'a Rules,
     pub(super) subject: Subject,
 }
@@ -43,7 +43,7 @@ pub(super) enum Verdict {
     Incomparable,
 }
 
-/// An object's label, and its compared fields in two states.
+/// An object's id, and its compared fields in two states.
 type Pair<'s> = (&'s String, Vec<Fields>, Vec<Fields>);
 
 impl<'a> Baseline<'a> {
@@ -65,34 +65,34 @@ impl<'a> Baseline<'a> {
         for (step, other) in run.iter().enumerate() {
             let first = self.runs.first().map_or(other, |first| &first[step]);
             let mut unstable = Vec::new();
-            for (label, a, b) in self.pairs(&first.state, &other.state) {
+            for (object_id, a, b) in self.pairs(&first.state, &other.state) {
                 if a.len() != b.len() {
-                    unstable.push((label.clone(), String::new()));
+                    unstable.push((object_id.clone(), String::new()));
                     continue;
                 }
                 let paths = a.iter().chain(&b).flat_map(Fields::keys);
                 let differing = paths.filter(|path| values(&a, path) != values(&b, path));
-                unstable.extend(differing.map(|path| (label.clone(), path.clone())));
+                unstable.extend(differing.map(|path| (object_id.clone(), path.clone())));
             }
-            for (label, path) in unstable {
+            for (object_id, path) in unstable {
                 if !is_informational(&path) && !path.starts_with("spec.clusterIP") {
                     self.unstable_steps.insert(step);
                 }
-                self.unstable.entry(label).or_default().insert(path);
+                self.unstable.entry(object_id).or_default().insert(path);
             }
         }
         self.runs.push(run);
         self.random = super::random::find(&self.runs);
-        self.random.retain(|(label, path)| !self.rules.ignores(label, path));
+        self.random.retain(|(object_id, path)| !self.rules.ignores(object_id, path));
     }
 
-    /// True if the user ignores the place, or it differs between runs without faults.
-    pub(super) fn is_exempt(&self, (label, path): &Place) -> bool {
-        self.rules.ignores(label, path) || self.is_unstable(label, path) || self.is_unstable(label, "")
+    /// True if the user ignores the field, or it differs between runs without faults.
+    pub(super) fn is_exempt(&self, (object_id, path): &FieldRef) -> bool {
+        self.rules.ignores(object_id, path) || self.is_unstable(object_id, path) || self.is_unstable(object_id, "")
     }
 
-    fn is_unstable(&self, label: &str, path: &str) -> bool {
-        self.unstable.get(label).is_some_and(|paths| paths.contains(path))
+    fn is_unstable(&self, object_id: &str, path: &str) -> bool {
+        self.unstable.get(object_id).is_some_and(|paths| paths.contains(path))
     }
 
     pub(super) fn plans(&self, has_invariants: bool) -> Vec<Plan> {
@@ -148,9 +148,9 @@ impl<'a> Baseline<'a> {
         let depends = |run: &Vec<Outcome>| {
             let first = &run[plan.first];
             let last = &run[plan.last];
-            last.written_by_test.iter().any(|label| {
-                let was_edited = first.children.contains(label) && first.written_by_test.contains(label);
-                first.written_children.contains(label) || (was_edited && last.deleted_by_others.contains(label))
+            last.written_by_test.iter().any(|object_id| {
+                let was_edited = first.children.contains(object_id) && first.written_by_test.contains(object_id);
+                first.written_children.contains(object_id) || (was_edited && last.deleted_by_others.contains(object_id))
             })
         };
         plan.hides_a_step() && self.runs.iter().any(depends)
@@ -159,8 +159,9 @@ impl<'a> Baseline<'a> {
     /// Judges the outcome of the steps of `part`, in a run with `fault`.
     pub(super) fn compare(&self, fault: &Plan, part: &Plan, outcome: &Outcome, masked: impl FnMut(String)) -> Verdict {
         if let Kind::Restart { .. } = fault.fault {
-            let is_exempt = |place: &Place| {
-                self.rules.ignores(&place.0, &place.1) || (is_informational(&place.1) && self.is_exempt(place))
+            let is_exempt = |field_ref: &FieldRef| {
+                self.rules.ignores(&field_ref.0, &field_ref.1)
+                    || (is_informational(&field_ref.1) && self.is_exempt(field_ref))
             };
             let changed = outcome.repetitions.iter().find_map(|repetition| repetition.judge(is_exempt));
             return changed.map_or(Verdict::Same, Verdict::Differs);
@@ -171,13 +172,14 @@ impl<'a> Baseline<'a> {
         let follows_fault = part.first > fault.last;
         let previous = &self.runs[0][part.first.saturating_sub(1)];
         // An extra object that was tolerated while its parent waited is pruned now.
-        let is_surplus = |label: &str| follows_fault && fault.changes_view() && !previous.state.contains_key(label);
+        let is_surplus =
+            |object_id: &str| follows_fault && fault.changes_view() && !previous.state.contains_key(object_id);
         // What a hidden step calls for may be done in any later one.
         let part = &Plan { first: if fault.hides_a_step() { fault.first } else { part.first }, ..part.clone() };
         let extra_delete = || {
             let difference = self
                 .excess("deleted", part, outcome, |outcome| &outcome.deleted)
-                .find(|it| !is_surplus(&it.place.0))?;
+                .find(|it| !is_surplus(&it.field_ref.0))?;
             Some(difference.because(format!("{EXTRA_DELETE_CAUSE}: {}", fault.likely_cause())))
         };
         let damage = (self.rules.panic(outcome))
@@ -192,11 +194,11 @@ impl<'a> Baseline<'a> {
         if pairs.iter().any(|pair| differs_through_test(pair, [expected, outcome])) {
             return Verdict::Incomparable;
         }
-        let is_compared = |place: &Place| !self.may_depend_on(fault, part.last, outcome, place);
+        let is_compared = |field_ref: &FieldRef| !self.may_depend_on(fault, part.last, outcome, field_ref);
         let transient = || self.excess("created", part, outcome, |outcome| &outcome.created).next();
         let difference = (pairs.iter().find_map(|pair| self.difference(pair, part.last, is_compared)))
-            .or_else(|| self.omitted_delete(part, outcome).filter(|it| is_compared(&it.place)))
-            .or_else(|| self.omitted_time(part, outcome).filter(|it| is_compared(&it.place)))
+            .or_else(|| self.omitted_delete(part, outcome).filter(|it| is_compared(&it.field_ref)))
+            .or_else(|| self.omitted_time(part, outcome).filter(|it| is_compared(&it.field_ref)))
             .or_else(|| self.random_difference(part, outcome, is_compared))
             .or_else(|| transient().filter(|_| self.rules.transient))
             .or_else(|| self.rules.failure(outcome, |key| self.may_fail(key, part.last), None));
@@ -206,38 +208,39 @@ impl<'a> Baseline<'a> {
     /// Calls the value of the runs without faults the right one only if its inputs also give it afresh.
     fn difference(
         &self,
-        (label, expected, found): &Pair<'_>,
+        (object_id, expected, found): &Pair<'_>,
         step: usize,
-        is_compared: impl Fn(&Place) -> bool,
+        is_compared: impl Fn(&FieldRef) -> bool,
     ) -> Option<Difference> {
-        let place = |path: &str| (label.to_string(), path.to_owned());
+        let field_ref = |path: &str| (object_id.to_string(), path.to_owned());
         if expected.len() != found.len() {
-            let how = match (expected.len(), found.len(), self.is_confirmed(step, &place(""))) {
+            let how = match (expected.len(), found.len(), self.is_confirmed(step, &field_ref(""))) {
                 (1, 0, true) => "it is missing".into(),
                 (0, 1, true) => "it exists but should not".into(),
                 (expected, found, true) => format!("there are {found} instead of {expected}"),
                 (expected, found, false) => format!("there are {found} with the fault, and {expected} without it"),
             };
-            return is_compared(&place("")).then(|| Difference::new(label, how));
+            return is_compared(&field_ref("")).then(|| Difference::new(object_id, how));
         }
         let (expected, found, path) = expected.iter().zip(found).find_map(|(expected, found)| {
-            let paths = differing(expected, found).filter(|path| is_compared(&place(path)));
+            let paths = differing(expected, found).filter(|path| is_compared(&field_ref(path)));
             // The marker has a hash of the fields that matter.
             Some((expected, found, paths.filter(|path| *path != CHILD_MARKER).min()?))
         })?;
         if let Some(list) = order::reordered(expected, found, path) {
             return Some(
-                Difference::in_field(&place(list), "has another order than without the fault").because(order::CAUSE),
+                Difference::in_field(&field_ref(list), "has another order than without the fault")
+                    .because(order::CAUSE),
             );
         }
         let [usual, value] = [expected, found].map(|fields| quote(fields.get(path)));
-        let how = match self.is_confirmed(step, &place(path)) {
-            _ if is_secret(label) => "differs".into(),
+        let how = match self.is_confirmed(step, &field_ref(path)) {
+            _ if is_secret(object_id) => "differs".into(),
             true => format!("is {value} instead of {usual}"),
             false => format!("is {value} with the fault, and {usual} without it"),
         };
         let may_be_chance = path.starts_with("status.") && without_digits(&usual) == without_digits(&value);
-        Some(Difference { may_be_chance, ..Difference::in_field(&place(path), &how) })
+        Some(Difference { may_be_chance, ..Difference::in_field(&field_ref(path), &how) })
     }
 
     /// True if a key succeeds that fails without faults, as when the change of an immutable field comes before the creation.
@@ -260,22 +263,25 @@ impl<'a> Baseline<'a> {
         outcome: &Outcome,
         counts: fn(&Outcome) -> &BTreeMap<String, usize>,
     ) -> impl Iterator<Item = Difference> {
-        counts(outcome).iter().filter(|(label, _)| !self.rules.ignores(label, "")).filter_map(move |(label, &count)| {
-            let usual = self.most(part.steps(), |outcome| counts(outcome).get(label).copied());
-            (count > usual).then(|| Difference::new(label, format!("it was {verb} {count} time(s) instead of {usual}")))
-        })
+        counts(outcome).iter().filter(|(object_id, _)| !self.rules.ignores(object_id, "")).filter_map(
+            move |(object_id, &count)| {
+                let usual = self.most(part.steps(), |outcome| counts(outcome).get(object_id).copied());
+                (count > usual)
+                    .then(|| Difference::new(object_id, format!("it was {verb} {count} time(s) instead of {usual}")))
+            },
+        )
     }
 
     /// An object that was not replaced, such as a Pod that was not restarted.
     fn omitted_delete(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
         // A controller that sees two steps at once may need fewer deletes, or none.
-        let labels = self.runs[0][part.last].deleted.keys().filter(|_| part.first == part.last);
-        labels.filter(|label| !self.rules.ignores(label, "")).find_map(|label| {
-            let deletes = |outcome: &Outcome| outcome.deleted.get(label).copied().unwrap_or(0);
+        let object_ids = self.runs[0][part.last].deleted.keys().filter(|_| part.first == part.last);
+        object_ids.filter(|object_id| !self.rules.ignores(object_id, "")).find_map(|object_id| {
+            let deletes = |outcome: &Outcome| outcome.deleted.get(object_id).copied().unwrap_or(0);
             let (count, usual) = (deletes(outcome), self.runs.iter().map(|run| deletes(&run[part.last])).min()?);
             (count < usual).then(|| {
                 Difference::new(
-                    label,
+                    object_id,
                     format!("it was deleted {count} time(s) instead of {usual} as without the fault"),
                 )
                 .because(OMITTED_DELETE_CAUSE)
@@ -286,21 +292,21 @@ impl<'a> Baseline<'a> {
     /// One line for each field that is not compared by its value.
     pub(super) fn masked(&self) -> BTreeSet<String> {
         let mut reasons = BTreeMap::new();
-        for (label, group) in self.runs[0].iter().flat_map(|outcome| &outcome.state) {
+        for (object_id, group) in self.runs[0].iter().flat_map(|outcome| &outcome.state) {
             let is_servers = |path: &str| matches!(path, "metadata.creationTimestamp" | "metadata.deletionTimestamp");
             let times = group.iter().flatten().filter(|(path, value)| value.contains(TIME) && !is_servers(path));
             // The server writes the conditions of a CRD.
-            for (path, _) in times.filter(|_| !label.starts_with("customresourcedefinitions.")) {
-                reasons.insert((label, path), "has a time, which is not compared");
+            for (path, _) in times.filter(|_| !object_id.starts_with("customresourcedefinitions.")) {
+                reasons.insert((object_id, path), "has a time, which is not compared");
             }
         }
-        for (label, paths) in &self.unstable {
-            reasons.extend(paths.iter().map(|path| ((label, path), "differs between runs without faults")));
+        for (object_id, paths) in &self.unstable {
+            reasons.extend(paths.iter().map(|path| ((object_id, path), "differs between runs without faults")));
         }
-        for (label, path) in &self.random {
-            reasons.insert((label, path), "is random, and is compared by when it changes and what it equals");
+        for (object_id, path) in &self.random {
+            reasons.insert((object_id, path), "is random, and is compared by when it changes and what it equals");
         }
-        reasons.into_iter().map(|((label, path), reason)| format!("{label}: {path} {reason}")).collect()
+        reasons.into_iter().map(|((object_id, path), reason)| format!("{object_id}: {path} {reason}")).collect()
     }
 
     /// The highest total over `steps` in any run.
@@ -310,28 +316,28 @@ impl<'a> Baseline<'a> {
 
     /// The objects that are not the same in both states.
     fn pairs<'s>(&self, a: &'s State, b: &'s State) -> Vec<Pair<'s>> {
-        let compared = |state: &State, label: &str| {
-            let mut group = state.get(label).cloned().unwrap_or_default();
+        let compared = |state: &State, object_id: &str| {
+            let mut group = state.get(object_id).cloned().unwrap_or_default();
             for fields in &mut group {
-                fields.retain(|path, _| !self.rules.ignores(label, path) && !self.is_unstable(label, path));
+                fields.retain(|path, _| !self.rules.ignores(object_id, path) && !self.is_unstable(object_id, path));
             }
             group.sort();
             group
         };
-        let labels: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
-        let labels = labels
-            .into_iter()
-            .filter(|&label| a.get(label) != b.get(label) && !self.is_exempt(&(label.clone(), String::new())));
-        labels.map(|label| (label, compared(a, label), compared(b, label))).collect()
+        let object_ids: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
+        let object_ids = object_ids.into_iter().filter(|&object_id| {
+            a.get(object_id) != b.get(object_id) && !self.is_exempt(&(object_id.clone(), String::new()))
+        });
+        object_ids.map(|object_id| (object_id, compared(a, object_id), compared(b, object_id))).collect()
     }
 }
 
 /// True if a field differs that the test wrote last, and that the controller wrote last in neither run.
-fn differs_through_test((label, expected, found): &Pair<'_>, outcomes: [&Outcome; 2]) -> bool {
+fn differs_through_test((object_id, expected, found): &Pair<'_>, outcomes: [&Outcome; 2]) -> bool {
     let ([expected], [found]) = (&expected[..], &found[..]) else { return false };
     differing(expected, found).any(|path| {
-        let place = (label.to_string(), path.clone());
-        let authors = outcomes.map(|outcome| outcome.fields.get(&place)?.author);
+        let field_ref = (object_id.to_string(), path.clone());
+        let authors = outcomes.map(|outcome| outcome.fields.get(&field_ref)?.author);
         authors.contains(&Some(Author::Test)) && !authors.contains(&Some(Author::Client))
     })
 }

@@ -51,7 +51,7 @@ impl Cluster {
         let mut report = self.repeat_on_simulators(workload)?;
         let warned = self.take_warnings().into_iter().map(|warning| ("warning", warnings::difference(&warning)));
         for (id, difference) in restarted.map(|it| ("restart", it)).into_iter().chain(warned) {
-            let Difference { place: (object, _), how, cause, .. } = difference;
+            let Difference { field_ref: (object, _), how, cause, .. } = difference;
             report.add(Finding::new(id.into(), Plan::CLEAN.describe(|_| ""), cause.unwrap_or_default(), object, how));
         }
         Ok(report)

@@ -8,12 +8,12 @@ const QUOTED: usize = 200;
 /// The annotation in which the library records a child's hash, and whether it is kept.
 pub(super) const CHILD_MARKER: &str = "metadata.annotations.informer-child";
 
-/// An object's label, and the path of one of its fields. The path is empty if the whole object is meant.
-pub(super) type Place = (String, String);
+/// An object's id, and the path of one of its fields. The path is empty if the whole object is meant.
+pub(super) type FieldRef = (String, String);
 
 #[derive(Clone, PartialEq)]
 pub(super) struct Difference {
-    pub(super) place: Place,
+    pub(super) field_ref: FieldRef,
     pub(super) how: String,
     /// The likely cause, if the difference shows it. Otherwise it follows from the run's fault.
     pub(super) cause: Option<String>,
@@ -22,12 +22,17 @@ pub(super) struct Difference {
 }
 
 impl Difference {
-    pub(super) fn new(label: &str, how: impl Into<String>) -> Self {
-        Difference { place: (label.into(), String::new()), how: how.into(), cause: None, may_be_chance: false }
+    pub(super) fn new(object_id: &str, how: impl Into<String>) -> Self {
+        Difference { field_ref: (object_id.into(), String::new()), how: how.into(), cause: None, may_be_chance: false }
     }
 
-    pub(super) fn in_field(place: &Place, how: &str) -> Self {
-        Difference { place: place.clone(), how: format!("{} {how}", place.1), cause: None, may_be_chance: false }
+    pub(super) fn in_field(field_ref: &FieldRef, how: &str) -> Self {
+        Difference {
+            field_ref: field_ref.clone(),
+            how: format!("{} {how}", field_ref.1),
+            cause: None,
+            may_be_chance: false,
+        }
     }
 
     pub(super) fn because(self, cause: impl Into<String>) -> Self {
@@ -35,8 +40,8 @@ impl Difference {
     }
 }
 
-pub(super) fn is_secret(label: &str) -> bool {
-    label.starts_with("secrets ")
+pub(super) fn is_secret(object_id: &str) -> bool {
+    object_id.starts_with("secrets ")
 }
 
 /// True for the fields that describe an object and configure nothing. They may hold the time or the id of a reconcile.
@@ -48,7 +53,7 @@ pub(super) fn quote(value: Option<&String>) -> String {
     value.map_or("absent".into(), |value| format!("{value:.QUOTED$}"))
 }
 
-/// The values of a field in the objects that share a label.
+/// The values of a field in the objects that share an id.
 pub(super) fn values<'a>(group: &'a [Fields], path: &str) -> Vec<Option<&'a String>> {
     let mut values: Vec<_> = group.iter().map(|fields| fields.get(path)).collect();
     values.sort_unstable();

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 /// Owner references may form a cycle.
 const MAX_OWNERS: usize = 16;
 
-pub(super) fn label_of(reconciled: &Reconciled) -> String {
+pub(super) fn object_id_of(reconciled: &Reconciled) -> String {
     format!("{} {}", reconciled.resource, reconciled.key)
 }
 
@@ -17,19 +17,22 @@ pub(super) fn has_succeeded(reconciled: &Reconciled) -> bool {
     matches!(reconciled.verdict, Verdict::Done | Verdict::RequeueAfter(_))
 }
 
-/// The fields of the first object with this label.
-pub(super) fn object<'s>(state: &'s State, label: &str) -> Option<&'s Fields> {
-    state.get(label)?.first()
+/// The fields of the first object with this id.
+pub(super) fn object<'s>(state: &'s State, object_id: &str) -> Option<&'s Fields> {
+    state.get(object_id)?.first()
 }
 
-/// The label followed by those of the object's owners and their owners, from the first of `states` that has the object.
-pub(super) fn lineage(states: &[&State], label: &str) -> Vec<String> {
-    let mut lineage = vec![label.to_owned()];
-    let Some(state) = states.iter().find(|state| state.contains_key(label)) else { return lineage };
+/// The id followed by those of the object's owners and their owners, from the first of `states` that has the object.
+pub(super) fn lineage(states: &[&State], object_id: &str) -> Vec<String> {
+    let mut lineage = vec![object_id.to_owned()];
+    let Some(state) = states.iter().find(|state| state.contains_key(object_id)) else { return lineage };
     let mut next = 0;
-    while let Some(fields) = lineage.get(next).filter(|_| next < MAX_OWNERS).and_then(|label| object(state, label)) {
+    while let Some(fields) =
+        lineage.get(next).filter(|_| next < MAX_OWNERS).and_then(|object_id| object(state, object_id))
+    {
         let owners = state.iter().filter(|(_, group)| group.iter().any(|other| is_owner(other, fields)));
-        let new: Vec<String> = owners.map(|(label, _)| label.clone()).filter(|it| !lineage.contains(it)).collect();
+        let new: Vec<String> =
+            owners.map(|(object_id, _)| object_id.clone()).filter(|it| !lineage.contains(it)).collect();
         lineage.extend(new);
         next += 1;
     }
@@ -43,9 +46,9 @@ fn is_owner(owner: &Fields, child: &Fields) -> bool {
         && references.any(|(kind, name)| owner.get("kind") == Some(kind) && owner.get("metadata.name") == Some(name))
 }
 
-/// True if the name in `label` is the value of one of the fields, outside metadata and status.
-pub(super) fn names(fields: &Fields, label: &str) -> bool {
-    let name = label.rsplit([' ', '/']).next().unwrap_or(label);
+/// True if the name in `object_id` is the value of one of the fields, outside metadata and status.
+pub(super) fn names(fields: &Fields, object_id: &str) -> bool {
+    let name = object_id.rsplit([' ', '/']).next().unwrap_or(object_id);
     fields.iter().any(|(path, value)| {
         !path.starts_with("metadata.")
             && !path.starts_with("status.")
@@ -56,8 +59,8 @@ pub(super) fn names(fields: &Fields, label: &str) -> bool {
 impl Outcome {
     /// The last reconciles of the objects in `lineage`, or of all existing objects if none of those is reconciled.
     pub(super) fn responsible(&self, lineage: &[String]) -> Vec<&Reconciled> {
-        let existing = || self.reconciles.iter().filter(|it| self.state.contains_key(&label_of(it)));
-        let related: Vec<_> = existing().filter(|it| lineage.contains(&label_of(it))).collect();
+        let existing = || self.reconciles.iter().filter(|it| self.state.contains_key(&object_id_of(it)));
+        let related: Vec<_> = existing().filter(|it| lineage.contains(&object_id_of(it))).collect();
         if related.is_empty() { existing().collect() } else { related }
     }
 
@@ -69,7 +72,9 @@ impl Outcome {
     /// The objects that the reconcile has looked for in vain, except those that the controller creates itself.
     pub(super) fn missing_inputs(&self, reconciled: &Reconciled) -> BTreeSet<String> {
         let misses = reconciled.lookups.iter().filter(|lookup| !lookup.was_found);
-        let labels = misses.map(|it| format!("{} {}", it.resource, it.key)).chain(self.missing_on_server.clone());
-        labels.filter(|label| !self.state.contains_key(label) && !self.children.contains(label)).collect()
+        let object_ids = misses.map(|it| format!("{} {}", it.resource, it.key)).chain(self.missing_on_server.clone());
+        object_ids
+            .filter(|object_id| !self.state.contains_key(object_id) && !self.children.contains(object_id))
+            .collect()
     }
 }

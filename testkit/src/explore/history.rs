@@ -1,6 +1,6 @@
 //! [`History`]: the values that each field has had during a run, summarized for each step as an [`Outcome`].
 
-use super::difference::Place;
+use super::difference::FieldRef;
 use super::inputs::Inputs;
 use super::restart::Repetition;
 use crate::cluster::parse;
@@ -16,14 +16,14 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(super) struct Outcome {
     pub(super) state: State,
-    /// The fields of each existing object that was written during the run and has a label of its own.
-    pub(super) fields: BTreeMap<Place, Field>,
-    /// Creates, by label.
+    /// The fields of each existing object that was written during the run and has an id of its own.
+    pub(super) fields: BTreeMap<FieldRef, Field>,
+    /// Creates, by id.
     pub(super) created: BTreeMap<String, usize>,
-    /// Deletes of objects that existed when the controller was last idle, by label.
+    /// Deletes of objects that existed when the controller was last idle, by id.
     pub(super) deleted: BTreeMap<String, usize>,
     /// The fields that the controller set to a value that they had before.
-    pub(super) reverted: BTreeSet<Place>,
+    pub(super) reverted: BTreeSet<FieldRef>,
     pub(super) rollbacks: Vec<Rollback>,
     /// The objects that the steps wrote.
     pub(super) written_by_test: BTreeSet<String>,
@@ -57,8 +57,8 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
-    pub(super) fn overwrites(&self, place: &Place) -> bool {
-        self.fields.get(place).is_some_and(|field| field.overwritten)
+    pub(super) fn overwrites(&self, field_ref: &FieldRef) -> bool {
+        self.fields.get(field_ref).is_some_and(|field| field.overwritten)
     }
 }
 
@@ -77,7 +77,7 @@ pub(super) struct Field {
 
 /// The controller replaced a value of its own with an earlier one, and that was not the last change.
 pub(super) struct Rollback {
-    pub(super) place: Place,
+    pub(super) field_ref: FieldRef,
     pub(super) from: Option<String>,
     pub(super) to: Option<String>,
     /// The field last had the earlier value when the steps began, or later.
@@ -130,15 +130,16 @@ impl History {
         let (state, names) = state::capture_with(server, names);
         let mut outcome = Outcome { state, ..Outcome::default() };
         for object in self.0.values() {
-            let label = names.label(&object.resource, &object.key);
-            object.count_writes(&label, since, restarted, &mut outcome);
-            let is_alone = object.deleted.is_none() && outcome.state.get(&label).is_some_and(|group| group.len() == 1);
+            let object_id = names.object_id(&object.resource, &object.key);
+            object.count_writes(&object_id, since, restarted, &mut outcome);
+            let is_alone =
+                object.deleted.is_none() && outcome.state.get(&object_id).is_some_and(|group| group.len() == 1);
             for (path, changes) in &object.fields {
-                let place = (label.clone(), names.mask(path));
+                let field_ref = (object_id.clone(), names.mask(path));
                 let first_new = changes.partition_point(|change| change.write.is_none_or(|(at, _)| at < since));
-                find_reverts(&place, changes, first_new, &mut outcome);
+                find_reverts(&field_ref, changes, first_new, &mut outcome);
                 if is_alone {
-                    outcome.fields.insert(place, Field::new(changes, first_new, &names));
+                    outcome.fields.insert(field_ref, Field::new(changes, first_new, &names));
                 }
             }
         }
@@ -177,26 +178,26 @@ impl Object {
         }
     }
 
-    fn count_writes(&self, label: &str, since: usize, restarted: usize, outcome: &mut Outcome) {
+    fn count_writes(&self, object_id: &str, since: usize, restarted: usize, outcome: &mut Outcome) {
         let created = self.created.map(|(at, _)| at).filter(|&at| at >= since);
         if created.is_some() {
-            *outcome.created.entry(label.into()).or_default() += 1;
+            *outcome.created.entry(object_id.into()).or_default() += 1;
         }
         let is_transient = |deleted: usize| created.is_some_and(|at| (at >= restarted) == (deleted >= restarted));
         if self.deleted.is_some_and(|at| at >= since && !is_transient(at)) {
-            *outcome.deleted.entry(label.into()).or_default() += 1;
+            *outcome.deleted.entry(object_id.into()).or_default() += 1;
         }
         if self.terminating.is_some_and(|(at, author)| at >= since && author != Author::Client) {
             outcome.deleted_by_others.insert(format!("{} {}", self.resource, self.key));
         }
         let was_written_by = |wanted| self.written.iter().any(|&(at, author)| at >= since && author == wanted);
         if was_written_by(Author::Test) {
-            outcome.written_by_test.insert(label.into());
+            outcome.written_by_test.insert(object_id.into());
         }
         if self.created.is_some_and(|(_, author)| author == Author::Client) {
-            outcome.children.insert(label.into());
+            outcome.children.insert(object_id.into());
             if was_written_by(Author::Client) {
-                outcome.written_children.insert(label.into());
+                outcome.written_children.insert(object_id.into());
             }
         }
     }
@@ -222,15 +223,20 @@ impl Field {
     }
 }
 
-fn find_reverts(place: &Place, changes: &[Change], first_new: usize, outcome: &mut Outcome) {
+fn find_reverts(field_ref: &FieldRef, changes: &[Change], first_new: usize, outcome: &mut Outcome) {
     let is_controllers = |change: &Change| change.author() == Some(Author::Client);
     for (at, change) in changes.iter().enumerate().skip(first_new).filter(|(_, change)| is_controllers(change)) {
         let Some(earlier) = changes[..at].iter().rposition(|old| old.value == change.value) else { continue };
-        outcome.reverted.insert(place.clone());
+        outcome.reverted.insert(field_ref.clone());
         // Repairing someone else's change is not a rollback, and neither is the return from a temporary value.
         if is_controllers(&changes[at - 1]) && changes.last().is_some_and(|last| last.value != change.value) {
             let (from, to) = (changes[at - 1].value.clone(), change.value.clone());
-            outcome.rollbacks.push(Rollback { place: place.clone(), from, to, is_recent: earlier + 1 >= first_new });
+            outcome.rollbacks.push(Rollback {
+                field_ref: field_ref.clone(),
+                from,
+                to,
+                is_recent: earlier + 1 >= first_new,
+            });
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Decides whether a controller means an object to depend on history.
 
 use super::difference::CHILD_MARKER;
-use super::family::{has_succeeded, label_of, lineage, object};
+use super::family::{has_succeeded, lineage, object, object_id_of};
 use super::history::Outcome;
 use crate::idle::POLLING_LIMIT;
 use crate::state::Fields;
@@ -18,8 +18,8 @@ const WORKLOADS: [&str; 3] = ["deployments.apps ", "statefulsets.apps ", "daemon
 const REPORTS: [&str; 6] =
     ["status.conditions", "status.phase", "status.state", "status.error", "status.message", "status.reason"];
 
-pub(super) fn is_workload(label: &str) -> bool {
-    WORKLOADS.iter().any(|prefix| label.starts_with(prefix))
+pub(super) fn is_workload(object_id: &str) -> bool {
+    WORKLOADS.iter().any(|prefix| object_id.starts_with(prefix))
 }
 
 /// One idle point, as the run without faults reached it and as its inputs give it afresh.
@@ -31,19 +31,20 @@ pub(super) struct Point<'a> {
 }
 
 impl Point<'_> {
-    pub(super) fn lineage(&self, label: &str) -> Vec<String> {
-        lineage(&[&self.seen.state, &self.fresh.state], label)
+    pub(super) fn lineage(&self, object_id: &str) -> Vec<String> {
+        lineage(&[&self.seen.state, &self.fresh.state], object_id)
     }
 
     /// True if the object or an owner is kept, skipped, create-only, run once, or has released fields.
-    pub(super) fn is_kept(&self, label: &str) -> bool {
-        self.lineage(label).iter().any(|label| {
-            let marker = object(&self.seen.state, label).and_then(|fields| fields.get(CHILD_MARKER));
-            match (self.seen.stated_child(label), marker) {
+    pub(super) fn is_kept(&self, object_id: &str) -> bool {
+        self.lineage(object_id).iter().any(|object_id| {
+            let marker = object(&self.seen.state, object_id).and_then(|fields| fields.get(CHILD_MARKER));
+            match (self.seen.stated_child(object_id), marker) {
                 (Some(child), _) => child.keeps_values,
                 (None, Some(marker)) => marker.contains(" keep "),
                 (None, None) => {
-                    RETAINED.iter().any(|prefix| label.starts_with(prefix)) && self.seen.children.contains(label)
+                    RETAINED.iter().any(|prefix| object_id.starts_with(prefix))
+                        && self.seen.children.contains(object_id)
                 }
             }
         })
@@ -66,7 +67,7 @@ impl Point<'_> {
         let before = earlier.counterpart(reconciled);
         let polls = |it: &Reconciled| matches!(it.verdict, Verdict::RequeueAfter(delay) if delay < POLLING_LIMIT);
         let missed_before = before.map(|it| earlier.missing_inputs(it)).unwrap_or_default();
-        let parent = label_of(reconciled);
+        let parent = object_id_of(reconciled);
         (polls(reconciled) && !before.is_some_and(|it| polls(it) && it.verdict == reconciled.verdict))
             || !self.seen.missing_inputs(reconciled).is_subset(&missed_before)
             || object(&self.seen.state, &parent).is_some_and(is_paused)
@@ -76,8 +77,11 @@ impl Point<'_> {
     /// True if the parent gets no child afresh, and either says why or still has a running workload.
     fn refuses_spec(&self, parent: &str, earlier: &Outcome) -> bool {
         let children_in = |outcome: &Outcome| {
-            let existing = outcome.children.iter().filter(|label| outcome.state.contains_key(*label));
-            existing.filter(|label| self.lineage(label).iter().any(|it| it == parent)).cloned().collect::<Vec<_>>()
+            let existing = outcome.children.iter().filter(|object_id| outcome.state.contains_key(*object_id));
+            existing
+                .filter(|object_id| self.lineage(object_id).iter().any(|it| it == parent))
+                .cloned()
+                .collect::<Vec<_>>()
         };
         let report = |outcome: &Outcome| {
             let mut fields = object(&outcome.state, parent).cloned().unwrap_or_default();
@@ -86,7 +90,7 @@ impl Point<'_> {
         };
         let children = children_in(self.seen);
         (!children.is_empty() && children_in(self.fresh).is_empty())
-            && (report(self.seen) != report(earlier) || children.iter().any(|label| is_workload(label)))
+            && (report(self.seen) != report(earlier) || children.iter().any(|object_id| is_workload(object_id)))
     }
 }
 
@@ -98,8 +102,8 @@ fn is_paused(parent: &Fields) -> bool {
 }
 
 impl Outcome {
-    pub(super) fn stated_child(&self, label: &str) -> Option<&StatedChild> {
+    pub(super) fn stated_child(&self, object_id: &str) -> Option<&StatedChild> {
         let mut children = self.reconciles.iter().flat_map(|reconciled| &reconciled.children);
-        children.find(|child| label.split_once(' ') == Some((&child.resource, child.key.as_str())))
+        children.find(|child| object_id.split_once(' ') == Some((&child.resource, child.key.as_str())))
     }
 }

@@ -116,11 +116,11 @@ impl Journal {
         self.lock().entries.iter().enumerate().skip(from).filter_map(write).collect()
     }
 
-    /// The likely cause if the object with this label keeps being written.
-    pub(super) fn explain_loop(&self, label: &str) -> String {
+    /// The likely cause if the object with this id keeps being written.
+    pub(super) fn explain_loop(&self, object_id: &str) -> String {
         let last_update = self.writes(0).into_iter().rev().find_map(|(_, write)| {
             let (old, new) = write.old.zip(write.new)?;
-            (format!("{} {}", write.resource, new.key()) == label)
+            (format!("{} {}", write.resource, new.key()) == object_id)
                 .then(|| [old, new].map(|it| state::fields(&parse(&it))))
         });
         let Some([old, new]) = last_update else {

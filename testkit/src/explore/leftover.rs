@@ -5,8 +5,8 @@
 
 use super::baseline::Baseline;
 use super::dependence::Dependence;
-use super::difference::{CHILD_MARKER, Difference, Place, is_informational, is_secret, quote};
-use super::family::{label_of, object};
+use super::difference::{CHILD_MARKER, Difference, FieldRef, is_informational, is_secret, quote};
+use super::family::{object, object_id_of};
 use super::fresh::FreshRun;
 use super::history::Outcome;
 use super::intent::Point;
@@ -32,10 +32,10 @@ pub(super) struct Checked {
     pub(super) masked: BTreeSet<String>,
 }
 
-/// Why a place differs.
+/// Why a field differs.
 enum Class {
     Kept,
-    /// With the labels of the parents.
+    /// With the ids of the parents.
     Waiting(Vec<String>),
     Recorded,
     Leftover,
@@ -89,20 +89,20 @@ impl<F: AnyFactory> Check<'_, F> {
             view.keep_conditions_of(&View::new(&restated, |_| false));
         }
         drop(run);
-        let mut places = self.views[step].seen.differences(&view);
-        places.retain(|place| self.is_compared(seen, place));
+        let mut field_refs = self.views[step].seen.differences(&view);
+        field_refs.retain(|field_ref| self.is_compared(seen, field_ref));
         self.views[step].fresh = Some(view);
 
         let point = Point { run: &self.baseline.runs[0], seen, fresh: &fresh };
         let mut dependence = Dependence { is_known: true, ..Dependence::default() };
         dependence.unfinished =
-            seen.reconciles.iter().filter(|it| point.has_returned_early(it)).map(label_of).collect();
+            seen.reconciles.iter().filter(|it| point.has_returned_early(it)).map(object_id_of).collect();
         let mut suspects = Vec::new();
-        for place in &places {
-            match self.classify(&point, place, &places) {
-                Class::Leftover => suspects.push(place),
+        for field_ref in &field_refs {
+            match self.classify(&point, field_ref, &field_refs) {
+                Class::Leftover => suspects.push(field_ref),
                 class @ (Class::Kept | Class::Waiting(_) | Class::Recorded) => {
-                    self.tolerate(place, class, &mut dependence)
+                    self.tolerate(field_ref, class, &mut dependence);
                 }
             }
         }
@@ -113,46 +113,47 @@ impl<F: AnyFactory> Check<'_, F> {
     }
 
     fn view(&self, outcome: &Outcome) -> View {
-        View::new(&outcome.state, |place| {
-            self.baseline.is_exempt(place)
-                || outcome.fields.get(place).is_some_and(|it| it.author == Some(Author::Test))
+        View::new(&outcome.state, |field_ref| {
+            self.baseline.is_exempt(field_ref)
+                || outcome.fields.get(field_ref).is_some_and(|it| it.author == Some(Author::Test))
         })
     }
 
-    fn is_compared(&self, seen: &Outcome, place: &Place) -> bool {
-        let (label, path) = place;
-        let is_reconciled = seen.reconciles.iter().any(|it| label_of(it) == *label);
+    fn is_compared(&self, seen: &Outcome, field_ref: &FieldRef) -> bool {
+        let (object_id, path) = field_ref;
+        let is_reconciled = seen.reconciles.iter().any(|it| object_id_of(it) == *object_id);
         let is_bookkeeping = path == CHILD_MARKER
             || path.starts_with("metadata.annotations.informer-note-")
             || (is_reconciled && path.starts_with("metadata.finalizers"));
-        !self.baseline.is_exempt(place) && !is_bookkeeping && (is_reconciled || !path.starts_with("status."))
+        !self.baseline.is_exempt(field_ref) && !is_bookkeeping && (is_reconciled || !path.starts_with("status."))
     }
 
-    fn classify(&self, point: &Point<'_>, place: &Place, all: &[Place]) -> Class {
-        let (label, path) = place;
-        let lineage = point.lineage(label);
+    fn classify(&self, point: &Point<'_>, field_ref: &FieldRef, all: &[FieldRef]) -> Class {
+        let (object_id, path) = field_ref;
+        let lineage = point.lineage(object_id);
         let responsible = point.seen.responsible(&lineage);
         let waiting = |is_waiting: &dyn Fn(&_) -> bool| {
-            let parents = responsible.iter().filter(|it| is_waiting(it)).map(|it| label_of(it));
+            let parents = responsible.iter().filter(|it| is_waiting(it)).map(|it| object_id_of(it));
             Some(parents.collect::<Vec<_>>()).filter(|parents| !parents.is_empty())
         };
-        if point.is_kept(label) {
+        if point.is_kept(object_id) {
             return Class::Kept;
         }
         if let Some(parents) = waiting(&|it| point.has_returned_early(it)) {
             return Class::Waiting(parents);
         }
         let is_surplus = self.current().fresh.as_ref().is_some_and(|fresh| match condition_type(path) {
-            Some(name) => fresh.part(label, &format!("status.conditions[{name}]")).is_empty(),
-            None => !fresh.objects.contains_key(label),
+            Some(name) => fresh.fields_with_prefix(object_id, &format!("status.conditions[{name}]")).is_empty(),
+            None => !fresh.objects.contains_key(object_id),
         });
         let is_kept_relative =
-            |(other, _): &Place| point.is_kept(other) && point.lineage(other).last() == lineage.last();
+            |(other, _): &FieldRef| point.is_kept(other) && point.lineage(other).last() == lineage.last();
         if !is_surplus && all.iter().any(is_kept_relative) {
             return Class::Kept;
         }
         // The library has brought an applied child up to date.
-        let Some(origin) = self.origin(point, place).filter(|_| point.seen.stated_child(label).is_none()) else {
+        let Some(origin) = self.origin(point, field_ref).filter(|_| point.seen.stated_child(object_id).is_none())
+        else {
             return Class::Recorded;
         };
         waiting(&|it| point.seems_to_wait(it, &point.run[origin])).map_or(Class::Leftover, Class::Waiting)
@@ -163,36 +164,36 @@ impl<F: AnyFactory> Check<'_, F> {
     }
 
     /// The idle point at which a leftover value was last right, or after which a value was lost.
-    fn origin(&self, point: &Point<'_>, place: &Place) -> Option<usize> {
-        let (label, path) = place;
+    fn origin(&self, point: &Point<'_>, field_ref: &FieldRef) -> Option<usize> {
+        let (object_id, path) = field_ref;
         let (now, earlier) = self.views.split_last()?;
-        if let Some((ours, theirs)) = object(&point.seen.state, label).zip(object(&point.fresh.state, label))
+        if let Some((ours, theirs)) = object(&point.seen.state, object_id).zip(object(&point.fresh.state, object_id))
             && condition_type(path).is_none()
             && !path.is_empty()
             && order::reordered(ours, theirs, path).is_some()
         {
             return None;
         }
-        if is_generation_behind(now, place) {
+        if is_generation_behind(now, field_ref) {
             return earlier.len().checked_sub(1);
         }
         // A list in a status that has grown is a log.
         let list = path.split_once('[').filter(|_| path.starts_with("status.") && condition_type(path).is_none());
         let is_unchanged = |view: &View| match list {
-            Some((list, _)) => view.part(label, list) == now.seen.part(label, list),
-            None => view.values(place) == now.seen.values(place),
+            Some((list, _)) => view.fields_with_prefix(object_id, list) == now.seen.fields_with_prefix(object_id, list),
+            None => view.values(field_ref) == now.seen.values(field_ref),
         };
         let mut unchanged = earlier.iter().enumerate().rev().take_while(|(_, views)| is_unchanged(&views.seen));
         let origin = unchanged.find(|(_, views)| views.fresh.as_ref().is_some_and(is_unchanged));
-        origin.map(|(step, _)| step).or_else(|| earlier.len().checked_sub(1).filter(|_| self.is_lost(point, place)))
+        origin.map(|(step, _)| step).or_else(|| earlier.len().checked_sub(1).filter(|_| self.is_lost(point, field_ref)))
     }
 
     /// True if the last step has removed a child or one of its fields, although the inputs still call for it.
-    fn is_lost(&self, point: &Point<'_>, place: &Place) -> bool {
+    fn is_lost(&self, point: &Point<'_>, field_ref: &FieldRef) -> bool {
         let [.., previous, now] = &self.views[..] else { return false };
-        let (label, path) = place;
-        let has = |view: &View| view.values(place).iter().any(|value| path.is_empty() || value.is_some());
-        let is_edited = !path.is_empty() && point.run.iter().any(|it| it.written_by_test.contains(label));
+        let (object_id, path) = field_ref;
+        let has = |view: &View| view.values(field_ref).iter().any(|value| path.is_empty() || value.is_some());
+        let is_edited = !path.is_empty() && point.run.iter().any(|it| it.written_by_test.contains(object_id));
         // A step that writes nothing acts on something outside the cluster, which a fresh run lacks.
         let has_other_inputs = point.run[1..self.views.len()].iter().any(|it| it.written_by_test.is_empty());
         (has(&previous.seen) && !has(&now.seen) && now.fresh.as_ref().is_some_and(has))
@@ -201,15 +202,15 @@ impl<F: AnyFactory> Check<'_, F> {
             && !has_other_inputs
     }
 
-    fn tolerate(&mut self, (label, path): &Place, class: Class, dependence: &mut Dependence) {
+    fn tolerate(&mut self, (object_id, path): &FieldRef, class: Class, dependence: &mut Dependence) {
         // The indexes within a list differ between runs.
-        let place = (label.clone(), path.split('[').next().unwrap_or_default().to_owned());
-        let subject = if path.is_empty() { "it" } else { &place.1 };
-        let line = |why: &str| format!("{label}: {subject} depends on history, {why}");
+        let field_ref = (object_id.clone(), path.split('[').next().unwrap_or_default().to_owned());
+        let subject = if path.is_empty() { "it" } else { &field_ref.1 };
+        let line = |why: &str| format!("{object_id}: {subject} depends on history, {why}");
         match class {
             Class::Kept => {
                 self.result.masked.insert(line("through a child that is kept, skipped, create-only or released"));
-                dependence.kept.insert(place);
+                dependence.kept.insert(field_ref);
             }
             Class::Waiting(parents) => {
                 self.result.masked.insert(line("while a reconcile returns early"));
@@ -217,13 +218,18 @@ impl<F: AnyFactory> Check<'_, F> {
             }
             Class::Recorded | Class::Leftover => {
                 self.result.masked.insert(line("and is taken for a record of it"));
-                dependence.recorded.insert(place);
+                dependence.recorded.insert(field_ref);
             }
         }
     }
 
     /// Reaches both states again. That shows the values that are random, and what changes once the children are ready.
-    fn confirm(&mut self, point: &Point<'_>, suspects: Vec<&Place>, dependence: &mut Dependence) -> Result<(), Error> {
+    fn confirm(
+        &mut self,
+        point: &Point<'_>,
+        suspects: Vec<&FieldRef>,
+        dependence: &mut Dependence,
+    ) -> Result<(), Error> {
         let mut run = FreshRun::start(self.workload, &point.seen.inputs, SEEDS[1])?;
         let unstable = self.view(&run.outcome()).differences(&self.view(point.fresh));
         let fresh_when_ready = self.view(&run.make_children_ready()?);
@@ -233,33 +239,37 @@ impl<F: AnyFactory> Check<'_, F> {
         let seen_when_ready = self.view(&run.make_children_ready()?);
         let fresh = self.view(point.fresh);
         let mut leftovers = Vec::new();
-        for place in suspects.into_iter().filter(|place| !unstable.contains(place)) {
-            let follows_readiness = fresh_when_ready.values(place) != fresh.values(place)
-                || seen_when_ready.values(place) != seen_again.values(place);
-            if follows_readiness && !is_readiness(&place.1) {
-                let responsible = point.seen.responsible(&point.lineage(&place.0));
-                self.tolerate(place, Class::Waiting(responsible.into_iter().map(label_of).collect()), dependence);
+        for field_ref in suspects.into_iter().filter(|field_ref| !unstable.contains(field_ref)) {
+            let follows_readiness = fresh_when_ready.values(field_ref) != fresh.values(field_ref)
+                || seen_when_ready.values(field_ref) != seen_again.values(field_ref);
+            if follows_readiness && !is_readiness(&field_ref.1) {
+                let responsible = point.seen.responsible(&point.lineage(&field_ref.0));
+                self.tolerate(
+                    field_ref,
+                    Class::Waiting(responsible.into_iter().map(object_id_of).collect()),
+                    dependence,
+                );
             } else {
-                dependence.recorded.insert(place.clone());
-                leftovers.push(place);
+                dependence.recorded.insert(field_ref.clone());
+                leftovers.push(field_ref);
             }
         }
         let most_telling = leftovers.into_iter().min_by_key(|(_, path)| {
             (!path.is_empty(), is_informational(path), condition_type(path).is_some() && !path.ends_with("].status"))
         });
-        let difference = most_telling.map(|place| self.describe(point, place));
+        let difference = most_telling.map(|field_ref| self.describe(point, field_ref));
         self.result.leftovers.extend(difference.map(|difference| (self.views.len() - 1, difference)));
         Ok(())
     }
 
-    fn describe(&self, point: &Point<'_>, place: &Place) -> Difference {
+    fn describe(&self, point: &Point<'_>, field_ref: &FieldRef) -> Difference {
         const AFRESH: &str = "when the same inputs are created afresh";
-        let (label, path) = place;
+        let (object_id, path) = field_ref;
         let Views { seen, fresh } = self.current();
-        let ours = seen.values(place);
-        let theirs = fresh.as_ref().map(|fresh| fresh.values(place)).unwrap_or_default();
+        let ours = seen.values(field_ref);
+        let theirs = fresh.as_ref().map(|fresh| fresh.values(field_ref)).unwrap_or_default();
         if path.is_empty() {
-            let is_declared = object(&point.seen.state, label).is_some_and(|it| it.contains_key(CHILD_MARKER));
+            let is_declared = object(&point.seen.state, object_id).is_some_and(|it| it.contains_key(CHILD_MARKER));
             let (how, cause) = match (ours.len(), theirs.len()) {
                 (0, _) => (
                     "it is missing, but exists".into(),
@@ -279,7 +289,7 @@ impl<F: AnyFactory> Check<'_, F> {
                     "the controller does not bring the number of these objects up to date",
                 ),
             };
-            return Difference::new(label, format!("{how} {AFRESH}")).because(cause);
+            return Difference::new(object_id, format!("{how} {AFRESH}")).because(cause);
         }
         let (ours, theirs) = ours.into_iter().zip(theirs).find(|(a, b)| a != b).unwrap_or_default();
         let cause = match (condition_type(path), ours, theirs) {
@@ -296,18 +306,18 @@ impl<F: AnyFactory> Check<'_, F> {
                 "a field keeps the value of earlier inputs; if that is intended, use `Explorer::ignore`".into()
             }
         };
-        let how = match is_secret(label) {
+        let how = match is_secret(object_id) {
             true => format!("is different {AFRESH}"),
             false => format!("is {}, but {} {AFRESH}", quote(ours), quote(theirs)),
         };
-        Difference::in_field(place, &how).because(cause)
+        Difference::in_field(field_ref, &how).because(cause)
     }
 }
 
 /// The views say only whether a generation is the current one, so one that stays behind does not look unchanged.
-fn is_generation_behind(views: &Views, place: &Place) -> bool {
-    let is = |view: &View, wanted: &str| view.values(place).into_iter().flatten().any(|value| value == wanted);
-    matches!(place.1.as_str(), "status.observedGeneration" | "status.conditions[Ready].observedGeneration")
+fn is_generation_behind(views: &Views, field_ref: &FieldRef) -> bool {
+    let is = |view: &View, wanted: &str| view.values(field_ref).into_iter().flatten().any(|value| value == wanted);
+    matches!(field_ref.1.as_str(), "status.observedGeneration" | "status.conditions[Ready].observedGeneration")
         && is(&views.seen, OUTDATED)
         && views.fresh.as_ref().is_some_and(|fresh| is(fresh, CURRENT))
 }

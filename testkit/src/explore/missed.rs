@@ -22,7 +22,7 @@ struct Suspect {
     relation: Relation,
     subscription: Subscription,
     resource: String,
-    label: String,
+    object_id: String,
 }
 
 /// The likely cause if `keys`, which were not reconciled after `writes`, turn out to have been out of date.
@@ -67,11 +67,11 @@ impl Suspect {
             Relation::Unknown
         };
         let subscription = subscription(factory, reconciled, &resource);
-        Some(Suspect { relation, subscription, label: format!("{resource} {key}"), resource })
+        Some(Suspect { relation, subscription, object_id: format!("{resource} {key}"), resource })
     }
 
     fn describe(&self) -> String {
-        let Suspect { resource, label, .. } = self;
+        let Suspect { resource, object_id, .. } = self;
         let why = match (self.relation, self.subscription) {
             (Relation::Primary, _) => "a predicate dropped the event".into(),
             (Relation::Child, Subscription::None | Subscription::TrackedReads) => {
@@ -92,6 +92,6 @@ impl Suspect {
                 format!("it has no source of {resource}; add `watches`, or `reads` with `cx.read`")
             }
         };
-        format!("the controller missed a change of {label}: {why}")
+        format!("the controller missed a change of {object_id}: {why}")
     }
 }

@@ -52,7 +52,7 @@ pub(super) fn play<F: AnyFactory>(
             Err(Stop::Failed(error)) => failed = Some(error),
         }
     }
-    let finding = |Difference { place: (object, _), how, cause, .. }, until: usize| {
+    let finding = |Difference { field_ref: (object, _), how, cause, .. }, until: usize| {
         let fault = plan.describe(|step| &workload.steps[step].0);
         let cause = cause.unwrap_or_else(|| plan.likely_cause());
         Finding {

@@ -147,9 +147,9 @@ pub(super) fn stop(factory: &FactoryCore, timeout: Duration) -> Result<(), Error
     factory.lives().wait_none(timeout).map_err(|error| Error::Timeout(format!("stopping the controller: {error}")))
 }
 
-fn require_controller(factory: &FactoryCore, place: &str) -> Result<(), Error> {
+fn require_controller(factory: &FactoryCore, field_ref: &str) -> Result<(), Error> {
     match factory.controllers().is_empty() {
-        true => Err(Error::Setup(format!("no controller was started on {place}"))),
+        true => Err(Error::Setup(format!("no controller was started on {field_ref}"))),
         false => Ok(()),
     }
 }

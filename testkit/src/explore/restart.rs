@@ -3,7 +3,7 @@
 //! A value that changes only the first time was out of date: the controller had missed a change. One that keeps changing
 //! does not follow from the inputs. That is allowed in a status and in annotations.
 
-use super::difference::{CHILD_MARKER, Difference, Place, differing, is_informational, is_secret, quote};
+use super::difference::{CHILD_MARKER, Difference, FieldRef, differing, is_informational, is_secret, quote};
 use super::order;
 use super::times::has_fraction;
 use crate::error::Error;
@@ -63,7 +63,7 @@ pub(super) fn observe(
 
 /// A time in whole seconds shows that it is renewed only once the clock has moved on.
 fn has_coarse_time(snapshot: &Snapshot) -> bool {
-    let objects = snapshot.iter().filter(|(label, _)| !label.starts_with("customresourcedefinitions."));
+    let objects = snapshot.iter().filter(|(object_id, _)| !object_id.starts_with("customresourcedefinitions."));
     objects.flat_map(|(_, fields)| fields).any(|(path, value)| {
         !path.starts_with("status.")
             && !path.starts_with("metadata.")
@@ -74,18 +74,20 @@ fn has_coarse_time(snapshot: &Snapshot) -> bool {
 
 impl Repetition {
     /// The most telling change that is not exempt.
-    pub(super) fn judge(&self, is_exempt: impl Fn(&Place) -> bool) -> Option<Difference> {
-        let changes = self.changes().into_iter().filter(|(place, _)| place.1 != CHILD_MARKER && !is_exempt(place));
-        let differences = changes.filter_map(|(place, changed)| self.judge_change(&place, &changed));
-        differences.min_by_key(|it| (is_informational(&it.place.1), it.place.1.starts_with("metadata.")))
+    pub(super) fn judge(&self, is_exempt: impl Fn(&FieldRef) -> bool) -> Option<Difference> {
+        let changes =
+            self.changes().into_iter().filter(|(field_ref, _)| field_ref.1 != CHILD_MARKER && !is_exempt(field_ref));
+        let differences = changes.filter_map(|(field_ref, changed)| self.judge_change(&field_ref, &changed));
+        differences.min_by_key(|it| (is_informational(&it.field_ref.1), it.field_ref.1.starts_with("metadata.")))
     }
 
-    fn changes(&self) -> BTreeMap<Place, Changed<'_>> {
-        let mut changes = BTreeMap::<Place, Changed<'_>>::new();
+    fn changes(&self) -> BTreeMap<FieldRef, Changed<'_>> {
+        let mut changes = BTreeMap::<FieldRef, Changed<'_>>::new();
         for (round, pair) in self.snapshots.windows(2).enumerate() {
-            for label in pair[0].keys().chain(pair[1].keys().filter(|&label| !pair[0].contains_key(label))) {
-                let before = pair[0].get(label);
-                let after = pair[1].get(label);
+            for object_id in pair[0].keys().chain(pair[1].keys().filter(|&object_id| !pair[0].contains_key(object_id)))
+            {
+                let before = pair[0].get(object_id);
+                let after = pair[1].get(object_id);
                 let paths = match before.zip(after) {
                     Some((a, b)) if a.get("metadata.uid") == b.get("metadata.uid") => {
                         differing(a, b).cloned().collect()
@@ -93,7 +95,7 @@ impl Repetition {
                     Some(_) | None => vec![String::new()],
                 };
                 for path in paths {
-                    let entry = changes.entry((label.clone(), path)).and_modify(|it| it.was_outdated = false);
+                    let entry = changes.entry((object_id.clone(), path)).and_modify(|it| it.was_outdated = false);
                     entry.or_insert(Changed { before, after, was_outdated: round == 0 });
                 }
             }
@@ -101,18 +103,18 @@ impl Repetition {
         changes
     }
 
-    fn judge_change(&self, place: &Place, changed: &Changed<'_>) -> Option<Difference> {
-        let (label, path) = place;
+    fn judge_change(&self, field_ref: &FieldRef, changed: &Changed<'_>) -> Option<Difference> {
+        let (object_id, path) = field_ref;
         let trigger = self.trigger;
         let missed = self.suspect.as_deref().unwrap_or(MEMORY_CAUSE);
         let cause = if changed.was_outdated { missed } else { UNSTABLE_CAUSE };
         let (before, after) = match (changed.before, changed.after) {
-            (None, _) => return Some(Difference::new(label, format!("{trigger} creates it")).because(missed)),
-            (_, None) => return Some(Difference::new(label, format!("{trigger} deletes it")).because(missed)),
+            (None, _) => return Some(Difference::new(object_id, format!("{trigger} creates it")).because(missed)),
+            (_, None) => return Some(Difference::new(object_id, format!("{trigger} deletes it")).because(missed)),
             _ if path.is_empty() => {
                 let cause = "the controller deletes an object that is up to date when it reconciles again, or had missed a change";
                 let cause = self.suspect.as_deref().filter(|_| changed.was_outdated).unwrap_or(cause);
-                return Some(Difference::new(label, format!("{trigger} replaces it")).because(cause));
+                return Some(Difference::new(object_id, format!("{trigger} replaces it")).because(cause));
             }
             (Some(before), Some(after)) => (before, after),
         };
@@ -125,17 +127,17 @@ impl Repetition {
         }
         if let Some(list) = reordered {
             let how = format!("{trigger} changes the order in {list}");
-            return Some(Difference { how, ..Difference::in_field(place, "") }.because(order::CAUSE));
+            return Some(Difference { how, ..Difference::in_field(field_ref, "") }.because(order::CAUSE));
         }
         let is_bare_time = is_clock && old.is_some_and(|value| value.trim_matches('"') == TIME);
         if is_bare_time && self.is_periodic && !path.starts_with("spec.") {
             return None;
         }
-        let how = match is_secret(label) {
+        let how = match is_secret(object_id) {
             true => format!("{trigger} changes {path}"),
             false => format!("{trigger} changes {path} from {} to {}", quote(before.get(path)), quote(after.get(path))),
         };
         let cause = Some(if is_clock { UNSTABLE_CAUSE } else { cause }.into());
-        Some(Difference { place: place.clone(), how, cause, may_be_chance: is_informational(path) })
+        Some(Difference { field_ref: field_ref.clone(), how, cause, may_be_chance: is_informational(path) })
     }
 }

@@ -16,30 +16,30 @@ impl Baseline<'_> {
     ) -> Option<Difference> {
         let unusual = outcome.rollbacks.iter().filter(|rollback| !self.is_usual(rollback, part));
         let bugs = unusual.filter(|rollback| {
-            let (label, path) = &rollback.place;
+            let (object_id, path) = &rollback.field_ref;
             let excuse = self.excuse(rollback, &fault.fault);
-            excuse.inspect(|why| masked(format!("{label}: {path} goes back to an earlier value {why}"))).is_none()
+            excuse.inspect(|why| masked(format!("{object_id}: {path} goes back to an earlier value {why}"))).is_none()
         });
         // An annotation with a hash goes back together with the field that matters.
-        let Rollback { place, from, to, .. } = bugs.min_by_key(|it| it.place.1.starts_with("metadata."))?;
-        let how = match is_secret(&place.0) {
+        let Rollback { field_ref, from, to, .. } = bugs.min_by_key(|it| it.field_ref.1.starts_with("metadata."))?;
+        let how = match is_secret(&field_ref.0) {
             true => "went back to an earlier value".into(),
             false => format!("went back from {} to {}", quote(from.as_ref()), quote(to.as_ref())),
         };
-        Some(Difference { may_be_chance: true, ..Difference::in_field(place, &how) })
+        Some(Difference { may_be_chance: true, ..Difference::in_field(field_ref, &how) })
     }
 
     /// Conditions report passing states, and so does a status field that ever goes back without a fault.
     fn is_usual(&self, rollback: &Rollback, part: &Plan) -> bool {
-        let (label, path) = &rollback.place;
+        let (object_id, path) = &rollback.field_ref;
         let steps = if path.starts_with("status.") { 0..=self.runs[0].len() - 1 } else { part.steps() };
-        self.rules.ignores(label, path)
+        self.rules.ignores(object_id, path)
             || path.contains("conditions[")
-            || self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|it| it.reverted.contains(&rollback.place))
+            || self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|it| it.reverted.contains(&rollback.field_ref))
     }
 
     fn excuse(&self, rollback: &Rollback, fault: &Kind) -> Option<&'static str> {
-        let is_status = rollback.place.1.starts_with("status.");
+        let is_status = rollback.field_ref.1.starts_with("status.");
         match fault {
             Kind::Stale { .. } if !self.subject.is_manager => {
                 Some("after a stale restart, which only a Manager prevents")

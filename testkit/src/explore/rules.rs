@@ -7,7 +7,7 @@ use informer_runtime::__private::FailingKey;
 
 #[derive(Default)]
 pub(super) struct Rules {
-    /// Prefixes of labels and paths.
+    /// Prefixes of ids and paths.
     pub(super) ignored: Vec<(String, String)>,
     /// Prefixes of keys.
     pub(super) expected_failures: Vec<String>,
@@ -19,8 +19,8 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    pub(super) fn ignores(&self, label: &str, path: &str) -> bool {
-        self.ignored.iter().any(|(object, field)| label.starts_with(object) && path.starts_with(field))
+    pub(super) fn ignores(&self, object_id: &str, path: &str) -> bool {
+        self.ignored.iter().any(|(object, field)| object_id.starts_with(object) && path.starts_with(field))
     }
 
     pub(super) fn skips(&self, id: &str) -> bool {
@@ -58,11 +58,11 @@ impl Rules {
     ) -> Option<Difference> {
         let now = outcome.failing.iter().filter(|it| !may_fail(it)).map(|it| (it, "still fails"));
         let earlier = previous.into_iter().flat_map(|previous| &previous.failing);
-        let hidden = earlier.filter(|it| outcome.deleted_by_others.contains(&label(it)));
+        let hidden = earlier.filter(|it| outcome.deleted_by_others.contains(&object_id(it)));
         let mut all = now.chain(hidden.map(|it| (it, "failed until it was deleted")));
         let (failing, how) = all.find(|(failing, _)| !self.expects_failure(failing))?;
         let how = format!("its reconcile {how} (see Explorer::expect_failure): {}", failing.message);
-        let difference = Difference::new(&label(failing), how);
+        let difference = Difference::new(&object_id(failing), how);
         Some(if previous.is_some() { difference.because("a reconcile keeps failing") } else { difference })
     }
 
@@ -73,12 +73,12 @@ impl Rules {
         let panics = panics.map(|panic| format!("{}: it causes a panic as expected", panic_label(panic)));
         ignored.chain(panics).chain(run.iter().flat_map(|outcome| &outcome.failing).map(|failing| {
             let why = if self.expects_failure(failing) { "as expected" } else { "after a step, and recovers later" };
-            format!("{}: its reconcile fails {why}", label(failing))
+            format!("{}: its reconcile fails {why}", object_id(failing))
         }))
     }
 }
 
-fn label(failing: &FailingKey) -> String {
+fn object_id(failing: &FailingKey) -> String {
     format!("{} {}", failing.resource, failing.key)
 }
 

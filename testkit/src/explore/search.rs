@@ -1,7 +1,7 @@
 //! [`Search`]: one exploration. It runs the checks that need no fault, tries the faults, and confirms what looks like a finding.
 
 use super::baseline::{Baseline, Verdict};
-use super::difference::{CHILD_MARKER, Difference, Place};
+use super::difference::{CHILD_MARKER, Difference, FieldRef};
 use super::history::Outcome;
 use super::plan::{Kind, Plan};
 use super::play::{Played, play};
@@ -27,7 +27,7 @@ pub(super) struct Search<'a, F> {
     workload: &'a Workload<F>,
     baseline: Baseline<'a>,
     /// The differences after which a run without faults was made.
-    rechecked: BTreeSet<Place>,
+    rechecked: BTreeSet<FieldRef>,
     /// The steps whose idle point has had many restarts.
     restarted: BTreeSet<usize>,
     /// A finding needs no fault. The runs without faults are then no reference for others.
@@ -191,7 +191,7 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         let usual: Vec<_> =
             self.baseline.runs.iter().flatten().flat_map(|it| &it.warnings).map(|it| &it.text).collect();
         for warning in outcome.warnings.iter().filter(|it| !usual.contains(&&it.text) && !rules.skips("warning")) {
-            let Difference { place: (object, path), how, cause, .. } = warnings::difference(warning);
+            let Difference { field_ref: (object, path), how, cause, .. } = warnings::difference(warning);
             if !rules.ignores(&object, &path) {
                 let fault = plan.describe(|step| &self.workload.steps[step].0);
                 self.report.add(Finding::new(plan.to_string(), fault, cause.unwrap_or_default(), object, how));
@@ -204,10 +204,10 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         self.is_baseline_wrong |= self.add_step_finding(check, step, difference, writes);
     }
 
-    /// Returns false if the user has skipped the check or ignores the place.
+    /// Returns false if the user has skipped the check or ignores the field.
     fn add_step_finding(&mut self, check: &str, step: usize, difference: Difference, writes: Vec<String>) -> bool {
         let id = format!("{check}/{step}");
-        let Difference { place: (object, path), how, cause, .. } = difference;
+        let Difference { field_ref: (object, path), how, cause, .. } = difference;
         if self.baseline.rules.skips(&id) || self.baseline.rules.ignores(&object, &path) {
             return false;
         }
@@ -228,18 +228,19 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         if self.baseline.reorders_steps(plan) {
             return Ok(Played { is_inapplicable: true, ..Played::default() });
         }
-        let mut unconfirmed = Vec::<Place>::new();
+        let mut unconfirmed = Vec::<FieldRef>::new();
         // Each repetition follows a new run without faults, or adds to `unconfirmed`.
         loop {
             let (played, evidence) = self.play_plan(plan)?;
             let Some(Evidence { part, outcome, difference }) = evidence else {
-                let line =
-                    |(label, path)| format!("{label}: {path} differed in {plan}, but not when that was repeated");
+                let line = |(object_id, path)| {
+                    format!("{object_id}: {path} differed in {plan}, but not when that was repeated")
+                };
                 self.masked.extend(unconfirmed.into_iter().map(line));
                 return Ok(played);
             };
             // A clock value that has moved on since the first runs also differs in a run that is made now.
-            if self.baseline.runs.len() < MAX_CLEAN_RUNS && self.rechecked.insert(difference.place.clone()) {
+            if self.baseline.runs.len() < MAX_CLEAN_RUNS && self.rechecked.insert(difference.field_ref.clone()) {
                 self.add_clean_run()?;
                 if !self.is_baseline_wrong && !matches!(plan.fault, Kind::Restart { .. }) {
                     self.check_agreement()?;
@@ -254,7 +255,7 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             if !difference.may_be_chance || unconfirmed.len() + 1 == SIGHTINGS {
                 return Ok(played);
             }
-            unconfirmed.push(difference.place);
+            unconfirmed.push(difference.field_ref);
         }
     }
 

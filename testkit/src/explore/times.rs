@@ -9,14 +9,16 @@ use crate::state::TIME;
 impl Baseline<'_> {
     /// A time in a spec that was not renewed. Whole seconds may stay the same by chance, so it must have a fraction.
     pub(super) fn omitted_time(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
-        let (place, _) = outcome.fields.iter().find(|&(place, field)| {
-            (!part.hides_a_step() && place.1.starts_with("spec.") && !self.rules.ignores(&place.0, &place.1))
+        let (field_ref, _) = outcome.fields.iter().find(|&(field_ref, field)| {
+            (!part.hides_a_step()
+                && field_ref.1.starts_with("spec.")
+                && !self.rules.ignores(&field_ref.0, &field_ref.1))
                 && field.masked.as_deref().is_some_and(|it| it.trim_matches('"') == TIME)
                 && field.value.as_deref().is_some_and(has_fraction)
                 && (field.existed && !field.overwritten)
-                && self.runs.iter().all(|run| run[part.last].overwrites(place))
+                && self.runs.iter().all(|run| run[part.last].overwrites(field_ref))
         })?;
-        Some(Difference::in_field(place, "keeps its time instead of getting a new one"))
+        Some(Difference::in_field(field_ref, "keeps its time instead of getting a new one"))
     }
 }
 

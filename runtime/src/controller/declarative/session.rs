@@ -107,9 +107,8 @@ impl Session {
         let resource = &self.primary.scope().resource;
         let is_parent = |object: &Value| object["metadata"]["uid"] == self.parent.reference.uid;
         // A write may return only the metadata, a `Scale`, or another API version.
-        let is_whole = |object: &Value| {
-            object["kind"] == *resource.kind && object["apiVersion"] == resource.api_version()
-        };
+        let is_whole =
+            |object: &Value| object["kind"] == *resource.kind && object["apiVersion"] == resource.api_version();
         let response = self.scope.progress.lock().parent_response.take();
         match response.and_then(|body| decode(&body).ok()) {
             Some(object) if is_parent(&object) && is_whole(&object) => Ok(Some(object)),

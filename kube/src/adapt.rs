@@ -45,13 +45,14 @@ macro_rules! adapt_kube {
         #[allow(dead_code)]
         fn resource<K: kube::Resource<DynamicType = (), Scope: 'static>>() -> $crate::__private::Resource {
             use ::std::any::TypeId;
-            $crate::__private::Resource {
-                group: K::group(&()).into_owned().into(),
-                version: K::version(&()).into_owned().into(),
-                plural: K::plural(&()).into_owned().into(),
-                kind: K::kind(&()).into_owned().into(),
-                namespaced: TypeId::of::<K::Scope>() != TypeId::of::<kube::core::ClusterResourceScope>(),
-            }
+            let namespaced = TypeId::of::<K::Scope>() != TypeId::of::<kube::core::ClusterResourceScope>();
+            $crate::__private::Resource::dynamic(
+                &K::group(&()),
+                &K::version(&()),
+                &K::plural(&()),
+                &K::kind(&()),
+                namespaced,
+            )
         }
 
         /// Describes an informer of all objects of `K`.

@@ -142,5 +142,6 @@ async fn deserialize_guard_shows_an_invalid_object_to_the_reconciler() {
         Arc::clone(&seen),
     );
     start(&factory).await;
-    until("the invalid object", || *seen.lock().unwrap() == ["missing field `data`"]).await;
+    until("the invalid object", || !seen.lock().unwrap().is_empty()).await;
+    assert_eq!(*seen.lock().unwrap(), ["Missing field data"]);
 }

@@ -2,6 +2,7 @@
 
 mod agreement;
 mod baseline;
+mod causes;
 mod check;
 mod deletes;
 mod dependence;

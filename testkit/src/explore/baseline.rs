@@ -1,5 +1,6 @@
 //! [`Baseline`]: what the runs without faults did. It yields the faults to try, and judges their outcomes.
 
+use super::causes;
 use super::dependence::Dependence;
 use super::difference::{CHILD_MARKER, Difference, FieldRef, differing, is_informational, is_secret, quote, values};
 use super::history::Outcome;
@@ -164,7 +165,7 @@ impl<'a> Baseline<'a> {
                     || (is_informational(&field_ref.1) && self.is_exempt(field_ref))
             };
             let changed = outcome.repetitions.iter().find_map(|repetition| repetition.judge(is_exempt));
-            return changed.map_or(Verdict::Same, Verdict::Differs);
+            return changed.map_or(Verdict::Same, |changed| Verdict::Differs(causes::of_repetition(changed, outcome)));
         }
         if fault.hides_a_step() && self.avoids_failure(part.last, outcome) {
             return Verdict::Incomparable;
@@ -190,7 +191,9 @@ impl<'a> Baseline<'a> {
             return Verdict::Differs(difference);
         }
         let expected = &self.runs[0][part.last];
-        let pairs = self.pairs(&expected.state, &outcome.state);
+        let mut pairs = self.pairs(&expected.state, &outcome.state);
+        // A missing or extra object is reported before a field.
+        pairs.sort_by_key(|(_, expected, found)| expected.len() == found.len());
         if pairs.iter().any(|pair| differs_through_test(pair, [expected, outcome])) {
             return Verdict::Incomparable;
         }
@@ -220,13 +223,19 @@ impl<'a> Baseline<'a> {
                 (expected, found, true) => format!("there are {found} instead of {expected}"),
                 (expected, found, false) => format!("there are {found} with the fault, and {expected} without it"),
             };
-            return is_compared(&field_ref("")).then(|| Difference::new(object_id, how));
+            return is_compared(&field_ref(""))
+                .then(|| causes::of_count(Difference::new(object_id, how), expected, found));
         }
         let (expected, found, path) = expected.iter().zip(found).find_map(|(expected, found)| {
             let paths = differing(expected, found).filter(|path| is_compared(&field_ref(path)));
             // The marker has a hash of the fields that matter.
-            Some((expected, found, paths.filter(|path| *path != CHILD_MARKER).min()?))
+            let paths = paths.filter(|path| *path != CHILD_MARKER);
+            // A message only describes what another field says.
+            Some((expected, found, paths.min_by_key(|path| (path.ends_with(".message"), *path))?))
         })?;
+        if let Some(difference) = causes::of_conditions(&field_ref(path), expected, found) {
+            return Some(difference);
+        }
         if let Some(list) = order::reordered(expected, found, path) {
             return Some(
                 Difference::in_field(&field_ref(list), "has another order than without the fault")

@@ -298,7 +298,7 @@ impl<F: AnyFactory> Check<'_, F> {
             ),
             (Some(name), ..) => format!("the condition {name} is not kept up to date; state it on every path"),
             (None, _, None) => {
-                "a field is not removed when it is no longer wanted; a merge patch removes only what it sets to null"
+                "a field is not removed when it is no longer wanted; merging keeps old keys, and a merge patch must set them to null"
                     .into()
             }
             (None, None, _) => "an update leaves out a field that the creation sets".into(),

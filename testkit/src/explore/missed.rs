@@ -89,7 +89,9 @@ impl Suspect {
                     .into()
             }
             (Relation::ServerRead | Relation::Unknown, Subscription::None) => {
-                format!("it has no source of {resource}; add `watches`, or `reads` with `cx.read`")
+                format!(
+                    "it has no source of {resource}; add `fetches` with `cx.fetch`, `reads` with `cx.read`, or `watches`"
+                )
             }
         };
         format!("the controller missed a change of {object_id}: {why}")

@@ -63,7 +63,8 @@ pub struct Report {
 
 impl Report {
     pub(super) fn add(&mut self, finding: Finding) {
-        match self.findings.iter_mut().find(|known| known.has_same_cause(&finding)) {
+        let related = self.findings.iter_mut().filter(|known| known.has_same_cause(&finding));
+        match related.min_by_key(|known| known.cause != finding.cause) {
             Some(known) if known.id == finding.id || known.also.contains(&finding.id) => {}
             Some(known) => known.also.push(finding.id),
             None => self.findings.push(finding),

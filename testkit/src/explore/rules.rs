@@ -44,7 +44,7 @@ impl Rules {
     pub(super) fn panic(&self, outcome: &Outcome) -> Option<Difference> {
         let panic = outcome.panics.iter().find(|panic| !self.expects_panic(panic))?;
         Some(
-            Difference::new(&panic_label(panic), format!("{panic} (see Explorer::expect_failure)"))
+            Difference::new(&panic_object_id(panic), format!("{panic} (see Explorer::expect_failure)"))
                 .because("the controller panics"),
         )
     }
@@ -70,7 +70,7 @@ impl Rules {
     pub(super) fn masked<'a>(&'a self, run: &'a [Outcome]) -> impl Iterator<Item = String> {
         let ignored = self.ignored.iter().map(|(object, field)| format!("{object}*: {field}* is ignored"));
         let panics = run.iter().flat_map(|outcome| &outcome.panics);
-        let panics = panics.map(|panic| format!("{}: it causes a panic as expected", panic_label(panic)));
+        let panics = panics.map(|panic| format!("{}: it causes a panic as expected", panic_object_id(panic)));
         ignored.chain(panics).chain(run.iter().flat_map(|outcome| &outcome.failing).map(|failing| {
             let why = if self.expects_failure(failing) { "as expected" } else { "after a step, and recovers later" };
             format!("{}: its reconcile fails {why}", object_id(failing))
@@ -82,6 +82,6 @@ fn object_id(failing: &FailingKey) -> String {
     format!("{} {}", failing.resource, failing.key)
 }
 
-fn panic_label(Panic { site, .. }: &Panic) -> String {
+fn panic_object_id(Panic { site, .. }: &Panic) -> String {
     site.key.as_ref().map_or_else(|| site.resource.clone(), |key| format!("{} {key}", site.resource))
 }

@@ -11,6 +11,7 @@ use super::rules::Rules;
 use super::run::{Run, Workload};
 use super::{deletes, leftover, warnings};
 use crate::error::Error;
+use informer_runtime::__private::FailingKey;
 use informer_runtime::testing::AnyFactory;
 use std::collections::BTreeSet;
 
@@ -106,7 +107,7 @@ impl<'a, F: AnyFactory> Search<'a, F> {
             let may_fail = part.last + 1 < self.workload.steps.len();
             let failure = rules.panic(&outcome).or_else(|| rules.failure(&outcome, |_| may_fail, outcomes.last()));
             outcomes.push(outcome);
-            failure.map_or(Verdict::Same, Verdict::Differs)
+            failure.map_or(Verdict::Same, |failure| Verdict::Differs(self.with_first_failure(failure, &outcomes)))
         })?;
         self.report_warnings(&outcomes);
         self.is_baseline_wrong |= !played.findings.is_empty();
@@ -121,6 +122,18 @@ impl<'a, F: AnyFactory> Search<'a, F> {
         self.baseline.subject = run.subject;
         self.baseline.add(outcomes);
         Ok(())
+    }
+
+    /// Names the step in which the key began to fail, if that is not the last of `run`.
+    fn with_first_failure(&self, failure: Difference, run: &[Outcome]) -> Difference {
+        let is_key = |key: &FailingKey| format!("{} {}", key.resource, key.key) == failure.field_ref.0;
+        let earlier = run[..run.len() - 1].iter().enumerate().rev();
+        match earlier.take_while(|(_, outcome)| outcome.failing.iter().any(is_key)).last() {
+            Some((step, _)) => {
+                failure.because(format!("a reconcile keeps failing since {:?}", self.workload.steps[step].0))
+            }
+            None => failure,
+        }
     }
 
     fn check_deletes(&mut self) -> Result<(), Error> {

@@ -1,5 +1,6 @@
 //! Tests of the explorer. Most have a buggy controller and its correct twin.
 
+mod causes;
 mod declared;
 mod failures;
 mod false_alarms;

@@ -34,7 +34,7 @@ mod workers;
 
 pub use crate::observe::Awaited;
 pub use added::SourceHandle;
-pub(crate) use barrier::{Barrier, start_without_failing_informers};
+pub(crate) use barrier::{Barrier, SyncLimits, start_without_failing_informers};
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;

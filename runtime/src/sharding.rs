@@ -7,6 +7,8 @@ mod host;
 mod options;
 mod poller;
 mod slot;
+mod sources;
+mod withdrawal;
 
 pub(crate) use group::{ShardGroup, ShardStatus};
 #[doc(hidden)]
@@ -14,4 +16,4 @@ pub use host::{ManagedFactory, ShardHost};
 pub use options::Sharding;
 #[doc(hidden)]
 pub use poller::{LeasePoller, PollStep};
-pub(crate) use slot::{ABORT_TIMEOUT, ShardFailure, SyncLimits};
+pub(crate) use slot::{ABORT_TIMEOUT, ShardFailure};

@@ -9,6 +9,30 @@ use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::time::{Duration, Time};
 
+/// What a manager does about caches that do not sync or catch up.
+#[derive(Clone, Copy)]
+pub(crate) struct SyncLimits {
+    pub(crate) timeout: Duration,
+    /// Only the controllers of such a cache wait, and the manager does not fail after the timeout.
+    pub(crate) holds_controllers: bool,
+}
+
+impl SyncLimits {
+    /// True if a shard fails whose sources have not synced after this long.
+    pub(crate) fn is_late(self, waited: Duration) -> bool {
+        !self.holds_controllers && waited >= self.timeout
+    }
+
+    /// True if a source of one of the factory's controllers has never synced, and keeps failing.
+    pub(crate) fn has_failing_source(self, factory: &FactoryCore) -> bool {
+        let mut sources = Vec::new();
+        for controller in factory.controllers() {
+            controller.add_source_caches(&mut sources);
+        }
+        sources.iter().any(|cache| cache.fails_to_sync(skip_after(self.timeout)))
+    }
+}
+
 /// A wait for all caches of a factory to confirm one round of catching up.
 pub(crate) struct Barrier {
     round: Round,
@@ -25,25 +49,46 @@ impl Barrier {
     ///
     /// # Errors
     ///
-    /// The caches that are still behind after `timeout`.
-    pub(crate) fn poll(&mut self, factory: &FactoryCore, timeout: Duration) -> Result<(), Vec<Lagging>> {
+    /// The caches that are still behind after the timeout.
+    pub(crate) fn poll(&mut self, factory: &FactoryCore, limits: SyncLimits) -> Result<(), Vec<Lagging>> {
         if factory.is_fresh() {
             return Ok(());
         }
         let controllers = factory.controllers();
         let mut caches = factory.registry().caches();
         controllers.iter().for_each(|controller| controller.add_source_caches(&mut caches));
-        let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, timeout)).collect();
         let waited = factory.clock().now().since(self.since);
+        // A starting server briefly refuses requests too.
+        if limits.holds_controllers && waited >= skip_after(limits.timeout) {
+            caches.retain(|cache| !self.skip_if_refused(cache, factory));
+        }
+        let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, limits.timeout)).collect();
         if behind.is_empty() {
             factory.fresh.store(true, Ordering::SeqCst);
             factory.controllers().iter().for_each(|controller| controller.signal().notify());
-        } else if waited >= timeout {
+        } else if waited >= limits.timeout {
             return Err(behind);
         } else if waited >= GATE_PATIENCE && !std::mem::replace(&mut self.reported, true) {
             factory.observe(&Observed::CachesBehind { informers: &behind });
         }
         Ok(())
+    }
+
+    /// Skips a cache that has synced, but has since lost its CRD or permission. Returns true if it is skipped.
+    fn skip_if_refused(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore) -> bool {
+        let status = cache.status();
+        if !status.synced.load(Ordering::Acquire) || !status.is_refused() {
+            return false;
+        }
+        let Some(lag) = cache.poll_catch_up(self.round) else { return false };
+        if !status.freshness.is_skipped() {
+            factory.observe(&Observed::Ignored(&format!(
+                "the controllers that use this cache wait, and the others run: {lag}"
+            )));
+            cache.fail_early_readers();
+        }
+        cache.skip(self.round);
+        true
     }
 
     /// An informer that has never synced and keeps failing is skipped. Only the controllers that have it as a source wait for it.

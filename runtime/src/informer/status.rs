@@ -112,8 +112,12 @@ impl Status {
 
     /// True if it has never listed because of a 403 or 404. It then holds no outdated objects.
     pub(crate) fn cannot_sync(&self) -> bool {
-        !self.synced.load(Ordering::Acquire)
-            && self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
+        !self.synced.load(Ordering::Acquire) && self.is_refused()
+    }
+
+    /// True if the last failure was a 403 or 404.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
     }
 
     /// Wakes the waiters after a change of the store.

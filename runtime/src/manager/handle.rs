@@ -22,6 +22,7 @@ pub(super) struct Shared {
     /// The factories of the shards that run in this replica.
     pub(super) shards: Mutex<Vec<Arc<dyn ManagedFactory>>>,
     pub(super) shard_statuses: Mutex<Vec<ShardStatus>>,
+    pub(super) can_shards_work: AtomicBool,
     /// `run` returns an error.
     pub(super) failed: AtomicBool,
     pub(super) hooks: Arc<Hooks>,
@@ -52,7 +53,8 @@ impl ManagerHandle {
     }
 
     /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too. With leader
-    /// election or shards, the server must also have shown that this replica may update its Leases.
+    /// election or shards, the server must also have shown that this replica may update its Leases. With shards, the caches of
+    /// its first shard count too.
     ///
     /// It also runs the readiness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_ready(&self) -> bool {
@@ -73,7 +75,11 @@ impl ManagerHandle {
 
     /// Readiness without the user's checks.
     pub(super) fn is_serving(&self) -> bool {
-        self.has_synced() && self.can_take_part() && self.stop_reason().is_none() && !self.has_failed()
+        self.has_synced()
+            && self.can_take_part()
+            && self.can_shards_work()
+            && self.stop_reason().is_none()
+            && !self.has_failed()
     }
 
     /// False until the replica has shown that it could work, so that a rolling update does not replace one that does.
@@ -81,6 +87,11 @@ impl ManagerHandle {
         self.0.hooks.is_planning()
             || (self.elector().is_none_or(|elector| elector.can_take_part())
                 && self.0.shard_statuses.lock().iter().all(|shard| shard.can_take_part))
+    }
+
+    /// False until a shard has synced in this replica, unless the replica has no shard to run.
+    pub(super) fn can_shards_work(&self) -> bool {
+        self.0.hooks.is_planning() || self.0.can_shards_work.load(Ordering::Acquire)
     }
 
     pub(super) fn has_synced(&self) -> bool {

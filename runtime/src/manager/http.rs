@@ -41,6 +41,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
         "/readyz" if handle.has_synced() && !handle.can_take_part() => {
             probe(false, "this replica has not shown that it may update its Leases; see the log", &handle.0.readiness)
         }
+        "/readyz" if handle.has_synced() && !handle.can_shards_work() => {
+            probe(false, "no shard has synced in this replica; see the log", &handle.0.readiness)
+        }
         "/readyz" => {
             probe(handle.is_serving(), "the caches have not synced, or the manager is stopping", &handle.0.readiness)
         }

@@ -19,13 +19,13 @@ use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
 use super::task::{BoxError, RunWhen, Task, TaskBody, TaskFactory};
-use crate::controller::start_without_failing_informers;
+use crate::controller::{SyncLimits, start_without_failing_informers};
 use crate::error::Error;
 use crate::factory::FactoryOptions;
 use crate::informer::{InformerSpec, Round};
 use crate::leader::Elector;
 use crate::leader::host::Host;
-use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding, SyncLimits};
+use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
 use plan::Planning;
@@ -101,6 +101,7 @@ impl ManagerCore {
             factory,
             shards: Mutex::default(),
             shard_statuses: Mutex::default(),
+            can_shards_work: AtomicBool::new(true),
             failed: AtomicBool::new(false),
             hooks,
             tasks: Arc::default(),
@@ -147,7 +148,8 @@ impl ManagerCore {
     }
 
     fn new_task(&self, name: String, when: RunWhen) -> Task {
-        Task::new(name, when, Arc::clone(&self.handle.0.hooks), Arc::clone(self.handle.factory().changed()))
+        let factory = self.handle.factory();
+        Task::new(name, when, Arc::clone(&self.handle.0.hooks), Arc::clone(factory.changed()), factory.clock())
     }
 
     /// Implements `Manager::add_readiness_check`.
@@ -173,6 +175,7 @@ impl ManagerCore {
             return Err(invalid(format!("two controllers use the name {:?}", group.key().name())));
         }
         self.handle.0.shard_statuses.lock().extend(group.statuses());
+        self.handle.0.can_shards_work.store(false, Ordering::Release);
         self.groups.push(group);
         Ok(())
     }
@@ -219,6 +222,7 @@ impl ManagerCore {
             };
             if let Some(step) = step {
                 *self.handle.0.shard_statuses.lock() = self.groups.iter().flat_map(ShardGroup::statuses).collect();
+                self.handle.0.can_shards_work.store(self.can_shards_work(), Ordering::Release);
                 return step;
             }
         }
@@ -242,10 +246,23 @@ impl ManagerCore {
         drop(previous); // frees caches, so not under the lock
     }
 
+    fn sync_limits(&self) -> SyncLimits {
+        SyncLimits { timeout: self.sync_timeout, holds_controllers: self.starts_independently }
+    }
+
+    /// False until the shards have shown that this replica can do its work. With independent controllers, a part is enough.
+    fn can_shards_work(&self) -> bool {
+        let has_other_work = || {
+            self.starts_independently
+                && (self.groups.iter().any(ShardGroup::can_work) || !self.handle.factory().controllers().is_empty())
+        };
+        self.groups.iter().all(|group| group.can_work() || (group.is_withdrawn() && has_other_work()))
+    }
+
     /// A replica must not keep a shard that it cannot run. Returns true if the manager has begun to stop.
     fn supervise_shards(&mut self, now: Instant) -> bool {
         let time = self.handle.factory().clock().now();
-        let limits = SyncLimits { timeout: self.sync_timeout, holds_controllers: self.starts_independently };
+        let limits = self.sync_limits();
         match self.groups.iter_mut().find_map(|group| group.supervise(time, limits)) {
             None => return false,
             Some(ShardFailure::Informer(one)) if one.dead => {

@@ -3,6 +3,7 @@
 use super::exit::with_sources;
 use super::hooks::Hooks;
 use crate::api::{RequestReport, RequestScope, with_scope};
+use crate::clock::Clock;
 use crate::guard;
 use crate::leader::host::{Host, Job};
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -13,6 +14,10 @@ use std::fmt;
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::{Duration, Instant};
+
+/// How long a leader task that has failed waits before it starts again. The delay doubles with each failure in a row.
+const FIRST_RESTART_DELAY: Duration = Duration::from_secs(1);
+const MAX_RESTART_DELAY: Duration = Duration::from_secs(30);
 
 /// The error of a task or a health check.
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -67,10 +72,11 @@ pub struct Task {
     wake: Signal,
     /// Wakes the manager.
     changed: Arc<Signal>,
+    clock: Clock,
 }
 
 impl Task {
-    pub(super) fn new(name: String, when: RunWhen, hooks: Arc<Hooks>, changed: Arc<Signal>) -> Self {
+    pub(super) fn new(name: String, when: RunWhen, hooks: Arc<Hooks>, changed: Arc<Signal>, clock: Clock) -> Self {
         Task {
             name,
             when,
@@ -83,6 +89,7 @@ impl Task {
             cancelled: AtomicBool::new(false),
             wake: Signal::new(),
             changed,
+            clock,
         }
     }
 
@@ -99,7 +106,8 @@ impl Task {
     pub(super) fn successor(&self) -> Option<(Task, TaskBody)> {
         let factory = self.take_factory()?;
         let body = factory();
-        let task = Task::new(self.name.clone(), self.when, Arc::clone(&self.hooks), Arc::clone(&self.changed));
+        let task =
+            Task::new(self.name.clone(), self.when, Arc::clone(&self.hooks), Arc::clone(&self.changed), self.clock);
         Some((task.repeated(factory), body))
     }
 
@@ -120,7 +128,7 @@ impl Task {
     }
 
     /// Implements `TaskContext::stopped_within`.
-    pub async fn stopped_within(&self, host: &dyn Host, timeout: Duration, now: fn() -> Instant) -> bool {
+    pub async fn stopped_within(&self, host: &dyn Host, timeout: Duration, now: impl Fn() -> Instant) -> bool {
         let until = deadline(now(), timeout);
         loop {
             let seen = self.wake.generation();
@@ -173,8 +181,45 @@ impl Task {
 
     pub(super) fn spawn(self: &Arc<Self>, body: TaskBody, host: &Arc<dyn Host>, now: Instant) {
         *self.state.lock() = State::Starting(now);
-        let run = Run { body: Some(body(Arc::clone(self))), task: Arc::clone(self), result: None };
+        let mut body = body(Arc::clone(self));
+        if self.is_repeated {
+            body = Box::pin(Arc::clone(self).restart_after_errors(body, Arc::clone(host)));
+        }
+        let run = Run { body: Some(body), task: Arc::clone(self), result: None };
         host.spawn(&format!("informer-task-{}", self.name), Box::pin(run.run(Arc::clone(host))));
+    }
+
+    /// Runs `body`, and a new one after each error, until the task is stopped. An outage must not end the manager, and
+    /// it fails a request long before it costs the Lease.
+    async fn restart_after_errors(
+        self: Arc<Self>,
+        mut body: Job<'static, Result<(), BoxError>>,
+        host: Arc<dyn Host>,
+    ) -> Result<(), BoxError> {
+        let now = || self.clock.instant_now();
+        let mut delay = FIRST_RESTART_DELAY;
+        loop {
+            let started = now();
+            let cause = match body.await {
+                Err(error) if !self.is_stopping() => with_sources(&*error),
+                result => return result,
+            };
+            if now() > started + MAX_RESTART_DELAY {
+                delay = FIRST_RESTART_DELAY;
+            }
+            tracing::error!(
+                "the task \"{}\" failed, and starts again in {delay:?}: {}",
+                Escaped(&self.name),
+                Escaped(&cause)
+            );
+            let is_stopped = self.stopped_within(&*host, delay, now).await;
+            let factory = self.factory.lock().clone();
+            match factory {
+                Some(factory) if !is_stopped => body = factory()(Arc::clone(&self)),
+                Some(_) | None => return Ok(()),
+            }
+            delay = MAX_RESTART_DELAY.min(2 * delay);
+        }
     }
 
     async fn wait_until(&self, host: &dyn Host, condition: fn(&Task) -> bool) {

@@ -3,9 +3,13 @@
 use super::host::{ManagedFactory, ShardHost};
 use super::options::Sharding;
 use super::poller::{GROUP_LABEL, LeasePoller};
-use super::slot::{Phase, ShardFailure, Slot, SyncLimits};
+use super::slot::{Phase, ShardFailure, Slot};
+use super::sources::unsynced_informers;
+use super::withdrawal::Withdrawal;
 use crate::clock::random_seed;
+use crate::controller::SyncLimits;
 use crate::factory::FactoryCore;
+use crate::guard;
 use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::transport::send_gate::WriteFence;
@@ -13,7 +17,7 @@ use informer_core::leader::Input;
 use informer_core::selector::{Shard, ShardBy};
 use informer_core::sharding::Assignment;
 use informer_core::time::{Duration, Time};
-use informer_core::{Key, Resource};
+use informer_core::{Escaped, Key, Resource};
 use std::collections::BTreeMap;
 use std::mem;
 
@@ -49,8 +53,19 @@ pub(crate) struct ShardGroup {
     has_joined: bool,
     /// Stays true through later outages.
     can_take_part: bool,
+    ability: Ability,
     /// The last list that the candidates have received.
     listed_at: Time,
+}
+
+/// What is known about whether this replica can run a shard.
+enum Ability {
+    Unknown,
+    /// It has joined the group and got no shard, so it cannot find out.
+    Untested,
+    /// A shard has synced here. Stays so through later outages.
+    Proven,
+    Withdrawn(Withdrawal),
 }
 
 impl ShardGroup {
@@ -80,6 +95,7 @@ impl ShardGroup {
             member: None,
             has_joined: false,
             can_take_part: false,
+            ability: Ability::Unknown,
             listed_at: Time::ZERO,
         })
     }
@@ -91,11 +107,21 @@ impl ShardGroup {
     /// Starts and stops shards to match the assignment. Call it whenever the manager's `factory` signals a change.
     pub(crate) fn run(&mut self, factory: &FactoryCore, drain_timeout: Duration) {
         let now = || factory.clock().now();
-        self.join(factory);
+        if self.withdrawal().is_some_and(Withdrawal::poll_end) {
+            self.ability = Ability::Unknown;
+        }
+        if !self.is_withdrawn() {
+            self.join(factory);
+        }
         let assignment = self.poller.assignment.lock();
         let is_new_list = mem::replace(&mut self.listed_at, assignment.listed_at()) != assignment.listed_at();
-        let assigned: Vec<_> = self.shards.iter().copied().filter(|shard| assignment.is_assigned(*shard)).collect();
+        let mut assigned = self.shards.clone();
+        assigned.retain(|shard| assignment.is_assigned(*shard) && !self.is_withdrawn());
+        let is_listed = self.member.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
         drop(assignment);
+        if matches!(self.ability, Ability::Unknown) && is_listed && assigned.is_empty() {
+            self.ability = Ability::Untested;
+        }
         self.can_take_part |=
             self.listed_at > Time::ZERO && self.member.as_ref().is_some_and(|member| member.can_take_part());
 
@@ -116,6 +142,45 @@ impl ShardGroup {
                 slot.elector.handle(Input::Watched(""));
             }
             slot.enter(now, &self.poller, &*self.host);
+        }
+    }
+
+    /// True once a shard has synced in this replica, or the group has no shard for it.
+    pub(crate) fn can_work(&self) -> bool {
+        matches!(self.ability, Ability::Untested | Ability::Proven)
+    }
+
+    /// True while the replica stays out of the group, because the controller's sources cannot sync.
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.withdrawal().is_some()
+    }
+
+    fn withdrawal(&self) -> Option<&Withdrawal> {
+        match &self.ability {
+            Ability::Withdrawn(withdrawal) => Some(withdrawal),
+            Ability::Unknown | Ability::Untested | Ability::Proven => None,
+        }
+    }
+
+    /// Learns from the first shards whether this replica can run any, and leaves the group if it cannot.
+    fn test_ability(&mut self, now: Time, limits: SyncLimits) {
+        if matches!(self.ability, Ability::Proven | Ability::Withdrawn(_)) {
+            return;
+        }
+        if self.slots.values().any(|slot| slot.can_work(limits)) {
+            self.ability = Ability::Proven;
+        } else if let Some(withdrawal) = self.slots.values_mut().find_map(|slot| slot.withdraw(limits)) {
+            let cause = unsynced_informers(withdrawal.factory.core()).next().map(|lag| lag.to_string());
+            let message =
+                format!("leaving the shards of {} to other replicas: {}", self.key(), cause.unwrap_or_default());
+            _ = guard::call(|| tracing::warn!("{}", Escaped(&message)));
+            self.ability = Ability::Withdrawn(withdrawal);
+            if let Some(member) = &self.member {
+                member.handle(Input::Release);
+            }
+            for slot in self.slots.values_mut() {
+                slot.leave(now, limits.timeout);
+            }
         }
     }
 
@@ -159,7 +224,7 @@ impl ShardGroup {
 
     /// Leaves the group and hands all shards over. Call it until [`has_ended`](Self::has_ended).
     pub(crate) fn drain(&mut self, now: Time, timeout: Duration) {
-        self.poller.stop();
+        self.stop_polling();
         if let Some(member) = &self.member {
             member.handle(Input::Release);
         }
@@ -171,7 +236,7 @@ impl ShardGroup {
 
     /// Cancels all work and leaves the Leases to expire.
     pub(crate) fn abort(&mut self) {
-        self.poller.stop();
+        self.stop_polling();
         if let Some(member) = &self.member {
             member.handle(Input::Abandon);
         }
@@ -181,22 +246,37 @@ impl ShardGroup {
         }
     }
 
+    /// Stops the requests that decide whether this replica takes a shard.
+    fn stop_polling(&self) {
+        self.poller.stop();
+        if let Some(withdrawal) = self.withdrawal() {
+            withdrawal.stop();
+        }
+    }
+
     pub(crate) fn has_ended(&self) -> bool {
-        self.slots.is_empty() && self.member.as_ref().is_none_or(|member| member.check().is_err())
+        self.slots.is_empty()
+            && self.withdrawal().is_none_or(Withdrawal::has_stopped)
+            && self.member.as_ref().is_none_or(|member| member.check().is_err())
     }
 
     /// True while a shard waits for its caches or for its work to end, which nothing signals.
     pub(crate) fn needs_polling(&self) -> bool {
-        self.slots.values().any(|slot| slot.needs_polling())
+        self.slots.values().any(|slot| slot.needs_polling()) || self.withdrawal().is_some_and(Withdrawal::is_stopping)
     }
 
     /// The factories of the shards that may still have work running.
     pub(crate) fn factories(&self) -> impl Iterator<Item = &Arc<dyn ManagedFactory>> {
-        self.slots.values().flat_map(|slot| &slot.factory)
+        let withdrawn = self.withdrawal().map(|withdrawal| &withdrawal.factory);
+        self.slots.values().flat_map(|slot| &slot.factory).chain(withdrawn)
     }
 
     /// Supervises every shard, and returns the first failure.
     pub(crate) fn supervise(&mut self, now: Time, limits: SyncLimits) -> Option<ShardFailure> {
+        self.test_ability(now, limits);
+        if let Some(failed) = self.withdrawal().and_then(|withdrawal| withdrawal.failed_informer(now, limits)) {
+            return Some(ShardFailure::Informer(failed));
+        }
         self.slots.values_mut().find_map(|slot| slot.supervise(now, limits))
     }
 
@@ -206,6 +286,7 @@ impl ShardGroup {
         self.shards.iter().map(move |shard| {
             let slot = self.slots.get(&shard.index());
             let (state, is_running) = match slot.map(|slot| slot.phase) {
+                None if self.is_withdrawn() => ("left to other replicas, because a source does not sync", false),
                 None | Some(Phase::Ended) => ("not assigned", false),
                 Some(Phase::Campaigning) => ("waiting for the Lease", false),
                 Some(Phase::Acquired { .. }) => ("checking for shards of other settings", false),

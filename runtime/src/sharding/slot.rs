@@ -12,9 +12,10 @@
 
 use super::host::{ManagedFactory, ShardHost};
 use super::poller::LeasePoller;
-use crate::controller::Barrier;
+use super::sources::{can_any_controller_run, unsynced_informers, unsynced_source};
+use super::withdrawal::Withdrawal;
+use crate::controller::{Barrier, SyncLimits};
 use crate::error::Lagging;
-use crate::factory::FactoryCore;
 use crate::informer::Round;
 use crate::leader::Elector;
 use crate::sync::Arc;
@@ -33,14 +34,6 @@ pub(crate) enum ShardFailure {
     CachesBehind(Vec<Lagging>),
     /// Cancelled work under this candidate's Lease has not returned.
     Stuck(Arc<Elector>),
-}
-
-/// What becomes of a shard whose caches do not sync.
-#[derive(Clone, Copy)]
-pub(crate) struct SyncLimits {
-    pub(crate) timeout: Duration,
-    /// A controller whose source does not sync waits, instead of failing the manager after the timeout.
-    pub(crate) holds_controllers: bool,
 }
 
 /// One shard's election, and the factory that runs the shard while its Lease is held.
@@ -100,9 +93,7 @@ impl Slot {
             self.is_open.store(true, Ordering::Release);
             let factory = self.factory.get_or_insert_with(|| host.start_shard(self.shard, Arc::new(is_held))).core();
             self.barrier = Some(Barrier::new(factory, round));
-            for controller in factory.controllers() {
-                controller.signal().notify();
-            }
+            self.open();
             self.phase = Phase::Running { since: now() };
         }
     }
@@ -112,16 +103,49 @@ impl Slot {
         let factory = self.factory.as_ref()?.core();
         match self.phase {
             Phase::Running { since } => {
-                let is_late = !limits.holds_controllers && now.since(since) >= limits.timeout;
-                let mut lagging = factory.lagging().into_iter().chain(unsynced_source(factory));
-                let failed = lagging.find(|one| one.dead || is_late);
-                let behind = self.barrier.as_mut()?.poll(factory, limits.timeout).err();
+                let is_late = limits.is_late(now.since(since));
+                let failed = unsynced_informers(factory).find(|one| one.dead || is_late);
+                let behind = self.barrier.as_mut()?.poll(factory, limits).err();
                 failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
             }
             Phase::Aborting { until } | Phase::EndingTerm { until } => {
                 (now >= until).then(|| ShardFailure::Stuck(Arc::clone(&self.elector)))
             }
             Phase::Campaigning | Phase::Acquired { .. } | Phase::Draining { .. } | Phase::Ended => None,
+        }
+    }
+
+    /// True if the shard is running and its informers have synced, as far as `limits` require that.
+    pub(super) fn can_work(&self, limits: SyncLimits) -> bool {
+        let (Phase::Running { .. }, Some(factory)) = (self.phase, &self.factory) else { return false };
+        match limits.holds_controllers {
+            true => can_any_controller_run(factory.core()),
+            false => unsynced_informers(factory.core()).next().is_none(),
+        }
+    }
+
+    /// Takes the shard's factory if none of its controllers can run, because a source fails to sync.
+    pub(super) fn withdraw(&mut self, limits: SyncLimits) -> Option<Withdrawal> {
+        let Phase::Running { since } = self.phase else { return None };
+        let factory = self.factory.as_ref()?.core();
+        if can_any_controller_run(factory) || !limits.has_failing_source(factory) {
+            return None;
+        }
+        self.is_open.store(false, Ordering::Release);
+        // A controller may have started before the fence closed.
+        if can_any_controller_run(factory) {
+            self.open();
+            return None;
+        }
+        self.phase = Phase::Campaigning;
+        Some(Withdrawal { factory: self.factory.take()?, since })
+    }
+
+    /// Opens the fence, and wakes the workers that wait for that.
+    fn open(&self) {
+        self.is_open.store(true, Ordering::Release);
+        for controller in self.factory.iter().flat_map(|factory| factory.core().controllers()) {
+            controller.signal().notify();
         }
     }
 
@@ -230,9 +254,4 @@ impl Slot {
         }
         self.phase == Phase::Ended && self.elector.check().is_err()
     }
-}
-
-/// Sources other than the shard's own informer belong to the manager's factory, or to any other.
-fn unsynced_source(factory: &FactoryCore) -> Option<Lagging> {
-    factory.controllers().iter().flat_map(|controller| controller.unsynced_sources()).next()
 }

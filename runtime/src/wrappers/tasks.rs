@@ -135,8 +135,8 @@ macro_rules! __manager_tasks {
             /// [`standby_on_lease_loss`](ManagerOptions::standby_on_lease_loss) requires. Otherwise it is like
             /// [`add_task`](Self::add_task).
             ///
-            /// An error that it returns after it was cancelled is only logged. An earlier one stops the manager, so a task that
-            /// is to outlast an outage has to handle the errors of its API calls.
+            /// If it returns an error, that is logged, and it starts again after 1 s, doubling up to 30 s. A panic, or an error
+            /// during a graceful shutdown, still fails the manager.
             #[doc(alias = "OnStartedLeading")]
             $add_leader_task
 

@@ -39,10 +39,11 @@ impl ManagerCore {
                 controller.signal().notify();
             }
         }
+        let limits = self.sync_limits();
         match &mut self.term {
             Term::Standby => Some(true),
             Term::Leading(barrier) => {
-                if let Err(behind) = barrier.poll(factory, self.sync_timeout) {
+                if let Err(behind) = barrier.poll(factory, limits) {
                     self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
                     return None;
                 }

@@ -159,6 +159,24 @@ fn leader_task_starts_anew_in_each_term() {
 }
 
 #[test]
+fn leader_task_starts_again_after_an_error() {
+    with_cluster(|cluster| {
+        let manager = cluster.observed_manager(elected().standby_on_lease_loss());
+        let starts = Log::default();
+        let seen = starts.clone();
+        manager.add_leader_task("backup", move |_| {
+            seen.add("");
+            let is_first = seen.len() == 1;
+            reconcile!(if is_first { Err("connection refused".into()) } else { Ok(()) })
+        });
+        let (handle, run) = spawn_run(manager);
+        until(|| starts.len() == 2);
+        handle.stop();
+        assert_eq!(run.join().unwrap().unwrap(), StopReason::Requested);
+    });
+}
+
+#[test]
 fn leader_task_that_cannot_start_again_is_rejected() {
     with_cluster(|cluster| {
         let manager = cluster.observed_manager(options(false));
@@ -328,5 +346,60 @@ fn independent_controllers_wait_for_an_informer_that_any_of_them_may_read() {
             Controller::new(manager.factory().informer::<Site>()).start(|_, _| reconcile!(Ok(Outcome::done())));
         assert!(matches!(spawn_run(manager).1.join().unwrap(), Err(ManagerError::NotSynced(_))));
         assert_eq!(running.counts().reconciles, 0);
+    });
+}
+
+#[test]
+fn sharded_replica_whose_source_cannot_sync_is_not_ready_and_gives_its_shards_back() {
+    for resource in ["configmaps", "widgets"] {
+        with_cluster(|cluster| {
+            cluster.site("a", "10.0.0.1");
+            cluster.inject(Fault::fail(403).resource(resource).always());
+            let mut manager = cluster.observed_manager(options(true).independent_controllers());
+            let log = Log::default();
+            let seen = log.clone();
+            add_controller(&mut manager, true, move |sites| {
+                let seen = seen.clone();
+                Controller::new(sites).fetches::<ConfigMap>().start(move |key, _| {
+                    seen.add(key.name());
+                    reconcile!(Ok(Outcome::done()))
+                });
+            });
+            let (handle, run) = spawn_run(manager);
+            let leases = || cluster.served.with(|server, _| server.list(&LEASES));
+            let is_released = |json: &str| serde_json::from_str::<Value>(json).unwrap()["spec"]["holderIdentity"] == "";
+            until(|| cluster.reported("403") > 0 && leases().iter().all(|lease| is_released(lease.json())));
+            assert!(!handle.is_ready() && handle.is_healthy() && log.len() == 0, "{resource}");
+
+            cluster.clear_faults();
+            until(|| count(&log, "a") > 0 && handle.is_ready());
+            handle.stop();
+            run.join().unwrap().unwrap();
+        });
+    }
+}
+
+#[test]
+fn independent_controllers_lead_again_although_a_kind_has_lost_its_permission() {
+    with_cluster(|cluster| {
+        cluster.site("a", "10.0.0.1");
+        cluster.steal_lease();
+        let manager =
+            cluster.observed_manager(elected().independent_controllers().sync_timeout(Duration::from_secs(6)));
+        let factory = manager.factory();
+        let sites = || Controller::new(factory.informer::<Site>());
+        let free = sites().start(|_, _| reconcile!(Ok(Outcome::done())));
+        let held = sites().owns(&factory.informer::<ConfigMap>()).start(|_, _| reconcile!(Ok(Outcome::done())));
+        let (handle, run) = spawn_run(manager);
+        until(|| handle.is_ready());
+        cluster.inject(Fault::fail(403).resource("configmaps").always());
+        cluster.set_holder("");
+        until(|| free.counts().done > 0);
+        assert_eq!((held.counts().reconciles, cluster.reported("use this cache wait")), (0, 1));
+
+        cluster.clear_faults();
+        until(|| held.counts().done > 0);
+        handle.stop();
+        run.join().unwrap().unwrap();
     });
 }

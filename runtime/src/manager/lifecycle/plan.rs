@@ -2,7 +2,7 @@
 
 use super::{ManagerCore, ManagerStep, POLL_INTERVAL};
 use crate::api::plan_log::{PlanLog, PlanSwitch};
-use crate::controller::Barrier;
+use crate::controller::{Barrier, SyncLimits};
 use crate::error::Error;
 use crate::factory::FactoryCore;
 use crate::informer::Round;
@@ -94,7 +94,10 @@ impl Planning {
             if let Some(dead) = factory.lagging().into_iter().find(|informer| informer.dead) {
                 return Err(ManagerError::InformerDied(dead.subject));
             }
-            barrier.poll(factory, timeout).map_err(ManagerError::CachesBehind)?;
+            // A plan that left a controller out would look complete.
+            barrier
+                .poll(factory, SyncLimits { timeout, holds_controllers: false })
+                .map_err(ManagerError::CachesBehind)?;
             controllers.extend(factory.controllers());
         }
         if is_late && let Some(source) = controllers.iter().flat_map(|controller| controller.unsynced_sources()).next()

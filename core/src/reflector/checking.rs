@@ -85,6 +85,11 @@ impl Checking {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Option<Deadline> {
         self.exchange.deadline(tuning, Some(tuning.list_silence))
     }
+
+    /// What the current request reads, for error messages.
+    fn subject(&self) -> &'static str {
+        if self.proof.reads_definition() { "CustomResourceDefinition" } else { "discovery" }
+    }
 }
 
 impl Reflector {
@@ -123,7 +128,10 @@ impl Reflector {
                     checking.text.extend_from_slice(plain);
                     continue;
                 }
-                Ok(_) => Fault::new(reason::TOO_LARGE, "a discovery response is larger than 16 MiB"),
+                Ok(_) => {
+                    let subject = checking.subject();
+                    Fault::new(reason::TOO_LARGE, format_args!("a {subject} response is larger than 16 MiB"))
+                }
                 Err(error) => Fault::wire(&error),
             };
             self.abort_checking(now, &checking, fault);
@@ -174,7 +182,8 @@ impl Reflector {
     }
 
     pub(super) fn checking_timed_out(&mut self, now: Time, checking: &Checking) {
-        self.abort_checking(now, checking, Fault::timeout("the response to a discovery request"));
+        let fault = Fault::timeout(&format!("the response to a {} request", checking.subject()));
+        self.abort_checking(now, checking, fault);
     }
 
     fn abort_checking(&mut self, now: Time, checking: &Checking, fault: Fault) {

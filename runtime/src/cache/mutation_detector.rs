@@ -130,6 +130,8 @@ struct Tracked<T> {
 pub(crate) struct Detector<T> {
     check: MutationCheck<T>,
     tracked: BTreeMap<Key, Tracked<T>>,
+    /// The entries that the commit in progress has replaced in `tracked`. The store may still keep their objects.
+    replaced: Vec<Tracked<T>>,
     /// The last key that the current round has checked.
     last: Option<Key>,
     /// The preloaded objects, and the position of the first one that is not hashed yet.
@@ -140,13 +142,14 @@ pub(crate) struct Detector<T> {
 impl<T> Drop for Detector<T> {
     fn drop(&mut self) {
         drop_each(std::mem::take(&mut self.tracked).into_values());
+        drop_each(std::mem::take(&mut self.replaced).into_iter());
         drop_each(self.preloaded.take().into_iter().flat_map(|(preloaded, _)| preloaded.into_objects()));
     }
 }
 
 impl<T> Detector<T> {
     pub(crate) fn new(check: MutationCheck<T>) -> Self {
-        Detector { check, tracked: BTreeMap::new(), last: None, preloaded: None, due: None }
+        Detector { check, tracked: BTreeMap::new(), replaced: Vec::new(), last: None, preloaded: None, due: None }
     }
 
     /// Schedules the hashing of the preloaded objects for the next [ticks](Self::tick). The driver calls it once,
@@ -182,16 +185,24 @@ impl<T> Detector<T> {
     ) -> bool {
         let mut objects = commit.objects().skip(from);
         for object in objects.by_ref().take(SLICE) {
-            if let Some(old) = self.track(object) {
-                self.compare(&old, subject, observer);
-                drop_catching_panic(old);
+            if let Some(mut old) = self.track(object) {
+                old.hash = self.compare(&old, subject, observer).unwrap_or(old.hash);
+                self.replaced.push(old);
             }
         }
         objects.next().is_some()
     }
 
     /// Checks the deleted objects of an applied commit. Those beyond the first slice are left to the periodic check.
-    pub(crate) fn after(&mut self, notifications: &[Notification<T>], subject: &str, observer: Option<&Observer>) {
+    /// `stored` looks a key up in the store.
+    pub(crate) fn after(
+        &mut self,
+        notifications: &[Notification<T>],
+        stored: impl Fn(&Key) -> Option<Obj<T>>,
+        subject: &str,
+        observer: Option<&Observer>,
+    ) {
+        self.restore_kept(stored);
         for notification in notifications.iter().take(SLICE) {
             let Notification::Deleted { old, .. } = notification else { continue };
             // If the key was recreated in the same commit, the entry is already the new object's.
@@ -199,6 +210,20 @@ impl<T> Detector<T> {
                 self.tracked.get(old.key().as_str()).is_some_and(|tracked| Obj::ptr_eq(&tracked.object, old));
             if is_same_object {
                 self.compare_gone(old.key().as_str(), subject, observer);
+            }
+        }
+    }
+
+    /// Restores the entry of each object that the store has kept in place of the commit's copy, as it does when a list
+    /// repeats an unchanged object.
+    fn restore_kept(&mut self, stored: impl Fn(&Key) -> Option<Obj<T>>) {
+        for old in std::mem::take(&mut self.replaced) {
+            let key = old.object.key().to_key();
+            let is_kept = stored(&key).is_some_and(|object| Obj::ptr_eq(&object, &old.object));
+            if is_kept {
+                drop_catching_panic(self.tracked.insert(key, old));
+            } else {
+                drop_catching_panic(old);
             }
         }
     }
@@ -255,7 +280,7 @@ impl<T> Detector<T> {
                 continue;
             };
             if !Obj::ptr_eq(&object, &tracked.object) {
-                // A list delivered an unchanged object, and the store kept its existing copy.
+                // The store kept a copy that had no entry, such as a preloaded object that was not hashed yet.
                 drop_catching_panic(self.track(&object));
                 continue;
             }

@@ -74,16 +74,20 @@ impl ProxySetting {
             ProxySetting::Fixed(proxy) => return Ok(server.unix_socket().is_none().then(|| proxy.clone())),
             ProxySetting::FromEnvironment => {}
         }
-        let set = |name: &str| variable(name).filter(|value| !value.trim().is_empty());
-        let either_case = |name: &str| set(name).or_else(|| set(&name.to_lowercase()));
-        let excluded = |list: String| list.split(',').any(|entry| covers(entry.trim(), server));
-        let name = if server.is_tls() { "HTTPS_PROXY" } else { "HTTP_PROXY" };
-        // In a CGI program, the `Proxy` header of the incoming request sets HTTP_PROXY.
-        let untrusted = !server.is_tls() && set("REQUEST_METHOD").is_some();
-        if untrusted || is_local(server) || either_case("NO_PROXY").is_some_and(excluded) {
+        let non_empty = |name: &str| variable(name).filter(|value| !value.trim().is_empty());
+        let first_set = |names: [&'static str; 2]| names.into_iter().find_map(|name| Some((name, non_empty(name)?)));
+        let is_excluded = || {
+            first_set(["NO_PROXY", "no_proxy"])
+                .is_some_and(|(_, list)| list.split(',').any(|entry| covers(entry.trim(), server)))
+        };
+        // In a CGI program, the `Proxy` header of the incoming request sets HTTP_PROXY. Go fails the request in that
+        // case; here it is sent directly.
+        let untrusted = !server.is_tls() && non_empty("REQUEST_METHOD").is_some();
+        if untrusted || is_local(server) || is_excluded() {
             return Ok(None);
         }
-        either_case(name).map(|url| Proxy::parse(&url).map_err(|error| error.at(name))).transpose()
+        let names = if server.is_tls() { ["HTTPS_PROXY", "https_proxy"] } else { ["HTTP_PROXY", "http_proxy"] };
+        first_set(names).map(|(name, url)| Proxy::parse(&url).map_err(|error| error.at(name))).transpose()
     }
 }
 
@@ -93,7 +97,8 @@ fn is_local(server: &Endpoint) -> bool {
 }
 
 /// True if a `NO_PROXY` entry matches this server. An entry is `*`, a network, an address, a name (which includes its
-/// subdomains) or `.name` (subdomains only). An address or name may have a port.
+/// subdomains) or `.name` or `*.name` (subdomains only). An address or name may have a port. An IPv4-mapped IPv6
+/// address counts as its IPv4 address.
 fn covers(entry: &str, server: &Endpoint) -> bool {
     let host = server.host();
     let address = server.host().parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
@@ -105,14 +110,14 @@ fn covers(entry: &str, server: &Endpoint) -> bool {
         return is_in_network(address, network, bits);
     }
     if let Ok(whole) = entry.trim_matches(['[', ']']).parse::<IpAddr>() {
-        return address == Some(whole);
+        return address == Some(whole.to_canonical());
     }
     let (name, port) = entry.rsplit_once(':').map_or((entry, None), |(name, port)| (name, Some(port)));
     if port.is_some_and(|port| port.parse() != Ok(server.port())) {
         return false;
     }
     if let Ok(listed) = name.trim_matches(['[', ']']).parse::<IpAddr>() {
-        return address == Some(listed);
+        return address == Some(listed.to_canonical());
     }
     if address.is_some() {
         return false;
@@ -130,7 +135,9 @@ fn is_in_network(address: IpAddr, network: IpAddr, bits: u32) -> bool {
     match (address, network) {
         (IpAddr::V4(a), IpAddr::V4(b)) => same(a.to_bits().into(), b.to_bits().into(), 32),
         (IpAddr::V6(a), IpAddr::V6(b)) => same(a.to_bits(), b.to_bits(), 128),
-        (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
+        // Only a network within `::ffff:0:0/96` contains IPv4 addresses.
+        (IpAddr::V4(a), IpAddr::V6(b)) => bits >= 96 && same(a.to_ipv6_mapped().to_bits(), b.to_bits(), 128),
+        (IpAddr::V6(_), IpAddr::V4(_)) => false,
     }
 }
 
@@ -174,6 +181,14 @@ mod tests {
     }
 
     #[test]
+    fn error_names_the_variable_that_was_read() {
+        let variable = |name: &str| (name == "https_proxy").then(|| "ftp://p".to_string());
+        let error =
+            ProxySetting::FromEnvironment.select(&Endpoint::parse("https://api").unwrap(), variable).unwrap_err();
+        assert!(error.to_string().starts_with("https_proxy: the proxy scheme"), "{error}");
+    }
+
+    #[test]
     fn variable_follows_the_server_scheme_and_skips_loopback() {
         let lower = ("https_proxy", "p:1");
         assert_eq!(selected("https://api", &[lower, PROXY]).unwrap(), "http://proxy:3128");
@@ -209,6 +224,9 @@ mod tests {
             ("https://[fd00::1]", "fd00::/8"),
             ("https://[fd00::1]", "fd00::1"),
             ("https://[fd00::1]:6443", "[fd00::1]:6443"),
+            ("https://[::ffff:10.1.2.3]", "::ffff:10.1.2.3"),
+            ("https://10.1.2.3:6443", "[::ffff:10.1.2.3]:6443"),
+            ("https://10.1.2.3", "::ffff:10.0.0.0/104"),
         ] {
             assert!(!is_proxied(server, list), "{server} {list}");
         }
@@ -219,6 +237,8 @@ mod tests {
             ("https://11.1.2.3", "10.0.0.0/8"),
             ("https://10.1.2.3", "10.1.2.3/99"),
             ("https://10.1.2.3", "fd00::/8"),
+            ("https://10.1.2.3", "::/0"),
+            ("https://11.1.2.3", "::ffff:10.0.0.0/104"),
             ("https://10.1.2.3", ""),
             ("https://10.1.2.3", ".2.3"),
             ("https://example.com", "*example.com"),

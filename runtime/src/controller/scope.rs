@@ -44,7 +44,7 @@ impl ReconcileScope {
     fn is_parent(&self, written: &Written) -> bool {
         let primary = || self.shared.declarative.upgrade()?.primary.upgrade();
         written.key == self.key
-            && primary().is_some_and(|primary| primary.scope().resource.plural == written.resource.plural)
+            && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }
 
     /// A reconcile that could not do its work is retried, whatever it has returned.
@@ -78,7 +78,7 @@ impl RequestScope for ReconcileScope {
     }
 
     fn skips_deletion_of(&self, resource: &Resource, key: KeyRef<'_>) -> bool {
-        let is_primary = |primary: &Resource| primary.group == resource.group && primary.plural == resource.plural;
+        let is_primary = |primary: &Resource| is_same_collection(primary, resource);
         self.shared.skipped_deletions.as_ref().is_some_and(is_primary) && key == self.key.borrowed()
     }
 
@@ -127,5 +127,23 @@ impl ControllerCore {
             admission.write_ended(now, key, expected);
             admission.recheck_key(now, machine, key, HoldReason::OwnWrites)
         });
+    }
+}
+
+/// True if both resources serve the same objects, in whatever API version.
+fn is_same_collection(a: &Resource, b: &Resource) -> bool {
+    a.group == b.group && a.plural == b.plural
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn collections_differ_by_group_but_not_by_version() {
+        let services = |group, version| Resource::namespaced(group, version, "services", "Service");
+        let knative = services("serving.knative.dev", "v1");
+        assert!(is_same_collection(&knative, &services("serving.knative.dev", "v1beta1")));
+        assert!(!is_same_collection(&knative, &services("", "v1")));
     }
 }

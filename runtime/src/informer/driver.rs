@@ -644,7 +644,8 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             self.attached.iter().for_each(|channel| channel.quarantine_changed(committed.quarantine_changes()));
         }
         if let Some(detector) = &mut self.detector {
-            detector.after(&committed.notifications, subject, self.shared.observer.as_ref());
+            let store = &self.inner.store;
+            detector.after(&committed.notifications, |key| store.get(key), subject, self.shared.observer.as_ref());
         }
         // Objects that a list replaced are not kept for a deferred drop, because the next decode may be a long way off.
         let batch = if is_list {

@@ -540,6 +540,12 @@ fn mutation_check_works_on_a_manual_informer() {
     informer.lister().get(&Key::new("", "b")).unwrap().store(2, Ordering::Relaxed);
     feeder.apply(Change::Deleted(make("b"))).unwrap();
     assert_eq!(*mutated.lock(), ["b"]);
+
+    // After a list that repeats an object, the stored copy is the one that is checked.
+    feeder.list([make("a")], at("2")).unwrap();
+    informer.lister().get(&Key::new("", "a")).unwrap().store(2, Ordering::Relaxed);
+    feeder.apply(Change::Deleted(make("a"))).unwrap();
+    assert_eq!(*mutated.lock(), ["b", "a"]);
 }
 
 #[test]

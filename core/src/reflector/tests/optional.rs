@@ -203,6 +203,17 @@ fn optional_objects_leave_the_cache_only_if_the_crd_is_gone() {
 }
 
 #[test]
+fn optional_crd_request_is_named_in_its_timeout() {
+    let mut world = World::with_cached_object();
+    world.respond_as_if_absent();
+    assert_eq!(world.sent().path, CRD);
+    world.connected();
+    world.wake();
+    let message = &world.failure().message;
+    assert!(message.contains("a CustomResourceDefinition request"), "{message}");
+}
+
+#[test]
 fn optional_saved_objects_leave_the_cache_only_if_the_crd_is_gone() {
     for (code, body, left) in [(404, NO_CRD, 0), (403, "", 1)] {
         let mut world = World::preloaded(optional(ListStrategy::Paged), 7, &[("a", "4")], "5");

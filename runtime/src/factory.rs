@@ -58,7 +58,7 @@ pub struct FactoryCore {
     controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
     run_condition: RunCondition,
     /// Set if the factory belongs to a manager.
-    pub(crate) supervisor: OnceLock<Weak<dyn supervisor::Supervisor>>,
+    pub(crate) supervisor: OnceLock<Weak<dyn supervisor::ManagerStatus>>,
     /// False while a manager holds the controllers until the caches have caught up.
     pub(crate) fresh: Arc<AtomicBool>,
     pub(crate) needs_fresh_caches: bool,

@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::error::Error;
 use crate::factory::FactoryCore;
-use crate::factory::supervisor::{Supervisor, is_sharded};
+use crate::factory::supervisor::{ManagerStatus, is_sharded};
 use crate::informer::AnyCache;
 pub use crate::informer::probe::Progress;
 use crate::informer::probe::Reply;
@@ -36,7 +36,7 @@ pub fn is_empty(factory: &FactoryCore) -> bool {
 
 /// Why the factory's manager does not run all of this replica's controllers yet. `since` is when the wait began.
 pub fn manager_pending(factory: &FactoryCore, since: Time) -> Option<String> {
-    supervisor(factory)?.pending(since)
+    supervisor(factory)?.blocked_reason(since)
 }
 
 /// Joins what `read` returns for the factory and for the running shards of its manager.
@@ -48,7 +48,7 @@ pub fn with_shards<T>(factory: &FactoryCore, read: impl Fn(&FactoryCore) -> Vec<
     all
 }
 
-fn supervisor(factory: &FactoryCore) -> Option<Arc<dyn Supervisor>> {
+fn supervisor(factory: &FactoryCore) -> Option<Arc<dyn ManagerStatus>> {
     factory.supervisor.get()?.upgrade()
 }
 

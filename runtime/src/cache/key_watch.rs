@@ -1,6 +1,7 @@
-//! [`KeyWatch`]: records every state that a cache holds for one key.
+//! [`KeyWatch`]: queues the states of one key for a caller that waits for a condition on that object.
 //!
-//! Unlike a handler, it needs no replay of the whole cache, and it sees objects that cannot be decoded.
+//! Unlike a handler, it needs no replay of the whole cache, and it sees objects that cannot be decoded. It skips
+//! states while the cache is not synced, and when more than [`MAX_STATES`] are queued.
 
 use crate::sync::{Arc, Mutex};
 use informer_core::Obj;
@@ -20,12 +21,13 @@ pub(crate) enum KeyState<T> {
 
 /// The states of one key that a waiter has not examined yet.
 pub(crate) struct KeyWatch<T> {
-    /// True while the cache has a complete list for the key, so that its absence means a deletion.
+    /// True while the cache is synced for this key. Only then does a missing object mean a deletion.
     is_synced: Box<dyn Fn() -> bool + Send + Sync>,
     states: Mutex<VecDeque<KeyState<T>>>,
 }
 
-/// The watches of one cache, by key. A commit holds its lock, so that a watch begins between two commits.
+/// The watches of one cache, by key. The cache keeps them behind a mutex that each commit holds, so a watch is never
+/// added during a commit.
 pub(super) struct KeyWatches<T>(BTreeMap<String, Vec<Arc<KeyWatch<T>>>>);
 
 impl<T> From<Lookup<T>> for KeyState<T> {
@@ -56,11 +58,11 @@ impl<T> KeyWatch<T> {
     /// Takes the oldest state, unless the cache is not synced.
     pub(crate) fn next(&self) -> Option<KeyState<T>> {
         let mut states = self.states.lock();
-        self.is_synced().then(|| states.pop_front())?
+        if self.is_synced() { states.pop_front() } else { None }
     }
 
-    /// Until the cache is synced, only the newest state counts. Displaced objects go to `dropped`, because their
-    /// destructors are user code.
+    /// Queues a state. While the cache is not synced, it replaces all earlier ones. Displaced objects go to `dropped`, so
+    /// that the caller drops them outside the lock: their destructors are user code.
     fn push(&self, state: KeyState<T>, dropped: &mut Vec<Obj<T>>) {
         let mut states = self.states.lock();
         let kept = if self.is_synced() { states.len().min(MAX_STATES - 1) } else { 0 };
@@ -104,7 +106,7 @@ impl<T> KeyWatches<T> {
             }
         };
         if is_list {
-            // A first list has no notifications.
+            // Look each key up after any list, because a first list has no notifications.
             for key in self.0.keys() {
                 push(key, &|| store.lookup(key.as_str()).into());
             }

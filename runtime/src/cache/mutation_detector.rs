@@ -2,8 +2,8 @@
 //!
 //! Readers, handlers and indexes share cached objects. Changing one through a cell, lock or atomic silently corrupts
 //! indexes, selector results and the `old` object of updates. Types without interior mutability need no check. The
-//! detector hashes each object before it becomes visible (a preloaded one, when the informer starts). It compares the
-//! hash periodically and when the object is replaced or deleted, and reports the key on a mismatch.
+//! detector hashes each object before it becomes visible (one from a saved state, when the informer starts). It compares
+//! the hash periodically and when the object is replaced or deleted, and reports the key on a mismatch.
 //!
 //! Use it in tests and for debugging, since each period hashes every object. The driver hashes [`SLICE`] objects at a
 //! time, so that other work is not delayed for long. A longer list becomes visible, atomically, once all of it is
@@ -126,7 +126,7 @@ struct Tracked<T> {
     hash: u64,
 }
 
-/// The hashes of one store's objects.
+/// The hashes of one store's objects. In its methods, `subject` is the informer's name, for the report.
 pub(crate) struct Detector<T> {
     check: MutationCheck<T>,
     tracked: BTreeMap<Key, Tracked<T>>,
@@ -134,7 +134,7 @@ pub(crate) struct Detector<T> {
     replaced: Vec<Tracked<T>>,
     /// The last key that the current round has checked.
     last: Option<Key>,
-    /// The preloaded objects, and the position of the first one that is not hashed yet.
+    /// The objects from a saved state, and the position of the first one that is not hashed yet.
     preloaded: Option<(Snapshot<T>, usize)>,
     due: Option<Time>,
 }
@@ -176,7 +176,7 @@ impl<T> Detector<T> {
 
     /// Hashes one slice of a commit's objects, starting at index `from`, before the commit is applied. Returns true if
     /// more remain.
-    pub(crate) fn before(
+    pub(crate) fn before_commit(
         &mut self,
         commit: &Commit<T>,
         from: usize,
@@ -195,7 +195,7 @@ impl<T> Detector<T> {
 
     /// Checks the deleted objects of an applied commit. Those beyond the first slice are left to the periodic check.
     /// `stored` looks a key up in the store.
-    pub(crate) fn after(
+    pub(crate) fn after_commit(
         &mut self,
         notifications: &[Notification<T>],
         stored: impl Fn(&Key) -> Option<Obj<T>>,
@@ -291,6 +291,7 @@ impl<T> Detector<T> {
                 tracked.hash = hash;
             }
         }
+        // A full slice means that more keys may follow.
         self.last = keys.into_iter().nth(SLICE - 1);
         self.last.is_some()
     }

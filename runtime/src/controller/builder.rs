@@ -350,7 +350,7 @@ impl<T: Object> ControllerBuilder<T> {
                 aborted: AtomicBool::new(false),
                 skipped_deletions: self.skips_deletions.then(|| self.primary.resource().clone()),
                 term: AtomicU64::new(0),
-                has_terms: factory.rejoins,
+                rejoins: factory.rejoins,
                 on_abort: Signal::new(),
             }),
             fresh: Arc::clone(&factory.fresh),

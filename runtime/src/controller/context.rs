@@ -16,6 +16,8 @@ use std::time::Instant;
 
 /// What a reconciler receives with its key: the primary cache, the attempt number and the cancellation state.
 ///
+/// Methods that call the API server, such as `cx.client` and `cx.apply_child`, are in each adapter's `ContextExt` trait.
+///
 /// A unit test can [create one](Self::new) and call the reconciler directly:
 ///
 /// ```
@@ -84,7 +86,7 @@ impl<T: Send + Sync + 'static> Context<T> {
     #[must_use]
     #[track_caller]
     pub fn with_attempt(mut self, attempt: u32) -> Self {
-        assert!(attempt > 0, "attempts of a reconcile count from 1: there is none of number 0");
+        assert!(attempt > 0, "with_attempt: attempts of a reconcile count from 1, so 0 is not valid");
         self.attempt = attempt;
         self
     }
@@ -109,8 +111,10 @@ impl<T: Send + Sync + 'static> Context<T> {
         self.lister.lookup(key)
     }
 
-    /// True once the controller was aborted or the process has lost leadership. A long reconcile on a thread should check this
-    /// and return; an async one is dropped at its next `await`. API writes fail from then on.
+    /// True once the controller was aborted, the process has lost leadership, or this reconcile has read a cache that the
+    /// manager did not wait for and that has not synced. API writes fail from then on.
+    ///
+    /// A long reconcile on a thread should check this and return; an async one is dropped at its next `await`.
     pub fn is_cancelled(&self) -> bool {
         self.scope.as_ref().is_some_and(|scope| scope.is_cancelled())
     }
@@ -151,8 +155,9 @@ pub fn live_object<T: Object>(cx: &Context<T>, key: &Key) -> Option<Obj<T>> {
 
 /// Implements `ContextExt::client`.
 pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -> &mut ClientSettings) -> Option<C> {
-    let mut client =
-        cx.client.as_ref().or_else(|| cx.scope.as_ref()?.shared.client.as_ref())?.downcast_ref::<C>()?.clone();
+    let factory_client = || cx.scope.as_ref()?.shared.client.as_ref();
+    let any_client = cx.client.as_ref().or_else(factory_client)?;
+    let mut client = any_client.downcast_ref::<C>()?.clone();
     if let Some(scope) = &cx.scope {
         let settings = settings(&mut client);
         settings.scope = Some(scope.clone());
@@ -193,13 +198,13 @@ mod tests {
     }
 
     #[test]
-    fn a_context_made_by_hand_has_the_objects_the_attempt_and_the_deadline_that_it_is_given() {
+    fn new_context_has_given_objects_attempt_and_deadline() {
         let cx = Context::new(Lister::of([light("a", "1", false), light("b", "2", false), light("a", "3", true)]));
         assert_eq!((cx.attempt(), cx.deadline()), (1, None), "a first attempt without a deadline");
         let (a, gone) = (Key::new("hall", "a"), Key::new("hall", "c"));
         assert!(
             cx.get(&a).is_some_and(|light| *light && light.version().as_str() == "3"),
-            "the last one of a key counts"
+            "the last duplicate of a key wins"
         );
         assert!(cx.get(&gone).is_none());
         assert_eq!((cx.lister().len(), cx.lister().version().as_str()), (2, ""));
@@ -209,12 +214,12 @@ mod tests {
         let later = cx.clone().with_attempt(7).with_deadline(until);
         assert_eq!((later.attempt(), later.deadline()), (7, Some(until)));
         assert!(later.get(&a).is_some());
-        assert_eq!((cx.attempt(), cx.deadline()), (1, None), "a clone is another one");
+        assert_eq!((cx.attempt(), cx.deadline()), (1, None), "changing a clone leaves the original unchanged");
     }
 
     #[test]
     #[should_panic(expected = "attempts of a reconcile count from 1")]
-    fn there_is_no_attempt_of_number_0() {
+    fn with_attempt_panics_on_zero() {
         drop(Context::new(Lister::<bool>::of([])).with_attempt(0));
     }
 }

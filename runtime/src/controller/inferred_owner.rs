@@ -1,4 +1,6 @@
-//! Maps objects to their owner when the owner's resource was parsed from a name, and so has no kind.
+//! Maps a child to its owner when the owner's `Resource` has no kind because it was parsed from a string.
+//!
+//! Owner references are matched by kind, so the kind has to be inferred first.
 
 use crate::informer::AnyCache;
 use crate::sync::Arc;
@@ -8,10 +10,11 @@ use informer_core::object::Meta;
 use informer_core::{Key, Obj, Object, Resource, Uid};
 use std::sync::OnceLock;
 
-/// Learns the kind and scope from the first owner reference whose UID is that of a cached owner.
+/// Learns the owner's kind, and whether it is namespaced, from the first controller reference whose UID is that of a
+/// cached owner.
 ///
-/// Until then nothing is enqueued: a reference may be to another kind in the same group, and a reconciler would take that
-/// key for a deleted object. An owner that is cached later is enqueued by its own add.
+/// Until then nothing is enqueued. A reference may name another kind of the same group, and the reconciler would find no
+/// such object and treat it as deleted. No event is lost: an owner is enqueued when it reaches the cache.
 pub(super) struct InferredOwner {
     owners: Arc<dyn AnyCache>,
     inferred: OnceLock<OwnerOf>,
@@ -25,13 +28,19 @@ impl InferredOwner {
     fn infer<U: Object>(&self, child: &Obj<U>) -> Option<OwnerOf> {
         let Resource { group, version, plural, .. } = &self.owners.scope().resource;
         let reference = child.metadata().owners().find(|owner| owner.controller && owner.group() == *group)?;
+        // `controller_of` panics without a kind.
+        if reference.kind.is_empty() {
+            return None;
+        }
         let is_cached_in = |namespace: &&str| {
             let key = Key::new(namespace, reference.name);
+            // `has_object` is true for an undecodable object whatever its UID, so such an object proves nothing.
             self.owners.has_object(&key, Some(&Uid::new(reference.uid))) && self.owners.undecodable(&key).is_none()
         };
+        // Try the child's namespace, then cluster scope.
         let namespace = [child.key().namespace(), ""].into_iter().find(is_cached_in)?;
         let resource = Resource::dynamic(group, version, plural, reference.kind, !namespace.is_empty());
-        (!resource.kind.is_empty()).then(|| controller_of(&resource))
+        Some(controller_of(&resource))
     }
 }
 

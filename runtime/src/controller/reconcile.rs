@@ -28,7 +28,7 @@ impl ControllerCore {
         }
         let (scope, context) = self.begin(primary, &run);
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        let verdict = scope.scope.correct(result.map_or_else(Verdict::Panicked, Verdict::from));
+        let verdict = scope.scope.override_verdict(result.map_or_else(Verdict::Panicked, Verdict::from));
         self.record_in_plan(&scope.scope, &verdict);
         self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
@@ -73,7 +73,7 @@ impl ControllerCore {
                 .await
             }
         };
-        let verdict = scope.scope.correct(verdict);
+        let verdict = scope.scope.override_verdict(verdict);
         self.record_in_plan(&scope.scope, &verdict);
         self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());

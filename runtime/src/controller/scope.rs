@@ -1,4 +1,11 @@
-//! The surroundings of one reconcile: cancellation, and the fence and record of its API calls.
+//! [`ReconcileScope`]: the state that one reconcile shares with its API calls.
+//!
+//! Each call that the reconciler starts consults the scope through [`RequestScope`]. The scope refuses writes once the
+//! reconcile is cancelled. It also records:
+//!
+//! - `Retry-After`, for the delay before the next attempt;
+//! - writes to the parent (the reconciled object), so that later calls know its newest version;
+//! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
 
 use super::declarative::progress::Progress;
 use super::own_writes::ExpectedWrite;
@@ -16,39 +23,47 @@ use std::time::Duration;
 
 pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leadership";
 
+/// The state of one run of a reconciler. A context can keep it after the run has ended.
 pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerScope>,
     pub(super) controller: Weak<ControllerCore>,
     pub(super) key: Key,
+    /// The value of [`ControllerScope::term`] when the reconcile began.
     pub(super) term: u64,
-    /// A cache that it has read before that had synced.
+    /// The name of the first unsynced cache that this reconcile read. Once it is set, writes are refused and the
+    /// reconcile is retried.
     pub(super) early_read: OnceLock<String>,
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
+    /// What the reconcile has done to its parent and children so far.
     pub(super) progress: Mutex<Progress>,
-    /// `Declarative::install_changes` when the reconcile began.
+    /// `Declarative::install_changes` when the reconcile began. If that has changed since, a kind of children was
+    /// installed or removed, and pruning is refused.
     pub(super) install_changes: u64,
     /// Set if the reconcile is part of a plan.
     pub(super) plan: Option<PlanEntry>,
 }
 
-// No user code runs while it is being changed.
+// A panic in user code cannot leave the scope half-updated, because no user code runs under its locks.
 impl UnwindSafe for ReconcileScope {}
 impl RefUnwindSafe for ReconcileScope {}
 
 impl ReconcileScope {
+    /// True if the controller was aborted or may not run, the Lease of this term was lost, or an unsynced cache was read.
     pub(super) fn is_cancelled(&self) -> bool {
         self.shared.is_cancelled() || self.has_ended() || self.early_read.get().is_some()
     }
 
+    /// True if the write was to the reconciled object.
     fn is_parent(&self, written: &Written) -> bool {
         let primary = || self.shared.declarative.upgrade()?.primary.upgrade();
         written.key == self.key
             && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }
 
-    /// A reconcile that could not do its work is retried, whatever it has returned.
-    pub(super) fn correct(&self, verdict: Verdict) -> Verdict {
+    /// Replaces the verdict with a retry if the reconcile read an unsynced cache, or was cancelled in a controller that
+    /// can lead again. Its writes were refused, so its result cannot be trusted. A panic is kept.
+    pub(super) fn override_verdict(&self, verdict: Verdict) -> Verdict {
         if matches!(verdict, Verdict::Panicked(_)) {
             verdict
         } else if let Some(subject) = self.early_read.get() {
@@ -56,7 +71,7 @@ impl ReconcileScope {
                 "it read the cache of {subject}, which has not synced, so its writes were refused; make that informer a \
                  source of the controller, or check has_synced() first"
             ))
-        } else if self.shared.has_terms && self.is_cancelled() {
+        } else if self.shared.rejoins && self.is_cancelled() {
             Verdict::Retry(CANCELLED.into())
         } else {
             verdict
@@ -70,7 +85,7 @@ impl RequestScope for ReconcileScope {
     }
 
     fn can_end(&self) -> bool {
-        self.shared.has_terms
+        self.shared.rejoins
     }
 
     fn has_ended(&self) -> bool {
@@ -93,7 +108,8 @@ impl RequestScope for ReconcileScope {
             progress.parent_version.clone_from(&written.version);
             progress.parent_response = None;
         } else if report.code.is_none_or(|code| code >= 400) {
-            // A conflict, or a write with an unknown outcome, may mean that the parent has changed.
+            // Any failed request invalidates the saved response: a conflict, or a write with an unknown outcome, may mean
+            // that the parent has changed.
             self.progress.lock().parent_response = None;
         }
     }
@@ -117,6 +133,8 @@ impl RequestScope for ReconcileScope {
 }
 
 impl ControllerCore {
+    /// Records the outcome of a write by the reconcile of `key`. The key is held until every cache that should contain
+    /// the write does.
     fn write_ended(&self, key: &Key, target: &WriteTarget, outcome: &WriteOutcome) {
         // A reconciler can read any informer of the factory through a lister.
         let mut caches = self.registry.upgrade().map(|registry| registry.caches()).unwrap_or_default();

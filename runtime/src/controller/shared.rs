@@ -17,7 +17,8 @@ pub(super) struct ControllerScope {
     pub(super) aborted: AtomicBool,
     /// How often the Lease was lost. Each reconcile belongs to one term.
     pub(super) term: AtomicU64,
-    pub(super) has_terms: bool,
+    /// The controller runs again if a lost Lease is reacquired (`standby_on_lease_loss`).
+    pub(super) rejoins: bool,
     /// Notified on abort, and once at the end of each term. So its generation passes a term's number when that term ends.
     pub(super) on_abort: Signal,
 }

@@ -234,7 +234,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             }
             // After `on_synced`, so that `wait_finished` also waits for that callback.
             if taken.is_none() {
-                shared.channel.hand_back();
+                shared.channel.end_item();
             }
             if let Some(given) = taken {
                 return NextItem::Item(Item { given: Some(given), watched: watched.get(), shared: Arc::clone(shared) });
@@ -323,12 +323,12 @@ impl<T> Shared<T> {
         if synced {
             self.report_synced();
         }
-        self.channel.hand_back();
+        self.channel.end_item();
     }
 
     fn report_synced(&self) {
         let on_synced = self.on_synced.lock().take();
-        self.channel.synced(on_synced, |panic| notify_observer(self.observer.as_ref(), panic));
+        self.channel.mark_synced(on_synced, |panic| notify_observer(self.observer.as_ref(), panic));
     }
 }
 

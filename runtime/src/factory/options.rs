@@ -34,6 +34,7 @@ pub struct FactoryOptions {
     pub(crate) parent: Weak<InformerRegistry>,
     /// First lists are consistent reads, and controllers wait until the manager has confirmed the caches.
     pub(crate) needs_fresh_caches: bool,
+    /// Set by `ManagerOptions::standby_on_lease_loss`.
     pub(crate) rejoins: bool,
     pub(crate) parent_shared: Weak<crate::informer::Shared>,
     /// Controllers keep the recent runs of each key, for the status page.

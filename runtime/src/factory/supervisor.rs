@@ -1,13 +1,14 @@
-//! [`Supervisor`]: the manager of a factory, as the test kit sees it.
+//! [`ManagerStatus`]: lets the test kit query a factory's manager. It is a trait because `factory` may not import `manager`.
 
 use super::FactoryCore;
 use informer_core::time::Time;
 
 /// What the test kit needs to know about a factory's manager.
-pub(crate) trait Supervisor: Send + Sync {
-    /// Why a controller of this replica cannot run yet. A shard counts as another replica's only if a list that was sent
-    /// after `since` says so.
-    fn pending(&self, since: Time) -> Option<String>;
+pub(crate) trait ManagerStatus: Send + Sync {
+    /// Returns why this replica's controllers cannot run yet, or `None` if they can. A shard that does not run here is
+    /// such a reason, unless a list of the Leases that was requested at or after `since` shows that another replica holds it.
+    fn blocked_reason(&self, since: Time) -> Option<String>;
+    /// True if the manager has a sharded controller.
     fn is_sharded(&self) -> bool;
     /// Visits the factories of the shards that run in this replica.
     fn for_each_shard(&self, visit: &mut dyn FnMut(&FactoryCore));

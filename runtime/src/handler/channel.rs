@@ -1,4 +1,11 @@
 //! [`Channel`]: a handler's ring buffer behind its lock.
+//!
+//! To avoid a lock per notification, delivery has three operations:
+//!
+//! - The handler *borrows* a whole batch or snapshot from the ring, under the lock.
+//! - It then *claims* up to `claim_size` notifications at a time without the lock, by compare-and-swap on `position`.
+//! - When the ring needs room or closes, the unclaimed rest is *recalled*: `position` is set to [`NOTHING_BORROWED`] under
+//!   the lock, so the next claim fails and the handler returns to the ring.
 
 use super::options::{HandlerOptions, OnInstallChange, OnQuarantine, OnSynced};
 use crate::guard::{self, drop_each};
@@ -13,8 +20,8 @@ use informer_core::store::{QuarantineChange, Snapshot};
 /// One handler's ring, filled by the driver and emptied by the handler's thread or task.
 pub struct Channel<T> {
     pub(super) buffer: Mutex<Buffer<T>>,
-    /// The end of what the handler has claimed in its borrowed batch or snapshot, or [`NOTHING_BORROWED`] if it must return
-    /// to the ring. Only the handler's claims change it without the lock on `buffer`.
+    /// The position of the first unclaimed notification in the borrowed batch or snapshot, or [`NOTHING_BORROWED`] if the
+    /// handler must return to the ring. Only the handler's claims change it without the lock on `buffer`.
     pub(super) position: AtomicUsize,
     /// How many notifications the handler claims at once.
     pub(super) claim_size: usize,
@@ -23,7 +30,7 @@ pub struct Channel<T> {
     pub(super) signal: Signal,
     pub(super) shared: Arc<Shared>,
     /// Reports to the driver that a full ring has room again, or that the receiver is gone.
-    pub(super) driver: Box<ReportFn>,
+    pub(super) report_to_driver: Box<ReportFn>,
     /// The factory's log, and the informer's resource.
     panic_log: Option<(Arc<PanicLog>, String)>,
 }
@@ -54,7 +61,7 @@ pub(super) struct Buffer<T> {
     on_install_change: Option<OnInstallChange>,
 }
 
-/// How many notifications of a burst accumulate before a parked handler is woken, although the driver has more to push.
+/// How many notifications of a burst accumulate before a parked handler is woken, even if the burst has not ended.
 /// Waking it for each commit would cost more than the deliveries. A handler with a smaller buffer is woken at half of
 /// its limit, so that it does not overflow.
 const WAKE_AFTER: usize = 2 * 1024;
@@ -62,8 +69,8 @@ const WAKE_AFTER: usize = 2 * 1024;
 /// The maximum number of notifications per claim. A claim costs more than the rest of a delivery.
 const MAX_CLAIM: usize = 8;
 
-/// A handler claims one notification per this many of its buffer limit, and at least one. Claimed notifications do not
-/// count against the limit and are not coalesced, so a small buffer needs small claims.
+/// `claim_size` is the buffer limit divided by this, within `1..=MAX_CLAIM`. Claimed notifications do not count against
+/// the limit and are not coalesced, so a small buffer needs small claims.
 const LIMIT_PER_CLAIM: usize = 128;
 
 /// A position beyond any batch or snapshot, which means that the handler has nothing to claim.
@@ -84,11 +91,16 @@ pub(crate) enum Pushed {
 pub(super) struct Shared {
     pub(super) id: HandlerId,
     pub(super) name: String,
+    /// The handler has processed the initial state.
     pub(super) synced: AtomicBool,
+    /// Nothing more is delivered, but a call may still be running.
     pub(super) closed: AtomicBool,
+    /// The handler was removed by the user or for falling behind, as opposed to closed by a stop.
     pub(super) removed: AtomicBool,
+    /// The handler is closed, no call is running and no item is unacknowledged.
     pub(super) finished: AtomicBool,
     pub(super) panics: AtomicU64,
+    /// Notified when the handler syncs, closes or finishes.
     pub(super) changed: Signal,
     /// Notified when the handler syncs or finishes: the factory's signal, and those of controllers that wait for it.
     pub(super) listeners: Mutex<Vec<Arc<Signal>>>,
@@ -109,7 +121,7 @@ impl<T> Channel<T> {
             position: AtomicUsize::new(NOTHING_BORROWED),
             claim_size: (limit / LIMIT_PER_CLAIM).clamp(1, MAX_CLAIM),
             wake_after: WAKE_AFTER.min(limit / 2),
-            driver,
+            report_to_driver: driver,
             panic_log: None,
             signal: Signal::new(),
             shared: Arc::new(Shared {
@@ -164,23 +176,27 @@ impl<T> Channel<T> {
     /// Buffers a batch. Wakes a parked handler only if many notifications have accumulated; otherwise the driver calls
     /// [`wake`](Self::wake) later.
     pub(crate) fn push(&self, batch: &Batch<T>) -> Pushed {
-        let Some((pushed, should_wake)) = self.with_open_buffer(|buffer| {
-            let ring = &mut buffer.ring;
-            self.sync_position(ring);
-            if !ring.fits(batch.len()) {
-                self.recall(ring);
-            }
-            ring.push_batch(batch);
-            let pushed = match (ring.is_disconnected(), ring.is_full()) {
-                (true, _) => Pushed::Overflowed,
-                (false, true) => Pushed::Full,
-                (false, false) => Pushed::Kept,
-            };
-            buffer.pushed_since_parked += batch.len();
-            (pushed, buffer.pushed_since_parked > self.wake_after && std::mem::take(&mut buffer.parked))
-        }) else {
+        let mut buffer = self.buffer.lock();
+        if self.shared.closed.load(Ordering::Acquire) {
             return Pushed::Kept;
+        }
+        let ring = &mut buffer.ring;
+        self.sync_position(ring);
+        if !ring.fits(batch.len()) {
+            self.recall(ring);
+        }
+        ring.push_batch(batch);
+        let pushed = match (ring.is_disconnected(), ring.is_full()) {
+            (true, _) => Pushed::Overflowed,
+            (false, true) => Pushed::Full,
+            (false, false) => Pushed::Kept,
         };
+        buffer.pushed_since_parked += batch.len();
+        let should_wake = buffer.parked && buffer.pushed_since_parked > self.wake_after;
+        if should_wake {
+            buffer.parked = false;
+        }
+        drop(buffer);
         if should_wake {
             self.signal.notify();
         }
@@ -220,7 +236,10 @@ impl<T> Channel<T> {
     /// Wakes the handler if it is parked and has work.
     pub(crate) fn wake(&self) {
         let mut buffer = self.buffer.lock();
-        let should_wake = buffer.ring.has_work() && std::mem::take(&mut buffer.parked);
+        let should_wake = buffer.parked && buffer.ring.has_work();
+        if should_wake {
+            buffer.parked = false;
+        }
         drop(buffer);
         if should_wake {
             self.signal.notify();
@@ -253,8 +272,8 @@ impl<T> Channel<T> {
         &self.signal
     }
 
-    /// See [`Deliveries::synced`].
-    pub(crate) fn synced(&self, on_synced: Option<OnSynced>, report: impl FnOnce(&Observed<'_>)) {
+    /// Calls `on_synced`, then marks the handler as synced. A panic in the callback is counted and passed to `report`.
+    pub(crate) fn mark_synced(&self, on_synced: Option<OnSynced>, report: impl FnOnce(&Observed<'_>)) {
         if let Some(Err(text)) = on_synced.map(|callback| guard::call(&**callback)) {
             self.mark_panic(HandlerCall::Synced, &text, report);
         }
@@ -262,7 +281,7 @@ impl<T> Channel<T> {
         self.shared.notify_state_change();
     }
 
-    /// See [`Deliveries::mark_panic`].
+    /// Counts a panic of the handler, records it in the factory's log, and passes it to `report`.
     pub(crate) fn mark_panic(&self, call: HandlerCall<'_>, text: &str, report: impl FnOnce(&Observed<'_>)) {
         self.shared.panics.fetch_add(1, Ordering::Relaxed);
         if let Some((log, resource)) = &self.panic_log {
@@ -320,7 +339,7 @@ impl<T> Channel<T> {
     }
 
     /// Undoes one [`begin_item`](Self::begin_item).
-    pub(crate) fn hand_back(&self) {
+    pub(crate) fn end_item(&self) {
         self.update_unacknowledged(|count| count - 1);
     }
 

@@ -154,7 +154,7 @@ impl<T> Deliveries<T> {
         };
         drop(buffer);
         if has_room {
-            (self.channel.driver)(Report::HasRoom);
+            (self.channel.report_to_driver)(Report::HasRoom);
         }
         found
     }
@@ -209,12 +209,12 @@ impl<T> Deliveries<T> {
     }
 
     /// Calls [`on_synced`](super::HandlerOptions::on_synced), then marks the handler as synced. A panic in the callback
-    /// is counted and passed to `tell` first.
+    /// is counted and passed to `report` first.
     pub fn synced(&self, on_synced: Option<OnSynced>, report: impl FnOnce(&Observed<'_>)) {
-        self.channel.synced(on_synced, report);
+        self.channel.mark_synced(on_synced, report);
     }
 
-    /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `tell`. That delivery is
+    /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `report`. That delivery is
     /// not repeated.
     pub fn mark_panic(&self, text: &str, report: impl FnOnce(&Observed<'_>)) {
         let call = self.walk.as_ref().map_or(HandlerCall::Synced, |walk| HandlerCall::of(walk.current()));
@@ -261,7 +261,7 @@ impl<T> Drop for Deliveries<T> {
     fn drop(&mut self) {
         if !self.channel.shared.closed.load(Ordering::Acquire) {
             self.channel.close();
-            (self.channel.driver)(Report::Closed);
+            (self.channel.report_to_driver)(Report::Closed);
         }
         drop(Passed { owned: None, walk: self.walk.take() });
         self.channel.shared.finish();

@@ -625,7 +625,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 drop_each(commit.into_objects());
                 return None;
             }
-            if detector.before(&commit, hashed, subject, self.shared.observer.as_ref()) {
+            if detector.before_commit(&commit, hashed, subject, self.shared.observer.as_ref()) {
                 self.delayed = Some(DelayedCommit { commit, hashed: hashed + SLICE });
                 return Some(Deadline { at: now + BETWEEN_SLICES, why: "mutation check" });
             }
@@ -645,7 +645,12 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
         if let Some(detector) = &mut self.detector {
             let store = &self.inner.store;
-            detector.after(&committed.notifications, |key| store.get(key), subject, self.shared.observer.as_ref());
+            detector.after_commit(
+                &committed.notifications,
+                |key| store.get(key),
+                subject,
+                self.shared.observer.as_ref(),
+            );
         }
         // Objects that a list replaced are not kept for a deferred drop, because the next decode may be a long way off.
         let batch = if is_list {

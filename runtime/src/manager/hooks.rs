@@ -8,7 +8,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, OnceLock};
 use crate::transport::send_gate::WriteFence;
 
-/// The state behind the write fence, the run condition and the metrics. It is created before the factory.
+/// The state behind the write fence, `may_reconcile` and the metrics. It is created before the factory.
 #[derive(Default)]
 pub struct Hooks {
     pub(super) elector: OnceLock<Arc<Elector>>,
@@ -16,7 +16,7 @@ pub struct Hooks {
     pub(super) synced: AtomicBool,
     /// The manager has stopped or is cancelling its reconciles.
     pub(super) closed: AtomicBool,
-    /// The manager makes a plan, so its client sends only dry runs, which need no Lease.
+    /// Set during `Manager::plan`. The client then sends only dry runs, which need no Lease.
     pub(super) is_planning: AtomicBool,
     #[cfg(feature = "metrics")]
     pub(super) recorder: Arc<super::recorder::Recorder>,
@@ -37,7 +37,7 @@ impl Hooks {
         None
     }
 
-    /// The user's factory options, extended to record metrics.
+    /// The user's factory options, with the manager's settings and metrics added.
     pub fn factory_options(&self, options: &ManagerOptions) -> FactoryOptions {
         let factory = FactoryOptions {
             needs_fresh_caches: options.waits_for_fresh_caches,

@@ -16,6 +16,7 @@ pub struct ManagerOptions {
     pub(super) shutdown_timeout: Duration,
     pub(super) handle_signals: bool,
     pub(super) waits_for_fresh_caches: bool,
+    /// Set by [`standby_on_lease_loss`](Self::standby_on_lease_loss).
     pub(super) rejoins: bool,
     pub(super) starts_independently: bool,
     #[cfg(feature = "http-server")]

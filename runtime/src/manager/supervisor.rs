@@ -1,13 +1,13 @@
-//! Tells the test kit whether a manager has started all of its controllers.
+//! Reports to the test kit whether a manager has started all of its controllers.
 
 use super::handle::Shared;
 use crate::factory::FactoryCore;
-use crate::factory::supervisor::Supervisor;
+use crate::factory::supervisor::ManagerStatus;
 use crate::sync::atomic::Ordering;
 use informer_core::time::Time;
 
-impl Supervisor for Shared {
-    fn pending(&self, since: Time) -> Option<String> {
+impl ManagerStatus for Shared {
+    fn blocked_reason(&self, since: Time) -> Option<String> {
         if !self.hooks.synced.load(Ordering::Acquire) {
             return Some("the manager has not started; call Manager::run on another thread or task".into());
         }

@@ -1,9 +1,10 @@
-//! Implements `cx.fetch`: a tracked read of an object whose informer caches only its identity.
+//! Implements `cx.fetch`: a tracked read of an object whose contents are not in an informer's cache.
 //!
-//! The informer decides whether the object exists, and how new it must be. A copy that is at least that new is as fresh as a
-//! cached object would be. Copies are kept while a key has read them.
+//! The informer caches only a [`Stamp`] for each object: its key, uid and resource version. Without a stamp the object
+//! does not exist. Otherwise `fetch` GETs the full object, and reuses that copy until the informer shows a newer version or
+//! relists, so the copy is as fresh as a cached object. It is freed when no reconcile key depends on it.
 
-use super::read_source::{Json, KeptObject, ReadSource, Stamp};
+use super::read_source::{FetchedCopy, Json, ReadSource, Stamp};
 use super::response::{Header, Revision, decode};
 use super::session::{Pending, SendRequest};
 use crate::api::adapter::Verbs;
@@ -16,8 +17,9 @@ use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 
 /// How a fetch continues after it has looked at the caches.
 enum Start {
+    /// No request is needed. Holds the current copy, or `None` if the object does not exist.
     Done(Option<Json>),
-    /// With the source to keep the copy in, unless the context has no controller.
+    /// A GET is needed. Holds the source that caches the response; `None` in a unit test's context.
     Request(Option<Arc<ReadSource>>),
 }
 
@@ -32,6 +34,7 @@ pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Box<dyn SendReque
     })
 }
 
+/// Registers the read and looks for a current copy. Runs when `fetch` is called, before its future is polled.
 fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Error> {
     let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
     let state = scope.shared.declarative.upgrade();
@@ -51,6 +54,7 @@ fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Er
     })
 }
 
+/// Sends the GET, if one is needed. Not generic, so that it is compiled once.
 fn finish(
     start: Result<Start, Error>,
     resource: Resource,
@@ -62,6 +66,7 @@ fn finish(
             Start::Done(json) => return Ok(json),
             Start::Request(source) => source,
         };
+        // Read before the request, so that a relist during the request invalidates the copy.
         let lists = source.as_deref().map_or(0, completed_lists);
         let get = Verbs::new(resource, "").get::<DynamicObject>(key.borrowed(), None)?;
         let json: Json = match client.send_request(get.undecoded()).await {
@@ -71,8 +76,10 @@ fn finish(
         };
         if let Some(source) = source {
             let Header::<Revision> { metadata } = decode(&json)?;
-            source
-                .keep(key, KeptObject { json: json.clone(), version: Version::new(&metadata.resource_version), lists });
+            source.keep(
+                key,
+                FetchedCopy { json: json.clone(), version: Version::new(&metadata.resource_version), lists },
+            );
         }
         Ok(Some(json))
     })
@@ -82,8 +89,9 @@ fn completed_lists(source: &ReadSource) -> u64 {
     source.cache.status().lists.load(Ordering::Relaxed)
 }
 
-impl KeptObject {
-    /// The server may have been ahead of the informer.
+impl FetchedCopy {
+    /// True if the copy is at least as new as the informer's version (a GET can be ahead of the watch), and the informer
+    /// has not relisted since.
     fn is_current(&self, stamp: &Obj<Stamp>, source: &ReadSource) -> bool {
         let is_as_new = stamp.version() == self.version || stamp.version().is_before(&self.version);
         is_as_new && self.lists == completed_lists(source)
@@ -91,13 +99,15 @@ impl KeptObject {
 }
 
 impl ReadSource {
-    fn keep(&self, key: Key, copy: KeptObject) {
+    /// Caches `copy`, unless no reconcile key depends on it any more or a newer copy is cached.
+    fn keep(&self, key: Key, copy: FetchedCopy) {
         let dependencies = self.dependencies.lock();
-        let Some(fetched) = self.fetched.as_ref().filter(|_| dependencies.is_read(&Query::Key(key.clone()))) else {
+        let Some(fetched) = &self.fetched else { return };
+        if !dependencies.is_read(&Query::Key(key.clone())) {
             return;
-        };
+        }
         let mut copies = fetched.copies.lock();
-        // Of two requests at once, the older response can arrive last.
+        // With concurrent requests, the older response can arrive last.
         let is_outdated =
             copies.get(&key).is_some_and(|kept| kept.lists == copy.lists && copy.version.is_before(&kept.version));
         if !is_outdated {

@@ -32,6 +32,7 @@ pub(crate) struct Progress {
     pub(crate) parent_version: Option<Version>,
     /// The response to that write, until it has replaced one read of the parent.
     pub(crate) parent_response: Option<Box<[u8]>>,
+    /// The reconciler has returned or was cancelled.
     pub(crate) has_ended: bool,
 }
 

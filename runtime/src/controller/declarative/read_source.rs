@@ -84,13 +84,15 @@ impl Object for Stamp {
 pub(crate) struct Fetched {
     pub(super) stamps: Lister<Stamp>,
     /// Locked after the source's dependencies.
-    pub(super) copies: Mutex<HashMap<Key, KeptObject>>,
+    pub(super) copies: Mutex<HashMap<Key, FetchedCopy>>,
 }
 
-pub(super) struct KeptObject {
+/// The response to a GET of `cx.fetch`.
+pub(super) struct FetchedCopy {
     pub(super) json: Json,
     pub(super) version: Version,
-    /// The informer's lists before the request. A restored server reuses versions, and makes the informer list again.
+    /// How many lists the informer had completed before the request. A restored server reuses versions, and makes the
+    /// informer list again.
     pub(super) lists: u64,
 }
 

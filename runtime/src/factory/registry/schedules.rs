@@ -1,5 +1,7 @@
 //! Shuttle tests of [`InformerRegistry`](super::InformerRegistry): a request for an informer returns a live one or an
-//! error.
+//! error, unless it races with an explicit `request_stop`.
+//!
+//! A [`Lease`] here is a reference-counted handle to an informer, not the Kubernetes object.
 //!
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
@@ -21,13 +23,13 @@ fn spec() -> InformerSpec<DynamicObject> {
     InformerSpec::of(Resource::namespaced("", "v1", "pods", "Pod"))
 }
 
-fn is_leaving(pods: &Pods) -> bool {
+fn is_stop_requested(pods: &Pods) -> bool {
     pods.0.status.stop_requested.load(Ordering::Acquire)
 }
 
 /// Asserts that `pods` is the only registered informer, and that no other waits for a start.
 fn assert_registered(factory: &FactoryCore, pods: &Pods) {
-    assert!(!is_leaving(pods) && !pods.is_stopped());
+    assert!(!is_stop_requested(pods) && !pods.is_stopped());
     let registered = factory.registry().statuses();
     assert!(registered.len() == 1 && Arc::ptr_eq(&registered[0], &pods.0.status));
     let members = factory.registry().members.lock();
@@ -35,7 +37,7 @@ fn assert_registered(factory: &FactoryCore, pods: &Pods) {
 }
 
 fn assert_gone(factory: &FactoryCore, pods: &Pods) {
-    assert!(is_leaving(pods) && factory.registry().statuses().is_empty());
+    assert!(is_stop_requested(pods) && factory.registry().statuses().is_empty());
     assert!(factory.registry().members.lock().unstarted.is_empty());
 }
 
@@ -70,7 +72,7 @@ fn lease_taken_while_the_last_is_dropped_gets_a_live_informer() {
         let (pods, lease) = factory.lease(spec()).unwrap();
         last.join().unwrap();
         assert_registered(&factory, &pods);
-        assert_eq!(Arc::ptr_eq(&first.0, &pods.0), !is_leaving(&first), "the same one, or a fresh one");
+        assert_eq!(Arc::ptr_eq(&first.0, &pods.0), !is_stop_requested(&first), "the same one, or a fresh one");
         drop(lease);
         assert_gone(&factory, &pods);
     });
@@ -100,18 +102,18 @@ fn concurrently_cloned_leases_stop_the_informer_with_the_last_drop() {
             spawn(move || {
                 let copy = lease.clone();
                 drop(lease);
-                assert!(!is_leaving(&pods));
+                assert!(!is_stop_requested(&pods));
                 drop(copy);
             })
         });
-        assert!(!is_leaving(&pods));
+        assert!(!is_stop_requested(&pods));
         drop(lease);
         others.into_iter().for_each(|other| other.join().unwrap());
         assert_gone(&factory, &pods);
     });
 }
 
-/// However far the start has got, the handlers are closed and the driver stops.
+/// At any point during the start, the drop closes the handlers and stops the driver.
 #[test]
 fn last_lease_dropped_during_start_stops_the_informer() {
     check_small_sample(|| {
@@ -119,11 +121,11 @@ fn last_lease_dropped_during_start_stops_the_informer() {
         let (pods, lease) = factory.lease(spec()).unwrap();
         let (_, mut deliveries) = pods.channel(Default::default());
         let last = spawn(move || drop(lease));
-        let starts = Arc::clone(&factory);
-        let starts = spawn(move || start(&starts));
+        let to_start = Arc::clone(&factory);
+        let start_thread = spawn(move || start(&to_start));
         while deliveries.next_blocking().is_some() {}
         last.join().unwrap();
-        starts.join().unwrap();
+        start_thread.join().unwrap();
         assert!(pods.is_stopped());
         assert_gone(&factory, &pods);
     });
@@ -144,7 +146,10 @@ fn informer_requested_during_its_stop_is_the_old_or_a_new_one() {
         } else {
             assert_registered(&factory, &pods)
         }
-        assert!(!is_leaving(&factory.informer(spec()).unwrap()), "a request after the stop creates a new informer");
+        assert!(
+            !is_stop_requested(&factory.informer(spec()).unwrap()),
+            "a request after the stop creates a new informer"
+        );
     });
 }
 
@@ -174,13 +179,13 @@ fn start_racing_with_factory_stop_leaves_nothing_running() {
         let factory = Arc::new(factory());
         let pods = factory.informer(spec()).unwrap();
         let (_, mut deliveries) = pods.channel(Default::default());
-        let starts = Arc::clone(&factory);
-        let starts = spawn(move || start(&starts));
-        let stops = Arc::clone(&factory);
-        let stops = spawn(move || stops.request_stop());
+        let to_start = Arc::clone(&factory);
+        let start_thread = spawn(move || start(&to_start));
+        let to_stop = Arc::clone(&factory);
+        let stop_thread = spawn(move || to_stop.request_stop());
         while deliveries.next_blocking().is_some() {}
-        stops.join().unwrap();
-        starts.join().unwrap();
+        stop_thread.join().unwrap();
+        start_thread.join().unwrap();
         assert!(pods.is_stopped() && matches!(factory.informer(spec()), Err(Error::Stopped)));
         assert!(factory.take_unstarted().is_empty());
     });
@@ -194,6 +199,7 @@ fn detects_lease_counted_after_the_lookup() {
         let last = spawn(move || drop(lease));
         let registered = factory.registry().statuses().iter().any(|status| Arc::ptr_eq(status, &known.0.status));
         let (pods, _lease) = if registered {
+            // Planted bug: the count is incremented after the lookup, outside the registry's lock.
             Arc::clone(&known.0).add();
             let lease = Lease::counted(&known);
             (known, lease)

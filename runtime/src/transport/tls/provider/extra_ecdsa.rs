@@ -59,7 +59,7 @@ pub(super) fn p521_key(der: &[u8]) -> Option<Key> {
     let secret = p521::SecretKey::from_pkcs8_der(der).ok().or_else(|| p521::SecretKey::from_sec1_der(der).ok())?;
     let key = Key::new(SignatureAlgorithm::ECDSA, alg_id::ECDSA_P521, secret.public_key().to_sec1_bytes());
     let signer = p521::ecdsa::SigningKey::from(secret);
-    Some(key.with(SignatureScheme::ECDSA_NISTP521_SHA512, move |message| {
+    Some(key.with_scheme(SignatureScheme::ECDSA_NISTP521_SHA512, move |message| {
         let signature: p521::ecdsa::Signature = signer.try_sign(message).ok()?;
         Some(signature.to_der().as_bytes().to_vec())
     }))

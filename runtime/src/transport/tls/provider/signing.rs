@@ -38,17 +38,19 @@ fn rsa(der: &[u8]) -> Option<Key> {
         (Scheme::RSA_PKCS1_SHA384, &signature::RSA_PKCS1_SHA384),
         (Scheme::RSA_PKCS1_SHA512, &signature::RSA_PKCS1_SHA512),
     ];
-    let key = Key::new(SignatureAlgorithm::RSA, alg_id::RSA_ENCRYPTION, pair.public_key());
-    Some(paddings.into_iter().fold(key, |key, (scheme, padding)| {
+    let mut key = Key::new(SignatureAlgorithm::RSA, alg_id::RSA_ENCRYPTION, pair.public_key());
+    for (scheme, padding) in paddings {
         let pair = Arc::clone(&pair);
-        key.with(scheme, move |message| {
+        key = key.with_scheme(scheme, move |message| {
             let mut signature = vec![0; pair.public().modulus_len()];
             pair.sign(padding, &SystemRandom::new(), message, &mut signature).ok()?;
             Some(signature)
-        })
-    }))
+        });
+    }
+    Some(key)
 }
 
+/// Loads an ECDSA key in SEC1 or PKCS #8 form. `ring` needs the public key, so a key without it is rejected.
 fn ecdsa(der: &[u8], curve: &'static EcdsaSigningAlgorithm, id: AlgorithmIdentifier, scheme: Scheme) -> Option<Key> {
     let random = SystemRandom::new();
     let pair = match sec1::EcPrivateKey::try_from(der) {
@@ -58,14 +60,14 @@ fn ecdsa(der: &[u8], curve: &'static EcdsaSigningAlgorithm, id: AlgorithmIdentif
         Err(_) => EcdsaKeyPair::from_pkcs8(curve, der, &random).ok()?,
     };
     let key = Key::new(SignatureAlgorithm::ECDSA, id, pair.public_key());
-    Some(key.with(scheme, move |message| Some(pair.sign(&random, message).ok()?.as_ref().to_vec())))
+    Some(key.with_scheme(scheme, move |message| Some(pair.sign(&random, message).ok()?.as_ref().to_vec())))
 }
 
 fn ed25519(der: &[u8]) -> Option<Key> {
     // OpenSSL and Go write these keys without the public half.
     let pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(der).ok()?;
     let key = Key::new(SignatureAlgorithm::ED25519, alg_id::ED25519, pair.public_key());
-    Some(key.with(Scheme::ED25519, move |message| Some(pair.sign(message).as_ref().to_vec())))
+    Some(key.with_scheme(Scheme::ED25519, move |message| Some(pair.sign(message).as_ref().to_vec())))
 }
 
 /// A private key with the schemes that it can sign in, the preferred one first.
@@ -81,19 +83,19 @@ impl Key {
         Key { algorithm, public: public_key_to_spki(&id, public), signers: Vec::new() }
     }
 
-    pub(super) fn with(
+    pub(super) fn with_scheme(
         mut self,
         scheme: Scheme,
         sign: impl Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync + 'static,
     ) -> Self {
-        self.signers.push(SchemeSigner(scheme, Arc::new(sign)));
+        self.signers.push(SchemeSigner { scheme, sign: Arc::new(sign) });
         self
     }
 }
 
 impl SigningKey for Key {
     fn choose_scheme(&self, offered: &[Scheme]) -> Option<Box<dyn Signer>> {
-        Some(Box::new(self.signers.iter().find(|signer| offered.contains(&signer.0))?.clone()))
+        Some(Box::new(self.signers.iter().find(|signer| offered.contains(&signer.scheme))?.clone()))
     }
 
     fn public_key(&self) -> Option<SubjectPublicKeyInfoDer<'_>> {
@@ -109,20 +111,23 @@ type Sign = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
 
 /// A private key with the signature scheme that was chosen for a handshake.
 #[derive(Clone)]
-struct SchemeSigner(Scheme, Arc<Sign>);
+struct SchemeSigner {
+    scheme: Scheme,
+    sign: Arc<Sign>,
+}
 
 impl Signer for SchemeSigner {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
-        self.1(message).ok_or_else(|| Error::General("cannot sign with the client key".into()))
+        (self.sign)(message).ok_or_else(|| Error::General("cannot sign with the client key".into()))
     }
 
     fn scheme(&self) -> Scheme {
-        self.0
+        self.scheme
     }
 }
 
 impl fmt::Debug for SchemeSigner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.scheme.fmt(f)
     }
 }

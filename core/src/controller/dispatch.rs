@@ -1,11 +1,15 @@
 //! [`Controller`]: hands keys to workers and schedules retries.
 //!
 //! ```text
-//!            open                    stop, drain
-//!   gated ─────────► running ──────────────────────► ending ──► stopped
-//!     │               next: a run per free worker     running reconciles finish;
-//!     └── stop ──►    finished: forget, delay, retry   drain: queued keys run too
+//!          open            drain
+//!   Gated ──────► Running ───────► Draining
+//!     │              │ stop           │ stop
+//!     │ stop, drain  ▼                │
+//!     └──────────► Stopping ◄─────────┘
 //! ```
+//!
+//! While `Running`, each free worker gets a ready key. While `Draining`, queued keys still run but none are added. While
+//! `Stopping`, no run starts. In the last two, [`is_stopped`](Controller::is_stopped) is true once no work remains.
 //!
 //! The machine runs nothing itself. The driver calls [`next`](Controller::next) until it returns `None`, runs the
 //! reconciles, reports each with [`finished`](Controller::finished), and calls again at
@@ -125,7 +129,8 @@ pub struct Run {
 }
 
 impl Run {
-    /// The number given to [`Controller::enqueue_from`] by the add that queued the key; 0 for a retry or requeue.
+    /// The index of the source whose event queued the key, as given to [`Controller::enqueue_from`]; 0 for a retry or
+    /// requeue.
     #[doc(hidden)]
     pub fn source(&self) -> u16 {
         self.source
@@ -210,6 +215,9 @@ impl fmt::Display for Finished {
             };
             match self.due {
                 Some(due) => write!(f, "; {next} in {:?}", due.since(self.at)),
+                None if matches!(self.verdict, Verdict::RequeueAfter(_)) => {
+                    f.write_str("; not requeued, as the controller is stopping")
+                }
                 None => write!(f, "; not {next}, as the controller is stopping"),
             }
         })
@@ -298,8 +306,8 @@ impl Controller {
         self.enqueue_event(now, key, Priority::Normal, 0)
     }
 
-    /// Like [`enqueue`](Self::enqueue), with a priority and a number that [`Run::source`] returns. A backlog, which has low
-    /// priority, is not debounced.
+    /// Like [`enqueue`](Self::enqueue), with a priority and the index of the event's source, which [`Run::source`]
+    /// returns. Low-priority keys are not debounced.
     #[doc(hidden)]
     pub fn enqueue_event(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
         if self.debounce.is_zero() || priority == Priority::Low {
@@ -391,7 +399,8 @@ impl Controller {
         open && self.queue.processing() < self.workers
     }
 
-    /// Records the end of a run and frees its worker. If its key was enqueued during the run, it is ready immediately.
+    /// Records the end of a run and frees its worker. If its key was enqueued during the run, it is ready immediately,
+    /// or when its debounce ends.
     ///
     /// # Panics
     ///
@@ -497,8 +506,9 @@ impl Controller {
         self.check_step();
     }
 
-    /// Stops the controller after its queued and running keys are done. New keys are rejected, delayed keys do not run,
-    /// and failures are not retried. Before [`open`](Self::open) nothing can run, so this acts as [`stop`](Self::stop).
+    /// Stops the controller after its queued and running keys are done. New keys are rejected, delayed keys and
+    /// events that are still being debounced do not run, and failures are not retried. Before [`open`](Self::open) nothing
+    /// can run, so this acts as [`stop`](Self::stop).
     pub fn drain(&mut self) {
         match self.phase {
             Phase::Gated => self.stop(),
@@ -586,6 +596,8 @@ impl Controller {
         assert_eq!(self.tracker.len(), watched, "the deadline of each running reconcile is tracked");
     }
 }
+
+// These are free functions, exported through `__private`, so that they are not part of the public API of `Controller`.
 
 /// Runs `key` after `delay` at the latest, whatever its current run returns.
 pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Duration) {

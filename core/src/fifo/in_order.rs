@@ -83,7 +83,7 @@ impl<T> InOrderQueue<T> {
     }
 
     /// Queues events that arrived together. If they fit in one commit, their vector becomes that commit without a copy.
-    pub(crate) fn push_together(&mut self, items: Vec<Item<T>>) {
+    pub(crate) fn push_batch(&mut self, items: Vec<Item<T>>) {
         if (1..=COMMIT_EVENTS).contains(&items.len()) {
             self.deltas.push_back(Delta::Events(items));
         } else {
@@ -93,8 +93,8 @@ impl<T> InOrderQueue<T> {
         }
     }
 
-    /// Takes a spare buffer to fill for [`push_together`](Self::push_together).
-    pub(crate) fn take_memory(&mut self) -> Vec<Item<T>> {
+    /// Takes a spare buffer to fill for [`push_batch`](Self::push_batch).
+    pub(crate) fn take_spare_buffer(&mut self) -> Vec<Item<T>> {
         core::mem::take(&mut self.spare.items)
     }
 
@@ -108,13 +108,13 @@ impl<T> InOrderQueue<T> {
         self.deltas.push_back(Delta::Bookmark(version));
     }
 
-    /// Empties the queue and moves its objects to `unwanted`.
-    pub(crate) fn clear(&mut self, unwanted: &mut Vec<Obj<T>>) {
+    /// Empties the queue and moves its objects to `dropped`.
+    pub(crate) fn clear(&mut self, dropped: &mut Vec<Obj<T>>) {
         for delta in self.deltas.drain(..) {
             match delta {
-                Delta::Event(item) => unwanted.extend(item.into_object()),
-                Delta::Events(items) => unwanted.extend(items.into_iter().filter_map(Item::into_object)),
-                Delta::Replaced(staged, _) => unwanted.extend(staged.into_objects()),
+                Delta::Event(item) => dropped.extend(item.into_object()),
+                Delta::Events(items) => dropped.extend(items.into_iter().filter_map(Item::into_object)),
+                Delta::Replaced(staged, _) => dropped.extend(staged.into_objects()),
                 Delta::Bookmark(_) => {}
             }
         }
@@ -165,7 +165,7 @@ impl<T> InOrderQueue<T> {
 
     /// Keeps the buffers of a finished commit for reuse, unless they are too large or smaller than the current spares.
     /// The latter is the case after a bookmark.
-    pub(crate) fn give_back(&mut self, spare: Spare<T>) {
+    pub(crate) fn recycle(&mut self, spare: Spare<T>) {
         let Spare { items, notifications } = spare;
         debug_assert!(items.is_empty() && notifications.is_empty(), "returned buffers must be empty");
         if (self.spare.items.capacity()..=MAX_SPARE_CAPACITY).contains(&items.capacity()) {
@@ -222,21 +222,21 @@ mod tests {
     }
 
     #[test]
-    fn push_together_keeps_order_reuses_buffer_and_bounds_commits() {
+    fn push_batch_keeps_order_reuses_buffer_and_bounds_commits() {
         let mut queue = InOrderQueue::default();
         let together = events(1..4);
         let memory = together.as_ptr();
-        queue.push_together(together);
+        queue.push_batch(together);
         let Some(Commit { change: Change::Events(items), .. }) = queue.pop() else {
             panic!("expected a commit of events")
         };
         assert!(core::ptr::eq(items.as_ptr(), memory), "the buffer is reused");
 
         events(1..3).into_iter().for_each(|item| queue.push(item));
-        queue.push_together(events(3..5));
-        queue.push_together(Vec::new());
+        queue.push_batch(events(3..5));
+        queue.push_batch(Vec::new());
         events(5..6).into_iter().for_each(|item| queue.push(item));
-        queue.push_together(events(6..6 + 2 * COMMIT_EVENTS));
+        queue.push_batch(events(6..6 + 2 * COMMIT_EVENTS));
         assert_eq!(queue.len(), 5 + 2 * COMMIT_EVENTS);
         let commits = commits(&mut queue);
         assert!(commits.iter().all(|versions| (1..=COMMIT_EVENTS).contains(&versions.len())), "{commits:?}");
@@ -247,9 +247,9 @@ mod tests {
     #[test]
     fn clear_returns_objects_pushed_together() {
         let mut queue = InOrderQueue::default();
-        let mut unwanted = Vec::new();
-        queue.push_together(events(1..4));
-        queue.clear(&mut unwanted);
-        assert_eq!((unwanted.len(), queue.len()), (3, 0));
+        let mut dropped = Vec::new();
+        queue.push_batch(events(1..4));
+        queue.clear(&mut dropped);
+        assert_eq!((dropped.len(), queue.len()), (3, 0));
     }
 }

@@ -38,8 +38,8 @@ impl<T> Default for PerKeyQueue<T> {
 }
 
 impl<T> PerKeyQueue<T> {
-    /// Queues one watch event. Objects that coalescing discards go to `unwanted`.
-    pub(crate) fn push(&mut self, item: Item<T>, unwanted: &mut Vec<Obj<T>>) {
+    /// Queues one watch event. Objects that coalescing discards go to `dropped`.
+    pub(crate) fn push(&mut self, item: Item<T>, dropped: &mut Vec<Obj<T>>) {
         self.check();
         if let Some(version) = item.version().filter(|version| !version.is_empty()) {
             self.version = Some(version.to_version());
@@ -53,14 +53,14 @@ impl<T> PerKeyQueue<T> {
             Item::Bad { bad, .. } => bad.key.clone().unwrap_or_else(|| Key::new("", "")),
         };
         let discarded = self.queued.push(&key, item);
-        unwanted.extend(discarded.into_iter().filter_map(Item::into_object));
+        dropped.extend(discarded.into_iter().filter_map(Item::into_object));
     }
 
-    /// Empties the queue and moves its objects to `unwanted`.
-    pub(crate) fn clear(&mut self, unwanted: &mut Vec<Obj<T>>) {
+    /// Empties the queue and moves its objects to `dropped`.
+    pub(crate) fn clear(&mut self, dropped: &mut Vec<Obj<T>>) {
         let PerKeyQueue { queued, current_key, version: _, list } = core::mem::take(self);
-        unwanted.extend(current_key.chain(queued.into_all()).filter_map(Item::into_object));
-        unwanted.extend(list.into_iter().flat_map(|(staged, _)| staged.into_objects()));
+        dropped.extend(current_key.chain(queued.into_all()).filter_map(Item::into_object));
+        dropped.extend(list.into_iter().flat_map(|(staged, _)| staged.into_objects()));
     }
 
     /// Queues a complete list at `version`.

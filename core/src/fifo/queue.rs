@@ -33,9 +33,11 @@ impl fmt::Display for QueueKind {
 }
 
 /// The queue that a [`QueueKind`] selects.
+///
+/// Discarded objects are moved to a `dropped` argument and not dropped here, because their `Drop` is user code.
 pub(crate) enum Queue<T> {
     InOrder(InOrderQueue<T>),
-    /// Boxed, so that it does not enlarge the default variant.
+    /// Implements [`QueueKind::DeltaFifo`]. Boxed, so that it does not enlarge the default variant.
     PerKey(Box<PerKeyQueue<T>>),
 }
 
@@ -47,35 +49,35 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Queues one watch event. Objects that coalescing discards go to `unwanted`.
-    pub(crate) fn push(&mut self, item: Item<T>, unwanted: &mut Vec<Obj<T>>) {
+    /// Queues one watch event. Objects that coalescing discards go to `dropped`.
+    pub(crate) fn push(&mut self, item: Item<T>, dropped: &mut Vec<Obj<T>>) {
         match self {
             Queue::InOrder(queue) => queue.push(item),
-            Queue::PerKey(queue) => queue.push(item, unwanted),
+            Queue::PerKey(queue) => queue.push(item, dropped),
         }
     }
 
     /// Queues changes that arrived together.
-    pub(crate) fn push_together(&mut self, items: Vec<Item<T>>, unwanted: &mut Vec<Obj<T>>) {
+    pub(crate) fn push_batch(&mut self, items: Vec<Item<T>>, dropped: &mut Vec<Obj<T>>) {
         match self {
-            Queue::InOrder(queue) => queue.push_together(items),
-            Queue::PerKey(queue) => items.into_iter().for_each(|item| queue.push(item, unwanted)),
+            Queue::InOrder(queue) => queue.push_batch(items),
+            Queue::PerKey(queue) => items.into_iter().for_each(|item| queue.push(item, dropped)),
         }
     }
 
-    /// Takes a spare buffer to fill for `push_together`.
-    pub(crate) fn take_memory(&mut self) -> Vec<Item<T>> {
+    /// Takes a spare buffer to fill for `push_batch`.
+    pub(crate) fn take_spare_buffer(&mut self) -> Vec<Item<T>> {
         match self {
-            Queue::InOrder(queue) => queue.take_memory(),
+            Queue::InOrder(queue) => queue.take_spare_buffer(),
             Queue::PerKey(_) => Vec::new(),
         }
     }
 
-    /// Empties the queue and moves its objects to `unwanted`.
-    pub(crate) fn clear(&mut self, unwanted: &mut Vec<Obj<T>>) {
+    /// Empties the queue and moves its objects to `dropped`.
+    pub(crate) fn clear(&mut self, dropped: &mut Vec<Obj<T>>) {
         match self {
-            Queue::InOrder(queue) => queue.clear(unwanted),
-            Queue::PerKey(queue) => queue.clear(unwanted),
+            Queue::InOrder(queue) => queue.clear(dropped),
+            Queue::PerKey(queue) => queue.clear(dropped),
         }
     }
 
@@ -96,9 +98,9 @@ impl<T> Queue<T> {
     }
 
     /// Returns the buffers of a finished commit for reuse.
-    pub(crate) fn give_back(&mut self, spare: Spare<T>) {
+    pub(crate) fn recycle(&mut self, spare: Spare<T>) {
         match self {
-            Queue::InOrder(queue) => queue.give_back(spare),
+            Queue::InOrder(queue) => queue.recycle(spare),
             Queue::PerKey(_) => drop(spare),
         }
     }

@@ -242,14 +242,14 @@ impl<T> Fed<T> {
         self.items.is_empty()
     }
 
-    /// Moves all objects to `unwanted`, because the informer has stopped.
-    pub(crate) fn discard(self, unwanted: &mut Vec<Obj<T>>) {
-        unwanted.extend(self.items.into_iter().filter_map(Item::into_object).chain(self.nameless));
+    /// Moves all objects to `dropped`, because the informer has stopped.
+    pub(crate) fn discard(self, dropped: &mut Vec<Obj<T>>) {
+        dropped.extend(self.items.into_iter().filter_map(Item::into_object).chain(self.nameless));
     }
 
-    /// Converts this to work for the queue, and moves the objects without a name to `unwanted`.
-    pub(crate) fn into_work(mut self, unwanted: &mut Vec<Obj<T>>) -> ManualWork<T> {
-        unwanted.append(&mut self.nameless);
+    /// Converts this to work for the queue, and moves the objects without a name to `dropped`.
+    pub(crate) fn into_work(mut self, dropped: &mut Vec<Obj<T>>) -> ManualWork<T> {
+        dropped.append(&mut self.nameless);
         let Fed { items, list, .. } = self;
         match list {
             Some(version) => {

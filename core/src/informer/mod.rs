@@ -178,7 +178,7 @@ pub struct Informer<T> {
     /// The last attempt that found the resource not installed, until a later list is in the store.
     absent: Option<u64>,
     /// Objects to be handed out as [`Output::Unwanted`].
-    unwanted: Vec<Obj<T>>,
+    dropped: Vec<Obj<T>>,
     outputs: VecDeque<Output<T>>,
     stats: Stats,
 }
@@ -234,7 +234,7 @@ impl<T> Informer<T> {
             has_manual_list: false,
             populated: false,
             absent: None,
-            unwanted: Vec::new(),
+            dropped: Vec::new(),
             outputs: VecDeque::new(),
             stats: Stats::default(),
         }
@@ -289,12 +289,12 @@ impl<T> Informer<T> {
                 self.reflector.stop();
                 for work in self.work.drain(..) {
                     if let Work::Fed(fed) = work {
-                        fed.discard(&mut self.unwanted);
+                        fed.discard(&mut self.dropped);
                     }
                 }
                 self.waiting_bytes = 0;
-                self.unwanted.extend(core::mem::take(&mut self.staged).into_objects());
-                self.queue.clear(&mut self.unwanted);
+                self.dropped.extend(core::mem::take(&mut self.staged).into_objects());
+                self.queue.clear(&mut self.dropped);
             }
             Input::Connected { id } => {
                 if self.is_current(id) {
@@ -346,7 +346,7 @@ impl<T> Informer<T> {
     /// Like [`Fed::changes`], but reuses the buffer of an earlier batch that has been committed. In the steady state,
     /// feeding up to [`COMMIT_EVENTS`](crate::fifo::COMMIT_EVENTS) changes at a time then allocates nothing.
     pub fn changes(&mut self, changes: impl IntoIterator<Item = Change<T>>) -> Fed<T> {
-        Fed::changes_in(self.queue.take_memory(), changes)
+        Fed::changes_in(self.queue.take_spare_buffer(), changes)
     }
 
     /// Returns the next action for the driver, or [`Output::Wait`] if there is none.
@@ -392,8 +392,8 @@ impl<T> Informer<T> {
             }
         }
         self.apply_backpressure(now);
-        if !self.unwanted.is_empty() {
-            self.outputs.push_back(Output::Unwanted(core::mem::take(&mut self.unwanted)));
+        if !self.dropped.is_empty() {
+            self.outputs.push_back(Output::Unwanted(core::mem::take(&mut self.dropped)));
         }
         self.check();
     }
@@ -512,7 +512,7 @@ impl<T> Informer<T> {
             *wanted &= !is_discarded(ticket);
         }
         if self.staging == attempt {
-            self.unwanted.extend(core::mem::take(&mut self.staged).into_objects());
+            self.dropped.extend(core::mem::take(&mut self.staged).into_objects());
         }
         let bytes = &mut self.waiting_bytes;
         self.work.retain(|work| match work {
@@ -566,7 +566,7 @@ impl<T> Informer<T> {
                 match staged.first_bad().filter(|_| self.strict) {
                     Some(bad) => {
                         let text = format!("{bad}");
-                        self.unwanted.extend(staged.into_objects());
+                        self.dropped.extend(staged.into_objects());
                         self.drop_events();
                         self.reflector.rejected(now, attempt, &text);
                     }
@@ -590,8 +590,8 @@ impl<T> Informer<T> {
                 true
             }
             Some(Work::Fed(fed)) => {
-                match fed.into_work(&mut self.unwanted) {
-                    ManualWork::Changes(items) => self.queue.push_together(items, &mut self.unwanted),
+                match fed.into_work(&mut self.dropped) {
+                    ManualWork::Changes(items) => self.queue.push_batch(items, &mut self.dropped),
                     ManualWork::List(staged, version) => {
                         self.finished = Some(FinishedList { attempt: NO_ATTEMPT, phase: Phase::Listing });
                         self.queue.replace(staged, version);
@@ -621,7 +621,7 @@ impl<T> Informer<T> {
     fn feed(&mut self, fed: Fed<T>) {
         assert!(self.fed, "Input::Fed requires InformerConfig::fed, but this informer reads from a server");
         if self.phase() == Phase::Stopped {
-            fed.discard(&mut self.unwanted);
+            fed.discard(&mut self.dropped);
             return;
         }
         assert!(
@@ -642,7 +642,7 @@ impl<T> Informer<T> {
         self.waiting_bytes = self.waiting_bytes.saturating_sub(bytes);
         let Decoded { ticket, items } = decoded;
         if !wanted || self.phase() == Phase::Stopped {
-            self.unwanted.extend(items.into_iter().filter_map(Item::into_object));
+            self.dropped.extend(items.into_iter().filter_map(Item::into_object));
             return;
         }
         if ticket.staged {
@@ -650,10 +650,10 @@ impl<T> Informer<T> {
             for item in items {
                 self.staged.push(item);
             }
-            self.unwanted.append(self.staged.discarded_mut());
+            self.dropped.append(self.staged.discarded_mut());
         } else {
             for item in items {
-                self.queue.push(item, &mut self.unwanted);
+                self.queue.push(item, &mut self.dropped);
             }
         }
     }
@@ -664,7 +664,7 @@ impl<T> Informer<T> {
             panic!("Input::Committed without an outstanding Output::Commit")
         };
         self.busy = Busy::No;
-        self.queue.give_back(receipt.spare);
+        self.queue.recycle(receipt.spare);
         for bad in receipt.quarantined {
             let config = self.reflector.config();
             self.failure(Failure {

@@ -5,8 +5,8 @@
 //! ```
 //!
 //! A `BTreeMap` takes 550 bytes for its first entry and two allocations for each. That adds up with two maps per object
-//! and 100,000 objects per cache. Here an entry costs its strings plus two bytes. A lookup is a linear scan of
-//! contiguous memory, which is fast because objects have few labels. A change rewrites the whole map.
+//! and 100,000 objects per cache. Here an entry costs its strings plus two bytes, if each is under 64 bytes. A lookup
+//! is a linear scan of contiguous memory, which is fast because objects have few labels. A change rewrites the whole map.
 //!
 //! A length is a varint with six bits per byte, lowest first, where bit 6 marks a continuation. All of its bytes are
 //! ASCII, so the whole map is one valid string and its parts can be sliced without UTF-8 validation.
@@ -45,7 +45,13 @@ const BITS: u32 = 6;
 /// Another byte of the length follows.
 const MORE: u8 = 1 << BITS;
 
-fn put(text: &mut String, part: &str) {
+fn push_entry(text: &mut String, name: &str, value: &str) {
+    push_prefixed(text, name);
+    push_prefixed(text, value);
+}
+
+/// Appends a name or value, preceded by its length.
+fn push_prefixed(text: &mut String, part: &str) {
     let mut length = part.len();
     while length >= usize::from(MORE) {
         text.push(char::from(length as u8 & (MORE - 1) | MORE));
@@ -57,9 +63,9 @@ fn put(text: &mut String, part: &str) {
 
 /// Splits off the first name or value.
 #[inline]
-fn cut<'a>(rest: &mut &'a str) -> Option<&'a str> {
+fn take_prefixed<'a>(rest: &mut &'a str) -> Option<&'a str> {
     let first = *rest.as_bytes().first()?;
-    let (length, head) = if first & MORE == 0 { (usize::from(first), 1) } else { long(rest) };
+    let (length, head) = if first & MORE == 0 { (usize::from(first), 1) } else { decode_long_length(rest) };
     let (part, after) = rest[head..].split_at(length);
     *rest = after;
     Some(part)
@@ -67,7 +73,7 @@ fn cut<'a>(rest: &mut &'a str) -> Option<&'a str> {
 
 /// Decodes a multi-byte length. Returns it and the number of its bytes.
 #[cold]
-fn long(text: &str) -> (usize, usize) {
+fn decode_long_length(text: &str) -> (usize, usize) {
     let mut length = 0;
     let mut head = 0;
     for byte in text.bytes() {
@@ -81,7 +87,7 @@ fn long(text: &str) -> (usize, usize) {
 }
 
 impl StringMap {
-    /// A map without entries. It takes no memory.
+    /// A map without entries. It does not allocate.
     pub fn new() -> Self {
         StringMap::default()
     }
@@ -149,22 +155,21 @@ impl StringMap {
         self.iter().map(|(_, value)| value)
     }
 
-    /// Builds the map from entries that [`put`] encoded in any order. The last value of a duplicate name wins.
+    /// Builds the map from entries that [`push_entry`] encoded in any order. The last value of a duplicate name wins.
     fn from_parts(text: String) -> Self {
         let written = StringMap(text.into_boxed_str());
-        let rises = written.keys().zip(written.keys().skip(1)).all(|(a, b)| a < b);
-        let map = if rises {
-            written // already sorted, as servers write them
+        let is_sorted = written.keys().zip(written.keys().skip(1)).all(|(a, b)| a < b);
+        let map = if is_sorted {
+            written // as servers write them
         } else {
             let mut entries: Vec<_> = written.iter().collect();
             entries.reverse();
             entries.sort_by_key(|(name, _)| *name); // stable, so the last duplicate stays first
             entries.dedup_by_key(|(name, _)| *name);
             let mut text = String::with_capacity(written.0.len());
-            entries.iter().for_each(|(name, value)| {
-                put(&mut text, name);
-                put(&mut text, value);
-            });
+            for (name, value) in entries {
+                push_entry(&mut text, name, value);
+            }
             StringMap(text.into_boxed_str())
         };
         map.check();
@@ -180,10 +185,9 @@ impl StringMap {
         let names: Vec<_> = self.keys().collect();
         assert!(names.is_sorted_by(|a, b| a < b), "names must ascend");
         let mut again = String::new();
-        self.iter().for_each(|(name, value)| {
-            put(&mut again, name);
-            put(&mut again, value);
-        });
+        for (name, value) in self {
+            push_entry(&mut again, name, value);
+        }
         assert_eq!(again, *self.0, "the map has trailing bytes");
     }
 }
@@ -197,7 +201,7 @@ impl<'a> Iterator for Iter<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<(&'a str, &'a str)> {
-        Some((cut(&mut self.0)?, cut(&mut self.0)?))
+        Some((take_prefixed(&mut self.0)?, take_prefixed(&mut self.0)?))
     }
 }
 
@@ -220,10 +224,9 @@ impl<N: AsRef<str>, V: AsRef<str>> FromIterator<(N, V)> for StringMap {
     /// If a name occurs twice, the last value wins.
     fn from_iter<I: IntoIterator<Item = (N, V)>>(entries: I) -> Self {
         let mut text = String::new();
-        entries.into_iter().for_each(|(name, value)| {
-            put(&mut text, name.as_ref());
-            put(&mut text, value.as_ref());
-        });
+        for (name, value) in entries {
+            push_entry(&mut text, name.as_ref(), value.as_ref());
+        }
         StringMap::from_parts(text)
     }
 }
@@ -237,10 +240,9 @@ impl<N: AsRef<str>, V: AsRef<str>, const LEN: usize> From<[(N, V); LEN]> for Str
 impl<N: AsRef<str>, V: AsRef<str>> Extend<(N, V)> for StringMap {
     fn extend<I: IntoIterator<Item = (N, V)>>(&mut self, entries: I) {
         let mut text = String::from(&*self.0);
-        entries.into_iter().for_each(|(name, value)| {
-            put(&mut text, name.as_ref());
-            put(&mut text, value.as_ref());
-        });
+        for (name, value) in entries {
+            push_entry(&mut text, name.as_ref(), value.as_ref());
+        }
         *self = StringMap::from_parts(text);
     }
 }
@@ -310,7 +312,7 @@ impl Visitor<'_> for Part<'_> {
     }
 
     fn visit_str<E>(self, part: &str) -> Result<(), E> {
-        put(self.0, part);
+        push_prefixed(self.0, part);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! [`Proof`]: the requests that show whether a resource that responds with 404 is not installed.
+//! [`InstallCheck`]: the requests that show whether a resource that responds with 404 is not installed.
 //!
 //! A 404 alone can come from a proxy, or mean that the objects are served in another version.
 //!
@@ -20,11 +20,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Deserialize;
 
-/// Bounds the requests of one proof. Large groups have about five versions.
+/// Bounds the requests of one check. Large groups have about five versions.
 const MAX_VERSIONS: usize = 64;
 
 /// A check in progress of whether a resource is installed.
-pub(super) struct Proof {
+pub(super) struct InstallCheck {
     /// The current request is last.
     steps: Vec<Step>,
     has_objects: bool,
@@ -41,7 +41,7 @@ pub(super) enum Sentinel {
     Version,
 }
 
-/// One request of a [`Proof`].
+/// One request of an [`InstallCheck`].
 enum Step {
     Groups,
     Version {
@@ -49,7 +49,7 @@ enum Step {
         is_listed: bool,
     },
     Definition,
-    /// The only step of a poll, which proves nothing.
+    /// The only step of a poll, which cannot confirm an absence.
     Poll,
 }
 
@@ -63,7 +63,7 @@ pub(super) enum Finding {
     Failed(Fault),
 }
 
-/// What became of the cached objects.
+/// What the check shows about the cached objects.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Objects {
     None,
@@ -97,14 +97,14 @@ struct Entry {
     kind: String,
 }
 
-impl Proof {
+impl InstallCheck {
     pub(super) fn new(has_objects: bool) -> Self {
-        Proof { steps: alloc::vec![Step::Groups], has_objects, sentinel: Sentinel::Groups(Vec::new()) }
+        InstallCheck { steps: alloc::vec![Step::Groups], has_objects, sentinel: Sentinel::Groups(Vec::new()) }
     }
 
     /// Requests only the document of `sentinel`.
     pub(super) fn poll(sentinel: Sentinel) -> Self {
-        Proof { steps: alloc::vec![Step::Poll], has_objects: false, sentinel }
+        InstallCheck { steps: alloc::vec![Step::Poll], has_objects: false, sentinel }
     }
 
     pub(super) fn is_poll(&self) -> bool {
@@ -121,7 +121,7 @@ impl Proof {
 
     /// The path to request next.
     pub(super) fn path(&self, resource: &Resource) -> String {
-        match self.steps.last().expect("a finished proof is dropped") {
+        match self.steps.last().expect("a finished check is dropped") {
             Step::Groups => "/apis".into(),
             Step::Version { name, .. } => version_path(resource, name),
             Step::Poll => self.sentinel.path(resource),
@@ -134,7 +134,7 @@ impl Proof {
         let path = self.path(resource);
         let unreadable =
             |what: &str| Finding::Failed(Fault::new(reason::UNDECODABLE, format_args!("GET {path}: {what}")));
-        match (self.steps.pop().expect("a finished proof is dropped"), response) {
+        match (self.steps.pop().expect("a finished check is dropped"), response) {
             (Step::Groups, Ok(body)) => {
                 let Some(listed) = listed_versions(body, resource) else { return unreadable("not an APIGroupList") };
                 if listed.len() > MAX_VERSIONS || !listed.iter().all(|name| is_subdomain(name)) {

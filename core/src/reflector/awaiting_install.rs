@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! first minute: a list every 3 s
-//! later:        the sentinel document, shared ── changed, unreadable or the proof is old ──► Listing
+//! later:        the sentinel document, shared ── changed, unreadable or the check is old ──► Listing
 //! ```
 //!
 //! An operator and its CRDs are often installed together, so the first minute is fast. A kind that is still missing then
 //! usually stays missing, and all such kinds of a factory share one discovery request. Discovery only decides when to list.
 
-use super::absence::Proof;
+use super::absence::InstallCheck;
 use super::backoff::{BackingOff, Next};
 use super::{Phase, Reflector, State};
 use crate::time::{Duration, Time};
@@ -27,8 +27,9 @@ const DOCUMENT_LIFETIME: Duration = Duration::from_secs(22);
 /// The delay between two lists without a [`DiscoveryCache`]. With its jitter it stays below 30 s.
 const UNSHARED_INTERVAL: Duration = Duration::from_secs(23);
 
-/// How long a proof explains further 404s. A new one notices a resource that was added to another version of its group.
-pub(super) const PROOF_LIFETIME: Duration = Duration::from_secs(600);
+/// How long further 404s need no new check after an absence was confirmed. A new check notices a resource that was added
+/// to another version of its group.
+pub(super) const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(600);
 
 /// The latest discovery documents, shared by informers that have the same server and clock.
 pub trait DiscoveryCache: Send + Sync {
@@ -50,7 +51,7 @@ impl Reflector {
         let presence = &self.memory.presence;
         let is_eager = presence.absence.as_ref().is_some_and(|absence| now.since(absence.since) < EAGER_PERIOD);
         let (interval, next) = if presence.is_passive {
-            (PROOF_LIFETIME, Next::List)
+            (CONFIRMATION_LIFETIME, Next::List)
         } else if is_eager {
             (POLL_INTERVAL, Next::List)
         } else if presence.discovery.is_some() {
@@ -65,14 +66,14 @@ impl Reflector {
     /// Reads the sentinel from the shared cache, or requests it.
     pub(super) fn check_for_install(&mut self, now: Time) {
         let presence = &self.memory.presence;
-        let Some(absence) = presence.valid_proof(now).filter(|_| !self.is_catching_up()) else {
+        let Some(absence) = presence.confirmed_absence(now).filter(|_| !self.is_catching_up()) else {
             return self.begin_list(now);
         };
         let path = absence.sentinel.path(&self.config.resource);
         let shared = presence.discovery.as_ref().and_then(|cache| cache.get(&path));
         match shared.filter(|(_, requested_at)| now.since(*requested_at) < DOCUMENT_LIFETIME) {
             Some((document, _)) => self.sentinel_read(now, Some(&document)),
-            None => self.send_check(now, Proof::poll(absence.sentinel.clone())),
+            None => self.send_check(now, InstallCheck::poll(absence.sentinel.clone())),
         }
     }
 
@@ -83,12 +84,12 @@ impl Reflector {
         if document.is_some_and(|document| absence.sentinel.is_unchanged(document, &self.config.resource)) {
             self.wait_for_install(now);
         } else {
-            absence.proven_at = None;
+            absence.confirmed_at = None;
             self.begin_list(now);
         }
     }
 
-    /// Sets whether another reflector looks for the resource. One that stops being passive lists at once.
+    /// Sets whether another reflector polls for the resource. One that stops being passive lists at once.
     pub(crate) fn set_passive(&mut self, now: Time, is_passive: bool) -> bool {
         let presence = &mut self.memory.presence;
         let was_passive = core::mem::replace(&mut presence.is_passive, is_passive);

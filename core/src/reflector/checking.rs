@@ -1,15 +1,19 @@
-//! The state `Checking`: an optional resource has responded with 404, and a [`Proof`] finds out why.
+//! The state `Checking`: an optional resource has responded with 404, and an [`InstallCheck`] finds out why.
 //!
 //! ```text
-//! 404 ──► Checking ── not installed ──► see `awaiting_install`
-//!            │ known to the server: Listing once more without a report, then Backoff
-//!            └ failure: Backoff
+//! 404 ──► Checking ── confirmed absent ──► see `awaiting_install`
+//!            ├─ the server knows it ─────► list again once without a report; then report the 404 and back off
+//!            └─ the check fails ─────────► report and back off
 //! ```
 //!
-//! Objects leave the cache only if the proof shows that they were deleted.
+//! Objects leave the cache only if the check shows that they were deleted.
+//!
+//! The discovery polls of `awaiting_install`, which follow no 404, use this state too. A poll that ends with an error
+//! status or a broken connection is not reported, and is followed by a list. One that times out, or whose response is
+//! malformed or too large, is reported and backs off like a failed check.
 
-use super::absence::{Finding, Objects, Proof, Sentinel};
-use super::awaiting_install::{DiscoveryCache, PROOF_LIFETIME};
+use super::absence::{Finding, InstallCheck, Objects, Sentinel};
+use super::awaiting_install::{CONFIRMATION_LIFETIME, DiscoveryCache};
 use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
@@ -21,36 +25,39 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-/// The largest response that a proof reads. Discovery documents and CRDs have up to a few megabytes.
+/// The largest response that a check reads. Discovery documents and CRDs have up to a few megabytes.
 const MAX_RESPONSE: usize = 16 << 20;
 
 /// What the reflector remembers about an optional resource.
 #[derive(Default)]
 pub(super) struct Presence {
-    /// Set from the proof that it is not installed until a list succeeds.
+    /// Set once the resource is confirmed absent, and cleared when a list succeeds.
     pub(super) absence: Option<Absence>,
     pub(super) discovery: Option<Arc<dyn DiscoveryCache>>,
-    /// An estimate of the cached objects. It only decides whether a proof needs the CRD.
+    /// An estimate of the cached objects. It only decides whether a check needs the CRD.
     objects: u64,
     /// A 404 of a known resource was retried without a report.
     has_retried: bool,
-    /// Another reflector of the same resource looks for it, so this one can list rarely.
+    /// Another reflector polls for the installation, so this one lists only every [`CONFIRMATION_LIFETIME`].
     pub(super) is_passive: bool,
 }
 
 /// What is known while an optional resource is not installed.
 pub(super) struct Absence {
-    /// The time of the first proof.
+    /// When the absence was first confirmed.
     pub(super) since: Time,
-    /// The time of the last proof, unless discovery has changed since.
-    pub(super) proven_at: Option<Time>,
+    /// When the absence was last confirmed; `None` if a poll has failed or shown a change since.
+    pub(super) confirmed_at: Option<Time>,
+    /// The discovery document to poll. It changes when the resource is installed.
     pub(super) sentinel: Sentinel,
 }
 
 impl Presence {
-    /// The absence, if its proof still explains a 404.
-    pub(super) fn valid_proof(&self, now: Time) -> Option<&Absence> {
-        self.absence.as_ref().filter(|absence| absence.proven_at.is_some_and(|at| now.since(at) < PROOF_LIFETIME))
+    /// Returns the absence if it was confirmed within [`CONFIRMATION_LIFETIME`], so that another 404 needs no new check.
+    pub(super) fn confirmed_absence(&self, now: Time) -> Option<&Absence> {
+        self.absence
+            .as_ref()
+            .filter(|absence| absence.confirmed_at.is_some_and(|at| now.since(at) < CONFIRMATION_LIFETIME))
     }
 
     pub(super) fn is_absent(&self) -> bool {
@@ -73,10 +80,10 @@ impl Presence {
     }
 }
 
-/// A proof in progress, and the response to its current request.
+/// A check or poll in progress, and the response to its current request.
 pub(super) struct Checking {
     pub(super) exchange: Exchange,
-    proof: Proof,
+    check: InstallCheck,
     reader: Option<Body>,
     text: Vec<u8>,
 }
@@ -88,7 +95,7 @@ impl Checking {
 
     /// What the current request reads, for error messages.
     fn subject(&self) -> &'static str {
-        if self.proof.reads_definition() { "CustomResourceDefinition" } else { "discovery" }
+        if self.check.reads_definition() { "CustomResourceDefinition" } else { "discovery" }
     }
 }
 
@@ -98,20 +105,21 @@ impl Reflector {
         self.config.optional && status.code == 404
     }
 
+    /// Handles a 404. Reuses a recent confirmation, unless a catch-up needs a fresh one or the informer is degraded.
     pub(super) fn begin_check(&mut self, now: Time) {
-        let is_proven = self.memory.presence.valid_proof(now).is_some();
-        if is_proven && !self.memory.catch_up.is_pending() && self.health().degraded_since.is_none() {
+        let is_confirmed = self.memory.presence.confirmed_absence(now).is_some();
+        if is_confirmed && !self.memory.catch_up.is_pending() && self.health().degraded_since.is_none() {
             self.wait_for_install(now);
         } else {
-            self.send_check(now, Proof::new(self.memory.presence.objects > 0));
+            self.send_check(now, InstallCheck::new(self.memory.presence.objects > 0));
         }
     }
 
-    pub(super) fn send_check(&mut self, now: Time, proof: Proof) {
-        let id = self.send_to(now, Verb::Get, proof.path(&self.config.resource), Vec::new());
+    pub(super) fn send_check(&mut self, now: Time, check: InstallCheck) {
+        let id = self.send_to(now, Verb::Get, check.path(&self.config.resource), Vec::new());
         let exchange = Exchange::new(id, now, self.config.tuning.list_head);
-        let phase = if proof.is_poll() { Phase::Polling } else { Phase::Listing };
-        self.enter(phase, State::Checking(Checking { exchange, proof, reader: None, text: Vec::new() }));
+        let phase = if check.is_poll() { Phase::Polling } else { Phase::Listing };
+        self.enter(phase, State::Checking(Checking { exchange, check, reader: None, text: Vec::new() }));
     }
 
     pub(super) fn checking_head(&mut self, now: Time, mut checking: Checking, head: &Head) {
@@ -121,7 +129,8 @@ impl Reflector {
         }
     }
 
-    pub(super) fn checking_body(&mut self, now: Time, mut checking: Checking, bytes: &mut &[u8]) -> bool {
+    /// Buffers a chunk of the response.
+    pub(super) fn checking_body(&mut self, now: Time, mut checking: Checking, bytes: &mut &[u8]) {
         while let Some(plain) = checking.reader.as_mut().and_then(|reader| reader.pull(bytes).transpose()) {
             let fault = match plain {
                 Ok(plain) if checking.text.len() + plain.len() <= MAX_RESPONSE => {
@@ -135,34 +144,29 @@ impl Reflector {
                 Err(error) => Fault::wire(&error),
             };
             self.abort_checking(now, &checking, fault);
-            return false;
+            return;
         }
         self.state = State::Checking(checking);
-        false
     }
 
-    /// Handles the end of a response: continues the proof, or acts on its finding.
+    /// Handles the end of a response: continues the check, or acts on its finding.
     pub(super) fn checking_end(&mut self, now: Time, checking: Checking, end: &End) {
-        let Checking { exchange, mut proof, text, .. } = checking;
+        let Checking { exchange, mut check, text, .. } = checking;
         let failure = exchange.failure();
         let loss_delay = exchange.delay_after_loss(now, &self.config.tuning);
         let is_complete = failure.is_none() && *end == End::Closed && exchange.is_open();
-        let path = proof.path(&self.config.resource);
-        // Only discovery is shared, not the CRD.
-        if let Some(cache) =
-            self.memory.presence.discovery.as_ref().filter(|_| is_complete && !proof.reads_definition())
-        {
-            cache.put(&path, &text, exchange.sent_at);
+        if is_complete {
+            self.share_document(&check, &text, exchange.sent_at);
         }
-        if proof.is_poll() {
+        if check.is_poll() {
             return self.sentinel_read(now, is_complete.then_some(&text));
         }
         let error_delay =
             failure.as_ref().and_then(|(_, retry_after)| *retry_after).map_or(Delay::Step, Delay::RetryAfter);
         let failed = |reason, text: &str| Finding::Failed(Fault::new(reason, text));
         let (finding, delay) = match (&failure, end) {
-            (Some((status, _)), _) => (proof.record(&self.config.resource, Err(status)), error_delay),
-            (None, End::Closed) if is_complete => (proof.record(&self.config.resource, Ok(&text)), Delay::Step),
+            (Some((status, _)), _) => (check.record(&self.config.resource, Err(status)), error_delay),
+            (None, End::Closed) if is_complete => (check.record(&self.config.resource, Ok(&text)), Delay::Step),
             (None, End::Closed) => {
                 (failed(reason::RESET, "the connection ended before the response headers"), loss_delay)
             }
@@ -171,13 +175,23 @@ impl Reflector {
             (None, End::Unsent { reason, message }) => (failed(reason, message), Delay::Step),
         };
         match finding {
-            Finding::Continue => self.send_check(now, proof),
-            Finding::NotInstalled(objects) => self.not_installed(now, objects, proof.into_sentinel()),
-            Finding::Known(_) if !core::mem::replace(&mut self.memory.presence.has_retried, true) => {
+            Finding::Continue => self.send_check(now, check),
+            Finding::NotInstalled(objects) => self.not_installed(now, objects, check.into_sentinel()),
+            Finding::Known(_) if !self.memory.presence.has_retried => {
+                self.memory.presence.has_retried = true;
                 self.continue_at(now, now + self.config.tuning.pace, Next::List);
             }
             Finding::Known(why) => self.fail(now, Phase::Listing, not_found(&why), delay, Next::List),
             Finding::Failed(fault) => self.fail(now, Phase::Listing, fault, delay, Next::List),
+        }
+    }
+
+    /// Puts the response to the current request of `check` in the shared cache, if it is a discovery document.
+    fn share_document(&self, check: &InstallCheck, document: &[u8], requested_at: Time) {
+        if let Some(cache) = &self.memory.presence.discovery
+            && !check.reads_definition()
+        {
+            cache.put(&check.path(&self.config.resource), document, requested_at);
         }
     }
 
@@ -191,16 +205,16 @@ impl Reflector {
         self.fail(now, Phase::Listing, fault, checking.exchange.delay_after_loss(now, &self.config.tuning), Next::List);
     }
 
-    /// Records a proof that the resource is not installed. `objects` says what is known about its cached objects.
+    /// Records that the resource is confirmed absent. `objects` says what is known about its cached objects.
     fn not_installed(&mut self, now: Time, objects: Objects, sentinel: Sentinel) {
         let presence = &mut self.memory.presence;
-        let is_first_proof = !presence.is_absent();
+        let is_newly_absent = !presence.is_absent();
         let since = presence.absence.as_ref().map_or(now, |absence| absence.since);
-        presence.absence = Some(Absence { since, proven_at: Some(now), sentinel });
+        presence.absence = Some(Absence { since, confirmed_at: Some(now), sentinel });
         presence.has_retried = false;
         match objects {
             Objects::None | Objects::Deleted => presence.objects = 0,
-            Objects::Unknown if is_first_proof => {
+            Objects::Unknown if is_newly_absent => {
                 let text = format!(
                     "it is no longer served, but no deletion of its objects was seen, so they stay in the cache; allow \
                      \"get\" on the CustomResourceDefinition {} to have that checked",
@@ -210,6 +224,7 @@ impl Reflector {
             }
             Objects::Unknown => {}
         }
+        // There is nothing to watch, so the last version cannot be resumed, and only a list can complete a catch-up.
         self.memory.needs_latest = true;
         self.memory.catch_up.require_list();
         let version = self.memory.version.clone();
@@ -221,7 +236,7 @@ impl Reflector {
         self.wait_for_install(now);
     }
 
-    /// An [`Effect::NotInstalled`] has taken effect without a commit.
+    /// Called when an [`Effect::NotInstalled`] needed no store change. For a catch-up, it counts as a committed list.
     pub(crate) fn absence_applied(&mut self, attempt: u64) {
         self.memory.catch_up.list_committed(attempt);
     }

@@ -26,7 +26,7 @@ pub enum ListStrategy {
 pub struct ReflectorConfig {
     /// The collection.
     pub resource: Resource,
-    /// One namespace, or all.
+    /// The namespace to watch; `None` for all.
     pub namespace: Option<String>,
     /// A label selector, in the syntax of the `labelSelector` query parameter.
     pub label_selector: Option<String>,
@@ -46,7 +46,8 @@ pub struct ReflectorConfig {
     pub limits: Limits,
     /// Timeouts, delays and retry counts.
     pub tuning: Tuning,
-    /// The resource may not be installed. While discovery confirms that, the informer is synced and healthy.
+    /// If true, a missing resource is not an error: while discovery confirms that it is not installed, the informer counts
+    /// as synced and healthy.
     pub optional: bool,
 }
 

@@ -305,7 +305,10 @@ impl Reflector {
             State::Streaming(state) => self.streaming_body(now, state, bytes),
             State::Watching(state) => self.watching_body(now, state, bytes),
             State::Probing(state) => self.probing_body(now, state, bytes),
-            State::Checking(state) => self.checking_body(now, state, bytes),
+            State::Checking(state) => {
+                self.checking_body(now, state, bytes);
+                false
+            }
             state @ (State::Opening(_) | State::Idle | State::Backoff(_) | State::Stopped) => {
                 self.state = state;
                 false

@@ -5,21 +5,25 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// What the informer that saved a state was watching. The field names are part of the stored format; empty means all.
+/// What the informer that saved a state was watching. The field names are part of the stored format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Origin {
+    /// Empty for the core group.
     pub(crate) group: String,
     pub(crate) version: String,
     pub(crate) resource: String,
-    /// Sorted.
+    /// Sorted; empty for all namespaces.
     pub(crate) namespaces: Vec<String>,
+    /// Empty for no selector.
     pub(crate) label_selector: String,
+    /// Empty for no selector.
     pub(crate) field_selector: String,
 }
 
 impl Origin {
-    /// The header's `of` field. It alone identifies a file without an origin, so this wording must never change.
+    /// Describes the collection, as in `pods in namespace "web"`. It is saved as the `of` field of the file header. Files
+    /// that have no `origin` field are matched by this string, so its format must not change.
     pub(super) fn label(&self) -> String {
         let mut label = self.resource.clone();
         if !self.group.is_empty() {
@@ -38,7 +42,7 @@ impl Origin {
         label
     }
 
-    /// Describes it for an error, with the API version if that of `other` differs.
+    /// The label for an error message, plus the API version if it differs from `other`'s.
     pub(super) fn describe_against(&self, other: &Origin) -> String {
         if self.version == other.version {
             self.label()
@@ -52,7 +56,7 @@ impl Origin {
 pub(super) fn same_type_name(a: &str, b: &str) -> bool {
     fn without_paths(name: &str) -> impl Iterator<Item = &str> {
         let paths = name.split_inclusive(|c: char| "<>()[],;& ".contains(c));
-        // Earlier releases saved `LossyObjectMeta` under its old name.
+        // Earlier releases saved `LossyObjectMeta` as `ObjectMeta`, so remove `Lossy` before comparing.
         let paths = paths.map(|path| path.strip_prefix("informer_core::object::meta::Lossy").unwrap_or(path));
         paths.filter_map(|path| path.rsplit("::").next())
     }

@@ -19,7 +19,8 @@ pub struct Fault {
     method: Option<String>,
     resource: Option<String>,
     name: Option<String>,
-    background: bool,
+    matches_events_and_leases: bool,
+    /// How many matching requests to let through first.
     skip: u64,
     /// How many more requests the rule affects; `None` for no limit.
     remaining: Option<u64>,
@@ -42,8 +43,16 @@ pub enum Effect {
 
 impl Fault {
     fn new(effect: Effect) -> Self {
-        let (method, resource, name) = Default::default();
-        Fault { effect, method, resource, name, background: true, skip: 0, remaining: Some(1), has_fired: false }
+        Fault {
+            effect,
+            method: None,
+            resource: None,
+            name: None,
+            matches_events_and_leases: true,
+            skip: 0,
+            remaining: Some(1),
+            has_fired: false,
+        }
     }
 
     /// Responds with this HTTP status and does not carry out the request. A 429 has `Retry-After: 1`.
@@ -116,10 +125,11 @@ impl Fault {
     /// Does not match Events and Leases.
     #[doc(hidden)]
     pub fn ignoring_background_writes(mut self) -> Self {
-        self.background = false;
+        self.matches_events_and_leases = false;
         self
     }
 
+    /// True if the rule matches the request at this stage; see [`Rules::due`].
     fn applies(&self, Subject { method, resource, subresource, name }: Subject<'_>, after_write: bool) -> bool {
         let is_resource = |wanted: &str| {
             let (wanted, part) = wanted.split_once('/').unwrap_or((wanted, subresource));
@@ -128,7 +138,7 @@ impl Fault {
         matches!(self.effect, Effect::LoseResponse { .. }) == after_write
             && self.method.as_deref().is_none_or(|wanted| wanted == method)
             && self.resource.as_deref().is_none_or(is_resource)
-            && (self.background || !is_background(resource))
+            && (self.matches_events_and_leases || !is_background(resource))
             && self.name.as_deref().is_none_or(|wanted| wanted == name)
     }
 
@@ -163,7 +173,7 @@ impl Rules {
         self.0.push(fault);
     }
 
-    /// As [`Server::pending_faults`](crate::Server::pending_faults).
+    /// How many more requests the rules with a count will affect.
     pub fn pending(&self) -> u64 {
         self.0.iter().filter_map(|fault| fault.remaining).fold(0, u64::saturating_add)
     }
@@ -178,22 +188,31 @@ impl Rules {
         self.0.is_empty()
     }
 
-    /// True if a rule has to know whether this request changes something.
+    /// True if a `LoseResponse` rule matches, so the caller must find out whether the request changes anything.
     pub fn may_lose_response(&self, subject: Subject<'_>) -> bool {
         self.0.iter().any(|fault| fault.remaining != Some(0) && fault.applies(subject, true))
     }
 
-    /// Counts a request on arrival, or after it has changed something, and returns the effect of the oldest due rule.
+    /// Counts a request, and returns the effect of the oldest due rule.
+    ///
+    /// Rules are evaluated in two stages: `LoseResponse` rules after a write that changed something (`after_write`), and
+    /// all others when the request arrives.
     pub fn due(&mut self, subject: Subject<'_>, after_write: bool) -> Option<Effect> {
         let mut due = None;
         for fault in &mut self.0 {
-            if fault.applies(subject, after_write) && fault.count() && due.is_none() {
+            if !fault.applies(subject, after_write) {
+                continue;
+            }
+            // Every matching rule counts the request, even if an older rule fires.
+            let is_due = fault.count();
+            if is_due && due.is_none() {
                 fault.remaining = fault.remaining.map(|count| count - 1);
                 fault.has_fired = true;
                 due = Some(fault.effect);
             }
         }
         if due == Some(Effect::LoseResponse { then_refuse: true }) {
+            // `cut_off`: the 503 rule goes first, so that it takes precedence.
             self.0.insert(0, Fault { has_fired: true, ..Fault::fail(503).always() });
         }
         due

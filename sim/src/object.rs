@@ -21,7 +21,7 @@ pub struct StoredObject {
     /// Offset of the digits of `resourceVersion` in `text`.
     version_at: u32,
     /// Length of the `kind` and `apiVersion` members after the opening brace, including the trailing comma.
-    type_meta: u32,
+    type_meta_len: u32,
     labels: Box<[(Box<str>, Box<str>)]>,
     /// The values of [`Shape::fields`].
     fields: Box<[Box<str>]>,
@@ -50,7 +50,7 @@ impl StoredObject {
 
     /// The value of a label.
     pub fn label(&self, name: &str) -> Option<&str> {
-        self.labels.iter().find(|(have, _)| &**have == name).map(|(_, value)| &**value)
+        self.labels.iter().find(|(existing, _)| &**existing == name).map(|(_, value)| &**value)
     }
 
     /// Returns the value of a selectable field, or an empty string if it is unset.
@@ -72,12 +72,12 @@ impl StoredObject {
             return;
         }
         out.push(b'{');
-        out.extend_from_slice(&self.text.as_bytes()[1 + self.type_meta as usize..]);
+        out.extend_from_slice(&self.text.as_bytes()[1 + self.type_meta_len as usize..]);
     }
 
     /// How many bytes [`push_item`](Self::push_item) appends.
     pub(crate) fn item_len(&self, custom: bool) -> usize {
-        self.text.len() - if custom { 0 } else { self.type_meta as usize }
+        self.text.len() - if custom { 0 } else { self.type_meta_len as usize }
     }
 
     /// Appends a watch frame of type `kind`, in which the object has `version` as its `resourceVersion`.
@@ -178,9 +178,10 @@ impl<'a> Draft<'a> {
             "selfLink",
         ];
         // The server treats null, an empty list and an empty map as absent, and omits them.
-        draft.meta =
-            owned(&meta, |name, value| !PARSED_OR_DROPPED.contains(&name) && !matches!(value, "null" | "[]" | "{}"));
-        draft.body = owned(&top, |name, _| !matches!(name, "kind" | "apiVersion" | "metadata"));
+        draft.meta = filter_members(&meta, |name, value| {
+            !PARSED_OR_DROPPED.contains(&name) && !matches!(value, "null" | "[]" | "{}")
+        });
+        draft.body = filter_members(&top, |name, _| !matches!(name, "kind" | "apiVersion" | "metadata"));
         Ok(draft)
     }
 
@@ -221,22 +222,23 @@ impl<'a> Draft<'a> {
 
     /// Returns true if the objects are equal apart from metadata and status.
     pub(crate) fn same_spec(&self, other: &Draft<'_>) -> bool {
-        same_except(&self.body, &other.body, "status")
+        same_except(&self.body, &other.body, Some("status"))
     }
 
     /// Returns true if the objects are equal apart from metadata.
     pub(crate) fn same_content(&self, other: &Draft<'_>) -> bool {
-        same_except(&self.body, &other.body, "")
+        same_except(&self.body, &other.body, None)
     }
 
-    /// Returns true if two states of one object are equal apart from their version.
+    /// Returns true if two states of one object are equal apart from their version. Assumes that their name, uid and
+    /// creation time are equal.
     pub(crate) fn same_object(&self, other: &Draft<'_>) -> bool {
         self.generation == other.generation
             && self.generate_name == other.generate_name
             && self.deleted == other.deleted
             && self.grace == other.grace
             && self.finalizers == other.finalizers
-            && same_except(&self.meta, &other.meta, "")
+            && same_except(&self.meta, &other.meta, None)
             && self.same_content(other)
     }
 
@@ -247,7 +249,8 @@ impl<'a> Draft<'a> {
         let mut out = String::with_capacity(capacity + 320);
         out.push('{');
         out.push_str(&shape.type_meta());
-        let type_meta = out.len(); // minus the brace, plus the comma that follows
+        // `out` has the opening brace but not yet the comma, so its length equals that of the members plus their comma.
+        let type_meta_len = out.len();
         open_member(&mut out, "metadata");
         out.push('{');
         for (name, value) in [
@@ -295,7 +298,7 @@ impl<'a> Draft<'a> {
             uid: self.uid.as_str().into(),
             version,
             version_at: version_at as u32,
-            type_meta: type_meta as u32,
+            type_meta_len: type_meta_len as u32,
             labels: labels.into_iter().collect(),
             fields: self.fields(shape),
             text: out.into_boxed_str(),
@@ -335,7 +338,7 @@ fn scalar(value: Option<&str>) -> Box<str> {
     }
 }
 
-fn owned<'a>(all: &Members<'a>, keep: impl Fn(&str, &str) -> bool) -> Vec<(Cow<'a, str>, &'a str)> {
+fn filter_members<'a>(all: &Members<'a>, keep: impl Fn(&str, &str) -> bool) -> Vec<(Cow<'a, str>, &'a str)> {
     all.iter()
         .filter(|(name, value)| keep(name, value))
         .map(|(name, value)| (Cow::Owned(name.to_owned()), value))
@@ -343,11 +346,11 @@ fn owned<'a>(all: &Members<'a>, keep: impl Fn(&str, &str) -> bool) -> Vec<(Cow<'
 }
 
 fn find<'a>(list: &[(Cow<'a, str>, &'a str)], name: &str) -> Option<&'a str> {
-    list.iter().find(|(have, _)| have == name).map(|(_, value)| *value)
+    list.iter().find(|(existing, _)| existing == name).map(|(_, value)| *value)
 }
 
 fn replace<'a>(list: &mut Vec<(Cow<'a, str>, &'a str)>, name: &'static str, value: Option<&'a str>) {
-    match (list.iter().position(|(have, _)| have == name), value) {
+    match (list.iter().position(|(existing, _)| existing == name), value) {
         (Some(at), Some(value)) => list[at].1 = value,
         (Some(at), None) => {
             list.remove(at);
@@ -357,12 +360,12 @@ fn replace<'a>(list: &mut Vec<(Cow<'a, str>, &'a str)>, name: &'static str, valu
     }
 }
 
-fn same_except(a: &[(Cow<'_, str>, &str)], b: &[(Cow<'_, str>, &str)], except: &str) -> bool {
-    let counted = |list: &[(Cow<'_, str>, &str)]| list.iter().filter(|(name, _)| name != except).count();
+fn same_except(a: &[(Cow<'_, str>, &str)], b: &[(Cow<'_, str>, &str)], except: Option<&str>) -> bool {
+    let counted = |list: &[(Cow<'_, str>, &str)]| list.iter().filter(|(name, _)| Some(&**name) != except).count();
     counted(a) == counted(b)
         && a.iter()
-            .filter(|(name, _)| name != except)
-            .all(|(name, value)| b.iter().any(|(other, have)| other == name && same(value, have)))
+            .filter(|(name, _)| Some(&**name) != except)
+            .all(|(name, value)| b.iter().any(|(other, existing)| other == name && same(value, existing)))
 }
 
 fn push_all(out: &mut String, list: &[(Cow<'_, str>, &str)]) {
@@ -373,7 +376,7 @@ fn push_all(out: &mut String, list: &[(Cow<'_, str>, &str)]) {
 }
 
 /// Returns a request body as minified text. It checks only for UTF-8; parsing detects invalid JSON later.
-pub(crate) fn dense(body: &[u8]) -> Result<Cow<'_, str>, String> {
+pub(crate) fn minified_body(body: &[u8]) -> Result<Cow<'_, str>, String> {
     std::str::from_utf8(body).map(text::minify).map_err(|error| error.to_string())
 }
 

@@ -1,7 +1,8 @@
 //! Test Kubernetes controllers without a cluster, on any of this library's runtimes.
 //!
 //! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
-//!   controllers are idle, so that tests need no sleeps. With kube-controller-manager, workloads roll out there too.
+//!   controllers are idle, so that tests need no sleeps. If kube-controller-manager is available, the real server also
+//!   rolls out workloads.
 //! - [`Explorer`] checks that the same inputs produce the same cluster state, and then runs a list of steps many times,
 //!   each time with one crash, failed request, stale cache or missed change. `docs/exploration.md` describes it.
 //!

@@ -5,6 +5,9 @@
 //!                          the test's own calls ──┘                                       ▲
 //!                                                  kube-controller-manager and kubectl ──┘
 //! ```
+//!
+//! There are no nodes. A fake [`Kubelet`] updates Pods through the gateway. A cluster is *live* if it has
+//! kube-controller-manager.
 
 mod caches;
 mod garbage;
@@ -49,7 +52,8 @@ pub(crate) struct Real {
     pub(crate) gateway: Arc<Gateway>,
     /// What discovery returned last.
     resources: Mutex<Vec<Resource>>,
-    /// Those that fixtures have used. Without the controller manager, a namespace never goes away.
+    /// The namespaces already created for fixtures. Used only without the controller manager, when namespaces are never
+    /// removed.
     namespaces: Mutex<BTreeSet<String>>,
     /// How many service account tokens were issued.
     tokens: AtomicU64,
@@ -80,7 +84,7 @@ impl Real {
         lock(&self.servers).kubeconfig()
     }
 
-    /// Brings the Pods up to date, and checks the controller manager once.
+    /// Runs one pass of the fake kubelet, and returns whether it or kube-controller-manager is still changing objects.
     pub(crate) fn activity(&self) -> Result<Activity, Error> {
         if self.kubelet.sync()? == Pass::Changed {
             return Ok(Activity::Busy("run_pods keeps changing Pods".into()));
@@ -110,6 +114,7 @@ impl Real {
     }
 
     /// Creates a namespace if need be, and waits for its ServiceAccount `default`, without which Pods are rejected.
+    /// Also succeeds for a terminating namespace, which would never get one.
     fn prepare_live_namespace(&self, name: &str) -> Result<(), Error> {
         let path = format!("/api/v1/namespaces/{}", encode(name));
         poll(&format!("the namespace {name} has its ServiceAccount"), || {
@@ -162,7 +167,9 @@ impl Objects for &Real {
     fn read_all(&mut self, resource: &Resource) -> Result<Vec<Value>, Error> {
         let list = self.gateway.get(&resource.path(None))?;
         let list = list.ok_or_else(|| crate::objects::not_served(&resource.to_string()))?;
-        let is_own = |object: &Value| match items(object, "/metadata/managedFields") {
+        // Hide namespaced objects that the control plane creates, such as the `kubernetes` Service and `default`
+        // ServiceAccounts, so that tests see only their own.
+        let is_created_by_cluster = |object: &Value| match items(object, "/metadata/managedFields") {
             [] => {
                 self.controller_manager.is_some()
                     && resource.to_string() == "serviceaccounts"
@@ -171,10 +178,11 @@ impl Objects for &Real {
             managers => managers.iter().any(|it| it["manager"] == "kube-apiserver"),
         };
         let mut objects = items(&list, "/items").to_vec();
-        objects.retain(|object| !(resource.namespaced && is_own(object)));
+        objects.retain(|object| !(resource.namespaced && is_created_by_cluster(object)));
         objects.sort_by_cached_key(key_of);
         for object in &mut objects {
-            (object["apiVersion"], object["kind"]) = (resource.api_version().into(), (*resource.kind).into());
+            object["apiVersion"] = resource.api_version().into();
+            object["kind"] = (*resource.kind).into();
         }
         Ok(objects)
     }

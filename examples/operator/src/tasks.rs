@@ -42,11 +42,12 @@ impl_object!(App, Resource::namespaced("example.com", "v1", "apps", "App"));
 impl App {
     pub(crate) fn has_condition(&self, wanted: &Condition) -> bool {
         let mut conditions = self.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default();
+        // `set_condition` returns true if it changes something, here in a copy.
         !set_condition(&mut conditions, wanted.clone().observed_generation(self.metadata.generation))
     }
 }
 
-/// The operator's own settings that reach the Pods.
+/// Operator settings that affect the generated Pods.
 pub struct Release {
     /// The image of a container that is added to every App.
     pub sidecar: Option<String>,
@@ -55,7 +56,8 @@ pub struct Release {
 }
 
 impl Release {
-    /// The revision covers everything besides an App and its Secret that decides its children.
+    /// Creates the settings and their rollout. The rollout revision must change whenever the children can change for the
+    /// same App and Secret: here, with the operator version and the sidecar image.
     pub fn new(sidecar: Option<String>) -> Self {
         let settings = sidecar.as_ref().map(|image| format!("+{:.8}", sha256(image))).unwrap_or_default();
         Release { sidecar, rollout: Rollout::new(format!("{}{settings}", env!("CARGO_PKG_VERSION"))).max_parents(2) }
@@ -97,12 +99,12 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// Takes its settings from the environment.
+    /// Creates an operator with settings from the environment.
     pub fn new(factory: &Factory) -> Arc<Self> {
         Operator::with_release(factory, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
     }
 
-    /// The same with other settings than those of the environment.
+    /// Creates an operator with the given settings.
     pub fn with_release(factory: &Factory, release: Release) -> Arc<Self> {
         Arc::new(Operator { events: factory.client().event_recorder("example.com/app-operator"), release })
     }
@@ -140,12 +142,12 @@ impl Operator {
             return Ok(Outcome::done());
         };
         if !cx.may_roll_out(&app).await? {
-            // Its children stay at their revision until its turn comes.
+            // The App's children stay at their revision until its turn comes.
             cx.set_status(&app, json!({}), [cx.readiness()?.into()]).await?;
             return Ok(Outcome::done());
         }
         let result = match self.apply(&cx, &app, &secret).await {
-            // The retry will tell, so this is not reported.
+            // The write may have succeeded, or will on a retry, so do not set Deployed=False yet.
             Err(error) if error.is_outcome_unknown() || error.kind() == ErrorKind::TryAgain => return Err(error.into()),
             result => result,
         };
@@ -165,7 +167,7 @@ impl Operator {
         cx.prune_children(app).await
     }
 
-    /// Writes both conditions, and an Event if `deployed` is news.
+    /// Writes both conditions, and an Event if the Deployed condition has changed.
     async fn report(
         &self,
         cx: &Context<App>,
@@ -173,9 +175,13 @@ impl Operator {
         deployed: Condition,
         ready: Condition,
     ) -> Result<(), Error> {
+        // The status has no fields besides its conditions and `observedGeneration`, which `set_status` adds.
         if cx.set_status(app, json!({}), [deployed.clone(), ready]).await? && !app.has_condition(&deployed) {
-            let record = if deployed.is_true() { EventRecorder::normal } else { EventRecorder::warning };
-            record(&self.events, app, &deployed.reason, "Deploy", &deployed.message);
+            if deployed.is_true() {
+                self.events.normal(app, &deployed.reason, "Deploy", &deployed.message);
+            } else {
+                self.events.warning(app, &deployed.reason, "Deploy", &deployed.message);
+            }
         }
         Ok(())
     }
@@ -183,7 +189,8 @@ impl Operator {
 
 /// Returns everything that should exist for an App. Fields and children that are left out get removed.
 pub(crate) fn children(app: &App, secret: &Secret, release: &Release) -> Vec<Value> {
-    let (spec, labels) = (&app.spec, json!({"example.com/app": app.metadata.name}));
+    let spec = &app.spec;
+    let labels = json!({"example.com/app": app.metadata.name});
     let metadata = json!({"name": app.metadata.name, "labels": labels});
     let env = spec
         .env
@@ -214,7 +221,8 @@ pub(crate) fn children(app: &App, secret: &Secret, release: &Release) -> Vec<Val
     children
 }
 
-/// Changes with the Secret's data, but not with its labels. The uid keeps a reader of the Deployment from testing guesses.
+/// Hashes the Secret's data, but not its labels. The uid salts the hash, so that someone who can read only the Deployment
+/// cannot brute-force the Secret from it.
 pub fn checksum(secret: &Secret) -> String {
     sha256(&json!([secret.metadata.uid, secret.data]).to_string())
 }

@@ -43,12 +43,12 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// Takes its settings from the environment.
+    /// Creates an operator with settings from the environment.
     pub fn new(factory: &Factory) -> Arc<Self> {
         Operator::with_release(factory, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
     }
 
-    /// The same with other settings than those of the environment.
+    /// Creates an operator with the given settings.
     pub fn with_release(factory: &Factory, release: Release) -> Arc<Self> {
         Arc::new(Operator { events: factory.client().event_recorder("example.com/app-operator"), release })
     }
@@ -86,12 +86,12 @@ impl Operator {
             return Ok(Outcome::done());
         };
         if !cx.may_roll_out(&app)? {
-            // Its children stay at their revision until its turn comes.
+            // The App's children stay at their revision until its turn comes.
             cx.set_status(&app, json!({}), [cx.readiness()?.into()])?;
             return Ok(Outcome::done());
         }
         let result = match self.apply(&cx, &app, &secret) {
-            // The retry will tell, so this is not reported.
+            // The write may have succeeded, or will on a retry, so do not set Deployed=False yet.
             Err(error) if error.is_outcome_unknown() || error.kind() == ErrorKind::TryAgain => return Err(error.into()),
             result => result,
         };
@@ -111,11 +111,15 @@ impl Operator {
         cx.prune_children(app)
     }
 
-    /// Writes both conditions, and an Event if `deployed` is news.
+    /// Writes both conditions, and an Event if the Deployed condition has changed.
     fn report(&self, cx: &Context<App>, app: &Obj<App>, deployed: Condition, ready: Condition) -> Result<(), Error> {
+        // The status has no fields besides its conditions and `observedGeneration`, which `set_status` adds.
         if cx.set_status(app, json!({}), [deployed.clone(), ready])? && !app.has_condition(&deployed) {
-            let record = if deployed.is_true() { EventRecorder::normal } else { EventRecorder::warning };
-            record(&self.events, app, &deployed.reason, "Deploy", &deployed.message);
+            if deployed.is_true() {
+                self.events.normal(app, &deployed.reason, "Deploy", &deployed.message);
+            } else {
+                self.events.warning(app, &deployed.reason, "Deploy", &deployed.message);
+            }
         }
         Ok(())
     }

@@ -15,7 +15,7 @@
 use super::route::Target;
 use super::{Reply, Server};
 use crate::message::HttpRequest;
-use crate::object::{Draft, StoredObject, dense};
+use crate::object::{Draft, StoredObject, minified_body};
 use crate::query::ListOptions;
 use crate::status::{Cause, Named, Status};
 use crate::text::members;
@@ -168,7 +168,7 @@ impl WireOptions {
         let bad_request = |error: &dyn std::fmt::Display| {
             Status::bad_request(format!("couldn't get version/kind; json parse error: {error}"))
         };
-        let text = dense(body).map_err(|error| bad_request(&error))?;
+        let text = minified_body(body).map_err(|error| bad_request(&error))?;
         members(&text).map_err(|error| bad_request(&error))?;
         let wire: WireOptions = serde_json::from_str(&text).map_err(|error| Status::bad_request(error.to_string()))?;
         match wire.kind.as_deref().unwrap_or_default() {

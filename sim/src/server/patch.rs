@@ -6,7 +6,7 @@ use super::write::Replace;
 use super::{MAX_BODY, Reply, Server};
 use crate::definition;
 use crate::message::HttpRequest;
-use crate::object::dense;
+use crate::object::minified_body;
 use crate::patch::fields::Changes;
 use crate::patch::managers::{Manager, Managers, untyped};
 use crate::patch::strategic;
@@ -124,7 +124,7 @@ impl Server {
 /// Applies the merge, JSON or strategic patch of `request` to `old`.
 pub(super) fn patched(old: &str, request: &HttpRequest, schema: Schema<'_>) -> Result<String, Status> {
     let broken = |error: &dyn std::fmt::Display| Status::bad_request(format!("error decoding patch: {error}"));
-    let patch = dense(&request.body).map_err(|error| broken(&error))?;
+    let patch = minified_body(&request.body).map_err(|error| broken(&error))?;
     if request.media_type() == JSON_PATCH {
         return json_patched(old, &serde_json::from_str::<Vec<_>>(&patch).map_err(|error| broken(&error))?);
     }

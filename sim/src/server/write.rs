@@ -6,7 +6,7 @@ use super::{Reply, Server};
 use crate::definition::{self, Definition};
 use crate::kinds;
 use crate::message::HttpRequest;
-use crate::object::{Draft, StoredObject, dense};
+use crate::object::{Draft, StoredObject, minified_body};
 use crate::query::version_of_object;
 use crate::status::{Cause, Named, Status};
 use crate::validate::Rules;
@@ -98,7 +98,7 @@ impl Server {
     }
 
     fn body_text<'a>(&self, target: &Target, body: &'a [u8]) -> Result<Cow<'a, str>, Status> {
-        dense(body).map_err(|error| self.unrecognized(target, &error))
+        minified_body(body).map_err(|error| self.unrecognized(target, &error))
     }
 
     /// Handles a create: resets the fields that the server owns, and then prepares and stores the object.

@@ -169,8 +169,11 @@ impl<T> Acknowledged<T> {
     /// Returns true exactly once: when the initial notifications have ended and each of their keys is acknowledged.
     #[must_use]
     pub fn poll_synced(&mut self) -> bool {
-        let is_synced = self.initial_complete && self.initial.is_empty();
-        is_synced && !core::mem::replace(&mut self.synced, true)
+        if self.synced {
+            return false;
+        }
+        self.synced = self.initial_complete && self.initial.is_empty();
+        self.synced
     }
 
     /// Returns the next item, using `read_cache` to read its object from the cache. Returns `None` if no key is ready, which

@@ -658,7 +658,7 @@ impl<T> Informer<T> {
         }
     }
 
-    /// Finishes a commit: reports its quarantined objects and, for a list, tells the reflector that it was applied.
+    /// Finishes a commit: reports its quarantined objects and, for a list, notifies the reflector that it was applied.
     fn committed(&mut self, now: Time, receipt: Receipt<T>) {
         let Busy::Committing(list) = self.busy else {
             panic!("Input::Committed without an outstanding Output::Commit")

@@ -99,7 +99,8 @@ impl Backoff {
                 draw(&mut self.refused, tuning.refused_cap, rng)
             }
             Delay::Expired => {
-                if self.is_resuming && !core::mem::replace(&mut self.has_expired, true) {
+                if self.is_resuming && !self.has_expired {
+                    self.has_expired = true;
                     self.step = tuning.backoff;
                 }
                 draw(&mut self.step, tuning.backoff_cap, rng)

@@ -55,7 +55,10 @@ pub(crate) fn unix_seconds(text: &str) -> Option<i64> {
         // The only form without a zone.
         return seconds(number(year, 4)?, first, number(day, 2)?, time).filter(|_| parts.next().is_none());
     };
-    (parts.next()? == "GMT" && parts.next().is_none()).then(|| seconds(year, month, day, time))?
+    if parts.next()? != "GMT" || parts.next().is_some() {
+        return None;
+    }
+    seconds(year, month, day, time)
 }
 
 fn seconds(year: i64, month: &str, day: i64, time: &str) -> Option<i64> {

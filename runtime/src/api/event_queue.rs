@@ -109,8 +109,11 @@ impl EventQueue {
     /// The job to spawn, if there are unwritten events and no job is running.
     pub fn job(self: &Arc<Self>) -> Option<EventJob> {
         let mut state = self.state.lock();
-        let needed = !state.pending.is_empty() && !std::mem::replace(&mut state.has_job, true);
-        needed.then(|| EventJob { queue: Arc::clone(self), in_flight: None, ended: false })
+        if state.pending.is_empty() || state.has_job {
+            return None;
+        }
+        state.has_job = true;
+        Some(EventJob { queue: Arc::clone(self), in_flight: None, ended: false })
     }
 
     /// Makes delayed series updates due. Returns true if nothing is left to write.

@@ -271,7 +271,10 @@ impl<R> Execution<R> {
     fn enforce_plan(&mut self) -> Result<(), Error> {
         let Mode::Unchanged(of_reconcile) = &*self.mode else { return Ok(()) };
         let plan = of_reconcile.clone().or_else(|| self.settings.plan.entry());
-        let Some(plan) = plan.filter(|_| !self.call.request.is_harmless()) else { return Ok(()) };
+        let Some(plan) = plan else { return Ok(()) };
+        if self.call.request.is_harmless() {
+            return Ok(());
+        }
         self.tracked = None;
         let (request, write) = PlannedWrite::start(plan, &self.call.request)?;
         self.call = Call::new(request);

@@ -40,7 +40,8 @@ impl Barrier {
             factory.controllers().iter().for_each(|controller| controller.signal().notify());
         } else if waited >= timeout {
             return Err(behind);
-        } else if waited >= GATE_PATIENCE && !std::mem::replace(&mut self.reported, true) {
+        } else if waited >= GATE_PATIENCE && !self.reported {
+            self.reported = true;
             factory.observe(&Observed::CachesBehind { informers: &behind });
         }
         Ok(())

@@ -297,7 +297,7 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// For an adapter whose workers [cut short](ControllerCore::cut_short) what is at its deadline.
+    /// Declares that the adapter's workers [cancel](ControllerCore::cut_short) a reconcile at its deadline.
     pub fn cuts_short(mut self) -> Self {
         self.cuts_short = true;
         self

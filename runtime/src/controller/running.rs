@@ -68,7 +68,7 @@ pub struct ControllerCore {
     /// The factory's caches have caught up since the Lease was acquired.
     pub(super) fresh: Arc<AtomicBool>,
     pub(super) gate: Mutex<Gate>,
-    /// It was asked to stop, or a source has ended.
+    /// True once the controller was asked to stop, or a source has ended.
     pub(super) ending: AtomicBool,
     /// The registry of the controller's factory.
     pub(super) registry: Weak<InformerRegistry>,
@@ -89,7 +89,7 @@ pub(super) struct State {
     pub(super) admission: Admission<ExpectedWrite>,
     /// Read under this lock, so that no release of a held key is missed.
     pub(super) caches: SourceCaches,
-    /// It keeps caches alive, so it is dropped when the last reconcile after a stop has ended.
+    /// Dropped when the last reconcile after a stop has ended, because it keeps caches alive.
     declarative: Option<Arc<Declarative>>,
     pub(super) failing: Failures,
     pub(super) early_runs: EarlyRuns,

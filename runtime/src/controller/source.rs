@@ -31,7 +31,7 @@ pub(super) struct Sink {
     pub(super) core: Arc<ControllerCore>,
     /// The source's index in the controller's triggers.
     pub(super) trigger: u16,
-    /// Its number, if it was added to the running controller.
+    /// The source's number, if it was added while the controller was running.
     pub(super) added: Option<u64>,
     /// For a kind of children: the keys that wait for an object which they do not own.
     pub(super) waiting: Option<Arc<Mutex<Dependencies>>>,

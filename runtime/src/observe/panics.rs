@@ -4,7 +4,7 @@ use crate::sync::Mutex;
 use informer_core::Key;
 use std::collections::BTreeMap;
 
-/// Outside tests nobody empties the log, so it needs bounds.
+/// Only tests empty the log, so it needs bounds.
 const MAX_PANICS: usize = 1_000;
 const MAX_TEXT_CHARS: usize = 1_000;
 

@@ -44,7 +44,7 @@ pub struct Desired {
     pub(super) body: Value,
     /// The body with the values of released fields, if it has any.
     pub(super) initial: Option<Value>,
-    /// Those of the options, and those that are always left to others.
+    /// The fields that are left to other managers: those that the options release, and those that always are.
     pub(super) released: Vec<Released>,
     /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
     pub(super) ttl: Option<Value>,

@@ -41,7 +41,10 @@ impl Parent {
         let live = stored.object();
         let metadata = &live["metadata"];
         let owner = controller(metadata).filter(|owner| owner["uid"] == self.reference.uid);
-        let Some(owner) = owner.filter(|_| !self.is_orphaning) else { return Leftover::Leave };
+        if self.is_orphaning {
+            return Leftover::Leave;
+        }
+        let Some(owner) = owner else { return Leftover::Leave };
 
         let is_cached = matches!(stored, Stored::Cached(_));
         let has_entries = !managed_fields(live).is_empty();

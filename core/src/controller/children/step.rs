@@ -338,7 +338,10 @@ fn replace_with_nulls(body: &Value, live: &Value, pointer: &str, operations: &mu
 
 /// Where we drop one name of a Pod's service account, states both as empty. The other name would bring it back.
 fn clear_service_account(body: &mut Value, live: &Value, dropped: &Value) {
-    let Some(fields) = body.as_object_mut().filter(|_| !dropped.is_null()) else { return };
+    if dropped.is_null() {
+        return;
+    }
+    let Some(fields) = body.as_object_mut() else { return };
     let is_dropped = SERVICE_ACCOUNT.iter().any(|name| !field(dropped, name).is_null());
     let is_stale = SERVICE_ACCOUNT.iter().all(|name| !fields.contains_key(*name) && live[name].is_string());
     if is_dropped && is_stale && live["containers"].is_array() {

@@ -45,7 +45,7 @@ pub struct Ending<'a> {
     pub has_skipped_prune: bool,
 }
 
-/// A plan in the making. A parent of `None` stands for writes and problems outside any reconcile.
+/// Collects the entries of a plan. The parent is `None` for writes and problems outside any reconcile.
 #[derive(Default)]
 pub struct Planner {
     plan: Plan,

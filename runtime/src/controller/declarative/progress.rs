@@ -49,7 +49,7 @@ pub(super) enum Gate {
     /// With the parent's state, unless it is being deleted or this is a plan.
     Open(Option<RolloutState>),
     Closed {
-        /// Its spec has changed since it last passed.
+        /// The parent's spec has changed since it last passed the gate.
         has_pending_edit: bool,
         setback: Option<Setback>,
     },

@@ -1,4 +1,4 @@
-//! The writes of `cx.apply_child` in a plan: at most one dry run stands for all of them.
+//! The writes of `cx.apply_child` in a plan: at most one dry run is sent in place of all of them.
 
 use super::applied::State;
 use super::apply::{Apply, Next};
@@ -135,7 +135,7 @@ impl Apply<'_> {
 
     async fn dry_run(&self, kind: PatchType, body: &Value) -> Result<Value, Error> {
         let mut verbs = self.dry_run_verbs();
-        // A merge patch would drop an unknown field, for which the apply that it stands for is rejected.
+        // A merge patch would drop an unknown field, which would make the real apply fail.
         verbs.field_validation = (kind == PatchType::Merge).then_some(FieldValidation::Strict);
         let operation = verbs.patch::<DynamicObject>(self.desired.key.borrowed(), None, kind, body)?;
         decode(&self.session.send(operation).await?)

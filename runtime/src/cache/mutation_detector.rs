@@ -2,8 +2,8 @@
 //!
 //! Readers, handlers and indexes share cached objects. Changing one through a cell, lock or atomic silently corrupts
 //! indexes, selector results and the `old` object of updates. Types without interior mutability need no check. The
-//! detector hashes each object before it becomes visible (a preloaded one, when the informer starts). It compares the
-//! hash periodically and when the object is replaced or deleted, and reports the key on a mismatch.
+//! detector hashes each object before it becomes visible (one from a saved state, when the informer starts). It compares
+//! the hash periodically and when the object is replaced or deleted, and reports the key on a mismatch.
 //!
 //! Use it in tests and for debugging, since each period hashes every object. The driver hashes [`SLICE`] objects at a
 //! time, so that other work is not delayed for long. A longer list becomes visible, atomically, once all of it is
@@ -126,13 +126,15 @@ struct Tracked<T> {
     hash: u64,
 }
 
-/// The hashes of one store's objects.
+/// The hashes of one store's objects. In its methods, `subject` is the informer's name, for the report.
 pub(crate) struct Detector<T> {
     check: MutationCheck<T>,
     tracked: BTreeMap<Key, Tracked<T>>,
+    /// The entries that the commit in progress has replaced in `tracked`. The store may still keep their objects.
+    replaced: Vec<Tracked<T>>,
     /// The last key that the current round has checked.
     last: Option<Key>,
-    /// The preloaded objects, and the position of the first one that is not hashed yet.
+    /// The objects from a saved state, and the position of the first one that is not hashed yet.
     preloaded: Option<(Snapshot<T>, usize)>,
     due: Option<Time>,
 }
@@ -140,13 +142,14 @@ pub(crate) struct Detector<T> {
 impl<T> Drop for Detector<T> {
     fn drop(&mut self) {
         drop_each(std::mem::take(&mut self.tracked).into_values());
+        drop_each(std::mem::take(&mut self.replaced).into_iter());
         drop_each(self.preloaded.take().into_iter().flat_map(|(preloaded, _)| preloaded.into_objects()));
     }
 }
 
 impl<T> Detector<T> {
     pub(crate) fn new(check: MutationCheck<T>) -> Self {
-        Detector { check, tracked: BTreeMap::new(), last: None, preloaded: None, due: None }
+        Detector { check, tracked: BTreeMap::new(), replaced: Vec::new(), last: None, preloaded: None, due: None }
     }
 
     /// Schedules the hashing of the preloaded objects for the next [ticks](Self::tick). The driver calls it once,
@@ -173,7 +176,7 @@ impl<T> Detector<T> {
 
     /// Hashes one slice of a commit's objects, starting at index `from`, before the commit is applied. Returns true if
     /// more remain.
-    pub(crate) fn before(
+    pub(crate) fn before_commit(
         &mut self,
         commit: &Commit<T>,
         from: usize,
@@ -182,16 +185,24 @@ impl<T> Detector<T> {
     ) -> bool {
         let mut objects = commit.objects().skip(from);
         for object in objects.by_ref().take(SLICE) {
-            if let Some(old) = self.track(object) {
-                self.compare(&old, subject, observer);
-                drop_catching_panic(old);
+            if let Some(mut old) = self.track(object) {
+                old.hash = self.compare(&old, subject, observer).unwrap_or(old.hash);
+                self.replaced.push(old);
             }
         }
         objects.next().is_some()
     }
 
     /// Checks the deleted objects of an applied commit. Those beyond the first slice are left to the periodic check.
-    pub(crate) fn after(&mut self, notifications: &[Notification<T>], subject: &str, observer: Option<&Observer>) {
+    /// `stored` looks a key up in the store.
+    pub(crate) fn after_commit(
+        &mut self,
+        notifications: &[Notification<T>],
+        stored: impl Fn(&Key) -> Option<Obj<T>>,
+        subject: &str,
+        observer: Option<&Observer>,
+    ) {
+        self.restore_kept(stored);
         for notification in notifications.iter().take(SLICE) {
             let Notification::Deleted { old, .. } = notification else { continue };
             // If the key was recreated in the same commit, the entry is already the new object's.
@@ -199,6 +210,20 @@ impl<T> Detector<T> {
                 self.tracked.get(old.key().as_str()).is_some_and(|tracked| Obj::ptr_eq(&tracked.object, old));
             if is_same_object {
                 self.compare_gone(old.key().as_str(), subject, observer);
+            }
+        }
+    }
+
+    /// Restores the entry of each object that the store has kept in place of the commit's copy, as it does when a list
+    /// repeats an unchanged object.
+    fn restore_kept(&mut self, stored: impl Fn(&Key) -> Option<Obj<T>>) {
+        for old in std::mem::take(&mut self.replaced) {
+            let key = old.object.key().to_key();
+            let is_kept = stored(&key).is_some_and(|object| Obj::ptr_eq(&object, &old.object));
+            if is_kept {
+                drop_catching_panic(self.tracked.insert(key, old));
+            } else {
+                drop_catching_panic(old);
             }
         }
     }
@@ -255,7 +280,7 @@ impl<T> Detector<T> {
                 continue;
             };
             if !Obj::ptr_eq(&object, &tracked.object) {
-                // A list delivered an unchanged object, and the store kept its existing copy.
+                // The store kept a copy that had no entry, such as a preloaded object that was not hashed yet.
                 drop_catching_panic(self.track(&object));
                 continue;
             }
@@ -266,6 +291,7 @@ impl<T> Detector<T> {
                 tracked.hash = hash;
             }
         }
+        // A full slice means that more keys may follow.
         self.last = keys.into_iter().nth(SLICE - 1);
         self.last.is_some()
     }

@@ -297,7 +297,7 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// For an adapter whose workers [cut short](ControllerCore::cut_short) what is at its deadline.
+    /// Declares that the adapter's workers [cancel](ControllerCore::cut_short) a reconcile at its deadline.
     pub fn cuts_short(mut self) -> Self {
         self.cuts_short = true;
         self
@@ -350,7 +350,7 @@ impl<T: Object> ControllerBuilder<T> {
                 aborted: AtomicBool::new(false),
                 skipped_deletions: self.skips_deletions.then(|| self.primary.resource().clone()),
                 term: AtomicU64::new(0),
-                has_terms: factory.rejoins,
+                rejoins: factory.rejoins,
                 on_abort: Signal::new(),
             }),
             fresh: Arc::clone(&factory.fresh),

@@ -32,6 +32,7 @@ pub(crate) struct Progress {
     pub(crate) parent_version: Option<Version>,
     /// The response to that write, until it has replaced one read of the parent.
     pub(crate) parent_response: Option<Box<[u8]>>,
+    /// The reconciler has returned or was cancelled.
     pub(crate) has_ended: bool,
 }
 
@@ -48,7 +49,7 @@ pub(super) enum Gate {
     /// With the parent's state, unless it is being deleted or this is a plan.
     Open(Option<RolloutState>),
     Closed {
-        /// Its spec has changed since it last passed.
+        /// The parent's spec has changed since it last passed the gate.
         has_pending_edit: bool,
         setback: Option<Setback>,
     },

@@ -9,6 +9,10 @@ use core::fmt;
 /// How long a namespace that fails with anything but a 403 delays the first sync. Long enough for several retries after a 429.
 const FAILING_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How long a forbidden namespace delays a catch-up. A starting API server briefly rejects authorized clients too, which is
+/// just when a manager takes over after an outage.
+const FORBIDDEN_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The state of one namespace of a multi-namespace informer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -120,10 +124,9 @@ impl<T> Member<T> {
         self.machine.caught_up().max(self.skipped)
     }
 
-    /// When a 403 stops delaying a catch-up. A starting API server briefly rejects authorized clients too, which is just
-    /// when a manager takes over after an outage.
+    /// When a 403 stops delaying a catch-up.
     pub(super) fn revoked_at(&self) -> Option<Time> {
-        self.forbidden_since.map(|since| since + FAILING_TIMEOUT)
+        self.forbidden_since.map(|since| since + FORBIDDEN_TIMEOUT)
     }
 
     pub(super) fn is_forbidden(&self) -> bool {

@@ -11,6 +11,7 @@
 /// | `metadata_spec::<K>()` | `metadata_watcher`. The objects are `PartialObjectMeta<K>` |
 /// | `Store<K>`, from `Store::new(&informer)` | `reflector::Store<K>`, with `get`, `state`, `find`, `state_filter`, `state_filter_selector`, `len` and `is_empty` |
 /// | `mapper(f)` | the function of kube's `watches`. Pass it to `Controller::watches` |
+/// | `key(&reference)` | an `ObjectRef`, for `enqueue` and `enqueue_from` |
 /// | `predicate(p)` | `predicate_filter(p)`. Pass it to `when`, `owns_when` or `watches_when` |
 /// | `run_item(&object, result)` | an item of the stream of kube's `run`, for `start_kube_with_results` |
 ///
@@ -145,6 +146,12 @@ macro_rules! adapt_kube {
             }
         }
 
+        /// Returns the key of the object that `reference` names.
+        #[allow(dead_code, unreachable_pub)]
+        pub fn key<K: kube::Resource>(reference: &kube::runtime::reflector::ObjectRef<K>) -> $crate::__private::Key {
+            $crate::__private::Key::new(reference.namespace.as_deref().unwrap_or_default(), &reference.name)
+        }
+
         /// Adapts a function for kube's `watches`. It receives copies of the old and of the new object.
         #[allow(dead_code, unreachable_pub)]
         pub fn mapper<K, Primary, Keys, const METADATA_ONLY: bool>(
@@ -156,10 +163,7 @@ macro_rules! adapt_kube {
             Keys: IntoIterator<Item = kube::runtime::reflector::ObjectRef<Primary>>,
         {
             $crate::__private::mapped(move |object: &$crate::__private::Obj<$crate::KubeObject<K, METADATA_ONLY>>| {
-                let references = map(K::clone(object)).into_iter();
-                references
-                    .map(|it| $crate::__private::Key::new(it.namespace.as_deref().unwrap_or_default(), &it.name))
-                    .collect::<Vec<_>>()
+                map(K::clone(object)).into_iter().map(|reference| key(&reference)).collect::<Vec<_>>()
             })
         }
 

@@ -1,8 +1,8 @@
 //! The items of `adapt_kube!`, on the simulator.
 
 use crate::support::{Simulator, cached, map, until};
-use informer_kube::KubeControllerExt;
-use informer_tokio::{Controller, Factory, Object};
+use informer_kube::{FenceLayer, KubeControllerExt};
+use informer_tokio::{Controller, Factory, Key, LeaderElection, Manager, ManagerOptions, Object};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams, PostParams};
 use kube::core::{DeserializeGuard, PartialObjectMeta, Selector};
@@ -32,6 +32,29 @@ async fn spec_has_the_resource_and_scope_of_the_kube_type() {
     assert_eq!(*factory.informer_with(cached::spec::<ConfigMap>()).resource(), <ConfigMap as Object>::resource());
     let namespaces = factory.informer_with(cached::metadata_spec::<Namespace>());
     assert_eq!(*namespaces.resource(), <Namespace as Object>::resource());
+}
+
+#[test]
+fn key_names_the_object_of_a_reference() {
+    assert_eq!(cached::key(&ObjectRef::<Secret>::new("a").within("web")), Key::new("web", "a"));
+    assert_eq!(cached::key(&ObjectRef::<Namespace>::new("web")), Key::new("", "web"));
+}
+
+#[tokio::test]
+async fn layer_fences_a_client_that_was_built_elsewhere() {
+    let server = Simulator::start();
+    let manager =
+        Manager::new(server.client(), ManagerOptions::new().leader_election(LeaderElection::new("lock"))).unwrap();
+    let plain = client(&server);
+    let service = tower::service_fn(move |request| {
+        let plain = plain.clone();
+        async move { plain.send(request).await }
+    });
+    let layer = FenceLayer::new(manager.factory().client(), &server.kube_config().cluster_url);
+    let maps = Api::<ConfigMap>::default_namespaced(kube::Client::new(tower::Layer::layer(&layer, service), "default"));
+    let refused = maps.create(&PostParams::default(), &map("a")).await.unwrap_err();
+    assert!(refused.to_string().contains("does not hold the Lease"), "{refused}");
+    assert!(maps.get_opt("a").await.unwrap().is_none());
 }
 
 #[tokio::test]

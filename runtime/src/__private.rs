@@ -20,6 +20,7 @@ pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, p
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
+pub use serde_json::Value as Json;
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;

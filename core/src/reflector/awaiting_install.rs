@@ -32,7 +32,7 @@ const UNSHARED_INTERVAL: Duration = Duration::from_secs(23);
 pub(super) const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(600);
 
 /// The latest discovery documents, shared by informers that have the same server and clock.
-pub trait DiscoveryCache: Send + Sync {
+pub trait DiscoveryCache: Send + Sync + core::panic::RefUnwindSafe {
     /// The document at `path`, and when it was requested.
     fn get(&self, path: &str) -> Option<(Arc<[u8]>, Time)>;
     /// Replaces the document at `path`.

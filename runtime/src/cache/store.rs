@@ -22,6 +22,7 @@ use crate::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard};
 use informer_core::store::checkpoint::Saved;
 use informer_core::store::{BadItem, Commit, Committed, IndexDef, Lookup, Snapshot, Store, Undecodable};
 use informer_core::{Key, Obj, Version};
+use std::panic::AssertUnwindSafe;
 
 /// A list that changes more objects than this is applied to a copy, so that readers wait only for a swap.
 const MAX_IN_PLACE: usize = 256;
@@ -43,7 +44,7 @@ pub struct SharedStore<T> {
     /// True while `on_first_read` is set, so that later reads do not take its lock.
     unread: AtomicBool,
     on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
-    on_every_read: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    on_every_read: OnceLock<AssertUnwindSafe<Box<dyn Fn() + Send + Sync>>>,
 }
 
 /// Exclusive permission to change one store.
@@ -189,12 +190,12 @@ impl<T> SharedStore<T> {
 
     /// Calls `check` before each later read, under no lock of the store. Only the first call has an effect.
     pub(crate) fn on_every_read(&self, check: Box<dyn Fn() + Send + Sync>) {
-        _ = self.on_every_read.set(check);
+        _ = self.on_every_read.set(AssertUnwindSafe(check));
     }
 
     fn reading(&self) -> RwLockReadGuard<'_, Store<T>> {
         if let Some(check) = self.on_every_read.get() {
-            check();
+            check.0();
         }
         if self.unread.load(Ordering::Acquire) {
             self.unread.store(false, Ordering::Release);

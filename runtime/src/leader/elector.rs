@@ -13,6 +13,7 @@ use informer_core::leader::{Election, End, Input, Output, Response};
 use informer_core::listener::Notification;
 use informer_core::selector::FieldSelector;
 use informer_core::{DynamicObject, Key};
+use serde_json::Value;
 use std::mem;
 use std::time::{Duration, Instant};
 
@@ -158,9 +159,12 @@ impl Elector {
         let elector = Arc::clone(self);
         let io = Arc::clone(host);
         let requests = async move {
-            while let Some(step) = elector.step() {
+            while let Some(step) = elector.next_step() {
                 match step {
-                    ElectorStep::Wait(seen, until) => io.wait(&elector.wake, seen, until).await,
+                    ElectorStep::Wait(seen, until) => match elector.start_dry_run() {
+                        Some(lease) => elector.finish(io.dry_run_lease(&elector.key, lease, DRY_RUN_TIMEOUT).await),
+                        None => io.wait(&elector.wake, seen, until).await,
+                    },
                     ElectorStep::Call(call, timeout) => {
                         elector.finish(io.call_lease(&elector.key, call, timeout).await)
                     }
@@ -172,6 +176,23 @@ impl Elector {
 
     /// Returns the next step of the request loop, or `None` once the election has ended.
     pub fn step(&self) -> Option<ElectorStep> {
+        // A caller with its own request loop sends no dry runs, so readiness cannot wait for one.
+        self.state.lock().permission = Permission::Confirmed;
+        self.next_step()
+    }
+
+    /// Returns the Lease to send as a dry run, if one is due.
+    fn start_dry_run(&self) -> Option<Value> {
+        let mut state = self.state.lock();
+        if state.permission != Permission::DryRunDue {
+            return None;
+        }
+        state.permission = Permission::Unknown;
+        state.in_flight = CallKind::DryRun;
+        Some(state.lease.to_json())
+    }
+
+    fn next_step(&self) -> Option<ElectorStep> {
         let seen = self.wake.generation();
         self.handle(Input::Tick);
         let mut state = self.state.lock();
@@ -187,14 +208,8 @@ impl Elector {
                     LeaseCall::Get => CallKind::Read,
                     LeaseCall::Create(_) => CallKind::Create,
                     LeaseCall::Update(_) => CallKind::Update,
-                    LeaseCall::DryRun(_) => CallKind::DryRun,
                 };
                 Some(ElectorStep::Call(call, timeout))
-            }
-            Output::Wait(_) if state.permission == Permission::DryRunDue => {
-                state.permission = Permission::Unknown;
-                state.in_flight = CallKind::DryRun;
-                Some(ElectorStep::Call(state.lease.dry_run(), DRY_RUN_TIMEOUT))
             }
             Output::Wait(until) => Some(ElectorStep::Wait(seen, until.and_then(|until| self.clock.instant(until)))),
             Output::Ended(_) if state.rejoins => Some(ElectorStep::Wait(seen, None)),

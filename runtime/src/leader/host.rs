@@ -23,6 +23,13 @@ pub trait Host: Send + Sync {
     fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a>;
     /// Reads or writes one Lease.
     fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject>;
+    /// Updates a Lease as a dry run, which shows that this replica would be allowed to take it over.
+    fn dry_run_lease<'a>(
+        &'a self,
+        key: &'a Key,
+        lease: serde_json::Value,
+        timeout: Duration,
+    ) -> Pending<'a, DynamicObject>;
     /// `Api::list` for Leases.
     fn list_leases<'a>(
         &'a self,

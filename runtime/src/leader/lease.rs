@@ -20,8 +20,6 @@ pub enum LeaseCall {
     Create(Value),
     /// `Api::update`.
     Update(Value),
-    /// `Api::update` as a dry run, which shows that this replica would be allowed to take over.
-    DryRun(Value),
 }
 
 /// A Lease. Fields that the election does not use are written back unchanged.
@@ -69,12 +67,7 @@ impl Lease {
         }
     }
 
-    /// Builds a dry run that changes nothing.
-    pub(super) fn dry_run(&self) -> LeaseCall {
-        LeaseCall::DryRun(self.to_json())
-    }
-
-    fn to_json(&self) -> Value {
+    pub(super) fn to_json(&self) -> Value {
         json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": self.metadata, "spec": self.spec})
     }
 

@@ -209,9 +209,12 @@ macro_rules! manager {
                         LeaseCall::Get => self.leases(timeout).get(key)$(.$await)?,
                         LeaseCall::Create(lease) => self.leases(timeout).create(key.namespace(), &lease)$(.$await)?,
                         LeaseCall::Update(lease) => self.leases(timeout).update(key, &lease)$(.$await)?,
-                        LeaseCall::DryRun(lease) => self.leases(timeout).dry_run().update(key, &lease)$(.$await)?,
                     }
                 })
+            }
+
+            fn dry_run_lease<'a>(&'a self, key: &'a Key, lease: $crate::__private::Json, timeout: Duration) -> Pending<'a, DynamicObject> {
+                Box::pin(async move { self.leases(timeout).dry_run().update(key, &lease)$(.$await)? })
             }
 
             fn list_leases<'a>(

@@ -4,7 +4,7 @@ use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::late_watches::LateWatches;
 use example_operator::App;
 use informer_blocking::prelude::*;
-use informer_blocking::{ListStrategy, ManagerHandle, Observed, Tuning};
+use informer_blocking::{ManagerHandle, Observed, Tuning};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -59,9 +59,7 @@ fn start(
     let maps = manager.factory().informer_with(InformerSpec::<ConfigMap>::new().namespace(namespace));
     let external = Arc::clone(external);
     let scope = namespace.to_string();
-    // A shard's first list would be held too if it were a streaming list.
-    let spec =
-        move || InformerSpec::<DynamicObject>::of(App::resource()).namespace(&scope).strategy(ListStrategy::Paged);
+    let spec = move || InformerSpec::<DynamicObject>::of(App::resource()).namespace(&scope);
     let setup = move |apps: Informer<DynamicObject>| {
         let secrets = secrets.clone();
         let settings = maps.lister();
@@ -86,7 +84,7 @@ fn start(
     let example = example_operator::threads::Operator::new(manager.factory());
     let scope = namespace.to_string();
     let factory = manager.factory().clone();
-    let typed = move || InformerSpec::new().namespace(&scope).strategy(ListStrategy::Paged);
+    let typed = move || InformerSpec::new().namespace(&scope);
     if sharded {
         let sharding = |name| Sharding::new(name, 1).identity(identity).timing(lease, renew, retry);
         manager.sharded(sharding("lock"), spec, move |apps, _| setup(apps)).unwrap();
@@ -165,6 +163,10 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
     converges("new", "v2");
     until("the cleanup", || !external.lock().unwrap().contains("deleted"));
     let version = admin.must("GET", &maps, "")["metadata"]["resourceVersion"].as_str().unwrap().to_string();
+    if sharded {
+        // The informers that start with the shard must be able to sync.
+        standby.proxy.hold_open();
+    }
     leader.handle.stop();
     leader.run.join().unwrap();
 

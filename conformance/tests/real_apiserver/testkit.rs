@@ -68,8 +68,11 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
         run(&RBAC.replace(from, to))
     };
     let denied = "403 Forbidden: secrets is forbidden: User \"system:serviceaccount:default:app-operator\" cannot";
-    assert_fails(without("[secrets], verbs: [list, watch]", "[secrets], verbs: [get]"), &format!("{denied} list"));
-    assert_fails(without("[secrets], verbs: [list, watch]", "[secrets], verbs: [list]"), &format!("{denied} watch"));
+    let secret_verbs = "[secrets], verbs: [get, list, watch]";
+    assert_fails(without(secret_verbs, "[secrets], verbs: [get]"), &format!("{denied} list"));
+    assert_fails(without(secret_verbs, "[secrets], verbs: [get, list]"), &format!("{denied} watch"));
+    let problems = without(secret_verbs, "[secrets], verbs: [list, watch]").unwrap();
+    assert!(problems.last().unwrap().contains("cannot get resource \"secrets\""), "{problems:?}");
     assert_fails(
         without("[leases], verbs: [create]", "[leases], verbs: [delete]"),
         "cannot create resource \"leases\"",

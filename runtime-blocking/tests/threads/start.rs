@@ -24,6 +24,10 @@ fn failed_thread_spawn_is_reported_and_the_next_start_recovers() {
 fn without_a_thread() {
     let served = serve();
     put(&served, "ns/m", "1");
+    // The server's threads must have started before the address space is gone. The open connection keeps them from ending, which
+    // would leave a stack to reuse.
+    let connected = client(&served);
+    connected.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap();
     let factories = [factory(&served), factory(&served)];
     let calls = AtomicUsize::new(0);
     let calls: &'static AtomicUsize = Box::leak(Box::new(calls));
@@ -53,6 +57,8 @@ fn without_a_thread() {
 
 /// Reserves the free address space, except for pieces that are too small for a stack.
 fn exhaust_address_space() -> Vec<Vec<u8>> {
+    // Freed on return, so that small allocations still succeed.
+    let _spare = std::hint::black_box(Vec::<u8>::with_capacity(512 * 1024));
     let mut taken = Vec::with_capacity(100_000);
     let mut size = 1 << 30;
     while size >= 512 * 1024 {

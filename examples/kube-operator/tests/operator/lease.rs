@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real API server"]
-async fn paused_leader_sends_no_write_when_it_resumes() {
+async fn paused_leader_resumes_as_a_standby_and_writes_only_after_it_leads_again() {
     let cluster = Cluster::start();
     let mut site = Site::install(cluster.admin().await).await.unwrap();
     let (old_proxy, new_proxy) = (cluster.proxy(), cluster.proxy());
@@ -30,11 +30,21 @@ async fn paused_leader_sends_no_write_when_it_resumes() {
     site.set("b", "second").await.unwrap();
     site.converge().await.unwrap();
     let before = writes(&old_proxy);
+    let lease_reads =
+        || old_proxy.requests().iter().filter(|line| line.starts_with("GET") && line.contains("/leases")).count();
+    let reads_as_leader = lease_reads();
     signal(&old, "CONT");
-    assert_eq!(exit(&mut old).await.code(), Some(1));
+    until("the old leader is a standby", || lease_reads() >= reads_as_leader + 2).await;
+    site.set("b", "third").await.unwrap();
+    site.converge().await.unwrap();
     assert_eq!(writes(&old_proxy), before);
+
     signal(&new, "TERM");
     assert!(exit(&mut new).await.success());
+    site.set("b", "fourth").await.unwrap();
+    site.converge().await.unwrap();
+    signal(&old, "TERM");
+    assert!(exit(&mut old).await.success());
 }
 
 /// Asks a spawned task to write, and receives the result.

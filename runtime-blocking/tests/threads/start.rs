@@ -27,7 +27,7 @@ fn without_a_thread() {
     // The server's threads must have started before the address space is gone. The open connection keeps them from ending, which
     // would leave a stack to reuse.
     let connected = client(&served);
-    connected.api::<ConfigMap>().get(&Key::new("ns", "m")).unwrap();
+    connected.api::<ConfigMap>().get(&informer_blocking::Key::new("ns", "m")).unwrap();
     let factories = [factory(&served), factory(&served)];
     let calls = AtomicUsize::new(0);
     let calls: &'static AtomicUsize = Box::leak(Box::new(calls));

@@ -23,13 +23,13 @@ impl SyncLimits {
         !self.holds_controllers && waited >= self.timeout
     }
 
-    /// True if a source of one of the factory's controllers has never synced, and keeps failing.
-    pub(crate) fn has_failing_source(self, factory: &FactoryCore) -> bool {
-        let mut sources = Vec::new();
-        for controller in factory.controllers() {
+    /// True if each of the factory's controllers has a source that has never synced, and keeps failing.
+    pub(crate) fn is_every_controller_blocked(self, factory: &FactoryCore) -> bool {
+        factory.controllers().iter().all(|controller| {
+            let mut sources = Vec::new();
             controller.add_source_caches(&mut sources);
-        }
-        sources.iter().any(|cache| cache.fails_to_sync(skip_after(self.timeout)))
+            sources.iter().any(|cache| cache.fails_to_sync(skip_after(self.timeout)))
+        })
     }
 }
 

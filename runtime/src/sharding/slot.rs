@@ -124,11 +124,11 @@ impl Slot {
         }
     }
 
-    /// Takes the shard's factory if none of its controllers can run, because a source fails to sync.
+    /// Takes the shard's factory if none of its controllers can run, because each has a source that fails to sync.
     pub(super) fn withdraw(&mut self, limits: SyncLimits) -> Option<Withdrawal> {
         let Phase::Running { since } = self.phase else { return None };
         let factory = self.factory.as_ref()?.core();
-        if can_any_controller_run(factory) || !limits.has_failing_source(factory) {
+        if can_any_controller_run(factory) || !limits.is_every_controller_blocked(factory) {
             return None;
         }
         self.is_open.store(false, Ordering::Release);

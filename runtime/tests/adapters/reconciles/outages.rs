@@ -307,8 +307,10 @@ fn independent_controllers_run_while_another_lacks_its_kind() {
         with_cluster(|cluster| {
             cluster.site("a", "10.0.0.1");
             cluster.inject(Fault::fail(code).resource("configmaps").always());
+            // The other kind is refused before the free controller's source has synced.
+            cluster.inject(Fault::delay(Duration::from_millis(200)).resource("widgets").always());
             let mut manager = cluster.observed_manager(options(sharded).independent_controllers());
-            let maps = manager.factory().informer::<ConfigMap>();
+            let maps = manager.factory().informer_with(super::super::fast_retries());
             let log = Log::default();
             let seen = log.clone();
             add_controller(&mut manager, sharded, move |sites| {

@@ -71,12 +71,12 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
     let secret_verbs = "[secrets], verbs: [get, list, watch]";
     assert_fails(without(secret_verbs, "[secrets], verbs: [get]"), &format!("{denied} list"));
     assert_fails(without(secret_verbs, "[secrets], verbs: [get, list]"), &format!("{denied} watch"));
-    let problems = without(secret_verbs, "[secrets], verbs: [list, watch]").unwrap();
-    assert!(problems.last().unwrap().contains("cannot get resource \"secrets\""), "{problems:?}");
     assert_fails(
         without("[leases], verbs: [create]", "[leases], verbs: [delete]"),
         "cannot create resource \"leases\"",
     );
+    let problems = without(secret_verbs, "[secrets], verbs: [list, watch]").unwrap();
+    assert!(problems.last().unwrap().contains("cannot get resource \"secrets\""), "{problems:?}");
     let problems = without("[apps/status], verbs: [patch]", "[apps/status], verbs: [get]").unwrap();
     assert!(problems.last().unwrap().contains("cannot patch resource \"apps/status\""), "{problems:?}");
 

@@ -55,23 +55,29 @@ pub(crate) fn refuse_if_holding(level: Level, what: &'static str) -> Result<(), 
 ///
 /// The panic message.
 pub fn call<R>(work: impl FnOnce() -> R) -> Result<R, String> {
-    let before = INSIDE.with(|inside| inside.replace(true));
+    let before = replace_inside(true);
     let outcome = catch(work);
-    INSIDE.with(|inside| inside.set(before));
+    replace_inside(before);
     outcome
+}
+
+#[inline]
+fn replace_inside(is_inside: bool) -> bool {
+    INSIDE.with(|inside| inside.replace(is_inside))
 }
 
 /// Like [`call`], for user code that no factory waits for, and that may therefore wait for one.
 pub(crate) fn catch<R>(work: impl FnOnce() -> R) -> Result<R, String> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
-        let text = text(&*panic);
-        // The payload's destructor is user code and may panic too. Leak that second payload, or this could go on
-        // forever.
-        if let Err(again) = catch_unwind(AssertUnwindSafe(|| drop(panic))) {
-            std::mem::forget(again);
-        }
-        text
-    })
+    catch_unwind(AssertUnwindSafe(work)).map_err(into_text)
+}
+
+fn into_text(panic: Box<dyn Any + Send>) -> String {
+    let text = text(&*panic);
+    // The payload's destructor is user code and may panic too. Leak that second payload, or this could go on forever.
+    if let Err(again) = catch_unwind(AssertUnwindSafe(|| drop(panic))) {
+        std::mem::forget(again);
+    }
+    text
 }
 
 /// Catches the panics of decoders, transforms and index functions.

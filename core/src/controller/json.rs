@@ -2,12 +2,11 @@
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use serde::Serialize;
 use serde_json::{Map, Value};
 use xxhash_rust::xxh64::Xxh64;
 
 /// Converts through text, because `to_value` would widen the `f32` 0.1 to 0.10000000149011612.
-pub(super) fn to_json(value: &impl Serialize) -> Result<Value, String> {
+pub(super) fn to_json(value: &dyn erased_serde::Serialize) -> Result<Value, String> {
     serde_json::to_vec(value)
         .and_then(|text| serde_json::from_slice(&text))
         .map_err(|error| crate::redact::describe_json_error(&error))

@@ -183,10 +183,10 @@ impl DecodeJob {
     /// If an item is missing from the parts, or is in two of them.
     pub fn join<T>(&self, parts: impl IntoIterator<Item = DecodedPart<T>>) -> Decoded<T> {
         let mut parts: SmallVec<[DecodedPart<T>; 1]> = parts.into_iter().collect();
-        parts.sort_unstable_by_key(|part| part.from);
         let mut items = Items::new();
-        for part in parts {
-            assert_eq!(part.from, items.len(), "each item is in one part");
+        // There are few parts, and a sort would be compiled for each type.
+        while let Some(next) = parts.iter().position(|part| part.from == items.len()) {
+            let part = parts.swap_remove(next);
             if items.is_empty() {
                 items = part.items;
                 items.reserve_exact(self.len() - items.len());
@@ -194,7 +194,8 @@ impl DecodeJob {
                 items.extend(part.items);
             }
         }
-        assert_eq!(items.len(), self.len(), "each item is in one part");
+        let is_all_used = parts.iter().all(|part| part.items.is_empty());
+        assert!(is_all_used && items.len() == self.len(), "each item is in one part");
         Decoded { ticket: self.ticket, items }
     }
 }

@@ -7,9 +7,10 @@
 use super::json_path::Path;
 use alloc::borrow::Cow;
 use core::fmt;
+use core::marker::PhantomData;
 use core::num::NonZeroUsize;
 use serde::Deserialize;
-use serde::de::value::{BorrowedStrDeserializer, StrDeserializer};
+use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor};
 
 /// The JSON that is being deserialized, and the current position in it.
@@ -19,8 +20,23 @@ pub(super) struct Document<'de> {
 }
 
 /// Wraps a deserializer, seed, visitor or accessor. `STRUCT` means that keys are field names; those of a map may be numbers.
+///
+/// Its methods are compiled for every struct of every type that is decoded, so the work is done in [`Position`].
 pub(super) struct Presized<'de, X, const STRUCT: bool = false> {
     inner: X,
+    at: Position<'de>,
+}
+
+impl<'de, X> Presized<'de, X> {
+    /// `inner` deserializes `document`.
+    pub(super) fn new(inner: X, document: &'de Document<'de>) -> Self {
+        Presized { inner, at: Position { document, depth: 0, key_end: None } }
+    }
+}
+
+/// Where in the document a wrapped value is.
+#[derive(Clone, Copy)]
+struct Position<'de> {
     document: &'de Document<'de>,
     /// The number of containers around the current value.
     depth: usize,
@@ -28,26 +44,62 @@ pub(super) struct Presized<'de, X, const STRUCT: bool = false> {
     key_end: Option<NonZeroUsize>,
 }
 
-impl<'de, X> Presized<'de, X> {
-    /// `inner` deserializes `document`.
-    pub(super) fn new(inner: X, document: &'de Document<'de>) -> Self {
-        Presized { inner, document, depth: 0, key_end: None }
-    }
-}
-
-impl<'de, X, const STRUCT: bool> Presized<'de, X, STRUCT> {
-    fn wrap<Y>(&self, inner: Y) -> Presized<'de, Y> {
-        self.wrap_as(inner)
-    }
-
-    fn wrap_as<Y, const S: bool>(&self, inner: Y) -> Presized<'de, Y, S> {
-        Presized { inner, document: self.document, depth: self.depth, key_end: self.key_end }
-    }
-
+impl<'de> Position<'de> {
     /// Moves into the next value of the current container.
+    #[inline]
     fn enter(&mut self) {
         self.document.path.enter(self.depth);
         self.depth += 1;
+    }
+
+    /// Returns from a value to the current container.
+    #[inline]
+    fn leave(&mut self) {
+        self.document.path.leave(self.depth);
+        self.key_end = None;
+    }
+
+    /// Reads the name of a struct's next field.
+    #[inline]
+    fn next_field<A: MapAccess<'de>>(&mut self, fields: &mut A) -> Result<Option<FieldName<'de, A::Error>>, A::Error> {
+        #[derive(Deserialize)]
+        #[serde(transparent)]
+        struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
+
+        let Some(Key(key)) = fields.next_key()? else { return Ok(None) };
+        if let Cow::Borrowed(key) = key {
+            self.key_end = NonZeroUsize::new(key.as_ptr().addr() + key.len() - self.document.json.as_ptr().addr());
+        }
+        Ok(Some(FieldName(key, PhantomData)))
+    }
+}
+
+/// Deserializes a field's name, which is borrowed from the document unless it has escapes.
+struct FieldName<'de, E>(Cow<'de, str>, PhantomData<E>);
+
+impl<'de, E: Error> Deserializer<'de> for FieldName<'de, E> {
+    type Error = E;
+
+    #[inline]
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, E> {
+        match self.0 {
+            Cow::Borrowed(name) => visitor.visit_borrowed_str(name),
+            Cow::Owned(name) => visitor.visit_str(&name),
+        }
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, E> {
+        StrDeserializer::new(&self.0).deserialize_enum(name, variants, visitor)
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map struct identifier ignored_any
     }
 }
 
@@ -88,11 +140,11 @@ macro_rules! forward {
 impl<'de, D: Deserializer<'de>> Deserializer<'de> for Presized<'de, D> {
     type Error = D::Error;
 
-    forward! { |this, visitor| this.wrap_as::<V, true>(visitor);
+    forward! { |this, visitor| Presized::<_, true> { inner: visitor, at: this.at };
         deserialize_struct(name: &'static str, fields: &'static [&'static str])
     }
 
-    forward! { |this, visitor| this.wrap(visitor);
+    forward! { |this, visitor| Presized::<_, false> { inner: visitor, at: this.at };
         deserialize_option() deserialize_seq() deserialize_map()
         deserialize_newtype_struct(name: &'static str) deserialize_tuple(len: usize)
         deserialize_tuple_struct(name: &'static str, len: usize)
@@ -122,32 +174,27 @@ impl<'de, V: Visitor<'de>, const STRUCT: bool> Visitor<'de> for Presized<'de, V,
 
     #[inline]
     fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<V::Value, D::Error> {
-        let deserializer = self.wrap(deserializer);
-        self.inner.visit_some(deserializer)
+        self.inner.visit_some(Presized::<_, false> { inner: deserializer, at: self.at })
     }
 
     #[inline]
     fn visit_seq<A: SeqAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
-        let access = self.wrap(access);
-        self.inner.visit_seq(access)
+        self.inner.visit_seq(Presized::<_, false> { inner: access, at: self.at })
     }
 
     #[inline]
     fn visit_map<A: MapAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
-        let access = self.wrap_as::<A, STRUCT>(access);
-        self.inner.visit_map(access)
+        self.inner.visit_map(Presized::<_, STRUCT> { inner: access, at: self.at })
     }
 
     #[inline]
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<V::Value, D::Error> {
-        let deserializer = self.wrap(deserializer);
-        self.inner.visit_newtype_struct(deserializer)
+        self.inner.visit_newtype_struct(Presized::<_, false> { inner: deserializer, at: self.at })
     }
 
     #[inline]
     fn visit_enum<A: EnumAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
-        let access = self.wrap(access);
-        self.inner.visit_enum(access)
+        self.inner.visit_enum(Presized::<_, false> { inner: access, at: self.at })
     }
 }
 
@@ -156,9 +203,8 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Presized<'de, S> {
 
     #[inline]
     fn deserialize<D: Deserializer<'de>>(mut self, deserializer: D) -> Result<S::Value, D::Error> {
-        self.enter();
-        let deserializer = self.wrap(deserializer);
-        self.inner.deserialize(deserializer)
+        self.at.enter();
+        self.inner.deserialize(Presized::<_, false> { inner: deserializer, at: self.at })
     }
 }
 
@@ -167,13 +213,12 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Presized<'de, A> {
 
     #[inline]
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
-        self.key_end = None;
-        self.document.path.leave(self.depth);
-        self.inner.next_element_seed(self.wrap(seed))
+        self.at.leave();
+        self.inner.next_element_seed(Presized::<_, false> { inner: seed, at: self.at })
     }
 
     fn size_hint(&self) -> Option<usize> {
-        array_len(self.document.json.as_bytes().get(self.key_end?.get()..)?)
+        array_len(self.at.document.json.as_bytes().get(self.at.key_end?.get()..)?)
     }
 }
 
@@ -182,24 +227,19 @@ impl<'de, A: MapAccess<'de>, const STRUCT: bool> MapAccess<'de> for Presized<'de
 
     #[inline]
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
-        #[derive(Deserialize)]
-        #[serde(transparent)]
-        struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
-
-        self.document.path.leave(self.depth);
-        self.key_end = None;
+        self.at.leave();
         if !STRUCT {
             return self.inner.next_key_seed(seed);
         }
-        let Some(Key(key)) = self.inner.next_key()? else { return Ok(None) };
-        let Cow::Borrowed(key) = key else { return seed.deserialize(StrDeserializer::new(&key)).map(Some) };
-        self.key_end = NonZeroUsize::new(key.as_ptr().addr() + key.len() - self.document.json.as_ptr().addr());
-        seed.deserialize(BorrowedStrDeserializer::new(key)).map(Some)
+        match self.at.next_field(&mut self.inner)? {
+            Some(name) => seed.deserialize(name).map(Some),
+            None => Ok(None),
+        }
     }
 
     #[inline]
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
-        self.inner.next_value_seed(self.wrap(seed))
+        self.inner.next_value_seed(Presized::<_, false> { inner: seed, at: self.at })
     }
 }
 
@@ -209,7 +249,7 @@ impl<'de, A: EnumAccess<'de>> EnumAccess<'de> for Presized<'de, A> {
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self::Variant), A::Error> {
         let (name, inner) = self.inner.variant_seed(seed)?;
-        Ok((name, Presized { inner, document: self.document, depth: self.depth, key_end: None }))
+        Ok((name, Presized { inner, at: Position { key_end: None, ..self.at } }))
     }
 }
 
@@ -221,14 +261,12 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Presized<'de, A> {
     }
 
     fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, A::Error> {
-        let seed = self.wrap(seed);
-        self.inner.newtype_variant_seed(seed)
+        self.inner.newtype_variant_seed(Presized::<_, false> { inner: seed, at: self.at })
     }
 
     fn tuple_variant<V: Visitor<'de>>(mut self, len: usize, visitor: V) -> Result<V::Value, A::Error> {
-        self.enter();
-        let visitor = self.wrap(visitor);
-        self.inner.tuple_variant(len, visitor)
+        self.at.enter();
+        self.inner.tuple_variant(len, Presized::<_, false> { inner: visitor, at: self.at })
     }
 
     fn struct_variant<V: Visitor<'de>>(
@@ -236,9 +274,8 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Presized<'de, A> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, A::Error> {
-        self.enter();
-        let visitor = self.wrap_as::<V, true>(visitor);
-        self.inner.struct_variant(fields, visitor)
+        self.at.enter();
+        self.inner.struct_variant(fields, Presized::<_, true> { inner: visitor, at: self.at })
     }
 }
 

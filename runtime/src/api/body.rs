@@ -9,6 +9,10 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 pub(super) fn encode(body: &(impl Serialize + ?Sized)) -> serde_json::Result<Vec<u8>> {
+    encode_erased(&body)
+}
+
+fn encode_erased(body: &dyn erased_serde::Serialize) -> serde_json::Result<Vec<u8>> {
     let mut json = Vec::new();
     body.serialize(&mut Serializer::with_formatter(&mut json, ServerFormat))?;
     Ok(json)

@@ -6,13 +6,19 @@ use std::ops::{Deref, DerefMut};
 /// Drops each item and catches panics. One `catch_unwind` covers all items up to the next panic. Each item must hold
 /// one user value, as those of `into_objects` do, because two panics in one drop abort the process.
 pub(crate) fn drop_each<T>(mut dropped: impl Iterator<Item = T>) {
-    while crate::guard::call(|| dropped.by_ref().for_each(drop)).is_err() {}
+    while panics(&mut || dropped.by_ref().for_each(drop)) {}
 }
 
 /// Drops a value and catches a panic in its destructor, which is user code.
 pub(crate) fn drop_catching_panic<T>(dropped: T) {
+    let mut dropped = Some(dropped);
     // There is no caller to report the panic to, and the value is gone either way.
-    let _ = crate::guard::call(|| drop(dropped));
+    panics(&mut || drop(dropped.take()));
+}
+
+/// Not generic, so that it is not compiled for each type that is dropped.
+fn panics(work: &mut dyn FnMut()) -> bool {
+    crate::guard::call(work).is_err()
 }
 
 /// Holds a user's closure and ignores a panic when it is dropped.

@@ -151,8 +151,14 @@ impl From<Value> for Child {
 
 impl<K: Object + Serialize> From<&K> for Child {
     fn from(object: &K) -> Self {
-        let mut body = to_json(object);
         let (api_version, kind) = object.api_version_and_kind();
+        Child::typed(object, &api_version, &kind)
+    }
+}
+
+impl Child {
+    fn typed(object: &dyn erased_serde::Serialize, api_version: &str, kind: &str) -> Self {
+        let mut body = to_json(object);
         if let Ok(Value::Object(fields)) = &mut body {
             fields.extend([("apiVersion".into(), api_version.into()), ("kind".into(), kind.into())]);
         }

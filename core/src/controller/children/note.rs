@@ -82,7 +82,11 @@ pub struct Notes(BTreeMap<String, Note>);
 impl Notes {
     /// Ignores notes of an unknown format.
     pub fn of(parent: &impl Meta, manager: &str) -> Self {
-        let annotations = parent.annotations().filter(|(name, _)| name.starts_with(NOTE_PREFIX));
+        Notes::parse(&mut parent.annotations(), manager)
+    }
+
+    fn parse(annotations: &mut dyn Iterator<Item = (&str, &str)>, manager: &str) -> Self {
+        let annotations = annotations.filter(|(name, _)| name.starts_with(NOTE_PREFIX));
         Notes(annotations.filter_map(|(name, text)| Some((name.into(), Note::parse(text, manager)?))).collect())
     }
 

@@ -27,7 +27,12 @@ pub fn may_roll_out<T: Object + Serialize>(
     if let Some(scope) = &cx.scope {
         scope.progress.lock().unapplied += 1;
     }
-    Box::pin(pass_gate(Session::new(cx, parent, client), Box::new(parent.clone())))
+    start(Session::new(cx, parent, client), Box::new(parent.clone()))
+}
+
+/// Not generic, so that the future is not compiled in the user's crate.
+fn start(session: Result<Session, Error>, cached: Box<dyn Cached>) -> Pending<'static, bool> {
+    Box::pin(pass_gate(session, cached))
 }
 
 async fn pass_gate(session: Result<Session, Error>, cached: Box<dyn Cached>) -> Result<bool, Error> {

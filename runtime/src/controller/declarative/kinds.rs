@@ -7,7 +7,7 @@ use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
 use informer_core::__private::{Dependencies, Parent, is_child_of, is_prunable_child_of};
 use informer_core::object::{DecodeError, Meta};
-use informer_core::{DynamicObject, Key, Obj, Object, Resource, UidRef, VersionRef};
+use informer_core::{DynamicObject, Key, KeyRef, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
 use serde_json::Value;
 use std::any::Any;
@@ -35,21 +35,30 @@ impl<K: Object + Serialize> Cached for Obj<K> {
     }
 
     fn to_json(&self) -> Result<Value, Error> {
-        let json = match (&**self as &dyn Any).downcast_ref::<DynamicObject>() {
-            Some(object) => serde_json::from_str(object.json()),
-            None => serde_json::to_value(&**self),
-        };
-        let mut json: Value = json
-            .map_err(DecodeError::from)
-            .map_err(|error| Error::Context(format!("cannot serialize {}: {error}", self.key())))?;
-        // Writes need these as preconditions, even if a transform has removed them.
-        let metadata = json.get_mut("metadata").filter(|metadata| metadata.is_object());
-        let metadata =
-            metadata.ok_or_else(|| Error::Context(format!("{} is serialized without metadata", self.key())))?;
-        (metadata["uid"], metadata["resourceVersion"]) =
-            (self.uid().to_string().into(), self.version().as_str().into());
-        Ok(json)
+        let dynamic = (&**self as &dyn Any).downcast_ref::<DynamicObject>();
+        cached_to_json(self, self.key(), &**self, dynamic)
     }
+}
+
+fn cached_to_json(
+    cached: &dyn Cached,
+    key: KeyRef<'_>,
+    object: &dyn erased_serde::Serialize,
+    dynamic: Option<&DynamicObject>,
+) -> Result<Value, Error> {
+    let json = match dynamic {
+        Some(object) => serde_json::from_str(object.json()),
+        None => serde_json::to_value(object),
+    };
+    let mut json: Value =
+        json.map_err(DecodeError::from).map_err(|error| Error::Context(format!("cannot serialize {key}: {error}")))?;
+    // Writes need these as preconditions, even if a transform has removed them.
+    let metadata = json.get_mut("metadata").filter(|metadata| metadata.is_object());
+    let metadata = metadata.ok_or_else(|| Error::Context(format!("{key} is serialized without metadata")))?;
+    let (uid, version) = cached.identity();
+    metadata["uid"] = uid.to_string().into();
+    metadata["resourceVersion"] = version.as_str().into();
+    Ok(json)
 }
 
 pub(crate) type KeyAndObject = (Key, Box<dyn Cached>);

@@ -19,7 +19,7 @@ pub fn prune_children<T: Object>(
     parent: &Obj<T>,
     client: Box<dyn SendRequest>,
 ) -> Pending<'static, ()> {
-    Box::pin(prune(Session::new(cx, parent, client)))
+    start_pruning(Session::new(cx, parent, client))
 }
 
 /// Implements `ContextExt::delete_children`.
@@ -28,7 +28,16 @@ pub fn delete_children<T: Object>(
     parent: &Obj<T>,
     client: Box<dyn SendRequest>,
 ) -> Pending<'static, ()> {
-    Box::pin(delete_all(Session::new(cx, parent, client)))
+    start_deleting(Session::new(cx, parent, client))
+}
+
+// A future is compiled in the crate that boxes it. These are not generic, so that this is not the user's crate.
+fn start_pruning(session: Result<Session, Error>) -> Pending<'static, ()> {
+    Box::pin(prune(session))
+}
+
+fn start_deleting(session: Result<Session, Error>) -> Pending<'static, ()> {
+    Box::pin(delete_all(session))
 }
 
 impl<T> Context<T> {

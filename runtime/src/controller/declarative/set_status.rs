@@ -36,7 +36,12 @@ pub fn set_status<T: Object + Serialize>(
     let newer = cx
         .get(&parent.key())
         .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
-    Box::pin(write(call, Box::new(newer.unwrap_or_else(|| parent.clone()))))
+    start(call, Box::new(newer.unwrap_or_else(|| parent.clone())))
+}
+
+/// Not generic, so that the future is not compiled in the user's crate.
+fn start(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cached>) -> Pending<'static, bool> {
+    Box::pin(write(call, cached))
 }
 
 async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cached>) -> Result<bool, Error> {

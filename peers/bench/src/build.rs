@@ -48,9 +48,11 @@ pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
     Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
 }
 
-/// Builds an example of the root workspace with one of its profiles, and returns its path.
-pub(crate) fn example(name: &str, profile: &str) -> Result<PathBuf, Unbuilt> {
-    Ok(cargo("our example", &peers().join(".."), profile, &["--example", name])?.join("examples").join(name))
+/// Builds the example operator with Cargo's default release settings, and returns its path.
+pub(crate) fn example_operator() -> Result<PathBuf, Unbuilt> {
+    // Without `-p`, it would get the features that the workspace's other packages turn on, such as serde_json's `preserve_order`.
+    let arguments = ["-p", "example-operator", "--example", "operator"];
+    Ok(cargo("our example", &peers().join(".."), "optimized", &arguments)?.join("examples/operator"))
 }
 
 /// Runs a build in `workspace`, and returns the output folder.

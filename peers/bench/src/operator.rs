@@ -134,11 +134,10 @@ fn select(names: &str) -> Result<Vec<&'static str>, String> {
 pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> {
     let trial = build::controller_side("operator-trial")?;
     let go = || build::go("controller-runtime", "controller-runtime", ".");
-    let example = || build::example("operator", "optimized");
     let mut trials = Vec::new();
     for &name in &options.sides {
         let (phases, file, flag) = match name {
-            OURS => ("all", options.ours.clone().map_or_else(example, Ok)?, Some("--replica")),
+            OURS => ("all", options.ours.clone().map_or_else(build::example_operator, Ok)?, Some("--replica")),
             FLOOR => ("first", build::controller_side("operator-floor")?, None),
             peer => ("all", go()?, (peer == APPLY).then_some("--apply")),
         };

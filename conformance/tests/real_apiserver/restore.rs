@@ -166,9 +166,7 @@ fn slow_restore_is_detected_by_a_relist_at_the_old_version() {
 #[ignore = "needs a real API server"]
 fn restore_that_no_watch_shows_is_detected_by_the_version_probe() {
     let cluster = cluster();
-    let mut tuning = quick();
-    tuning.version_probe = Duration::from_secs(2);
-    let restore = Restore::run(&cluster, "restored-unseen", || InformerSpec::new().tuning(tuning.clone()));
+    let restore = Restore::run(&cluster, "restored-unseen", || InformerSpec::new().tuning(quick()));
     restore.check(&cluster);
 }
 

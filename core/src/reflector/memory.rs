@@ -51,6 +51,8 @@ pub(super) struct Memory {
     pub(super) quiet_since: Time,
     /// When the first of the consecutive watches that failed to open was sent.
     pub(super) unopened_since: Option<Time>,
+    /// The server was unreachable, and nothing has shown since then that it still has `version`. A restore causes an outage.
+    pub(super) may_be_restored: bool,
     pub(super) wall: Option<WallClock>,
     pub(super) repeats: Repeats,
     pub(super) record: Record,
@@ -90,6 +92,7 @@ impl Memory {
             last_sent: Time::ZERO,
             quiet_since: Time::ZERO,
             unopened_since: None,
+            may_be_restored: false,
             wall: None,
             repeats: Repeats::default(),
             record: Record::default(),
@@ -118,6 +121,7 @@ impl Memory {
     pub(super) fn restart_quiet_period(&mut self, now: Time) {
         self.quiet_since = now;
         self.unopened_since = None;
+        self.may_be_restored = false;
     }
 
     /// Excludes the time since `from`, in which no event could have been received, from the quiet period.

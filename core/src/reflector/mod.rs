@@ -18,7 +18,7 @@
 //!   └───┬──────────────────┬───┘  └─┬──────┬──┘
 //!       │ clean end        │        │      └──► Streaming or Listing
 //!       └──► Opening       │        └─────────► Opening
-//!                          │ no event or bookmark for 10 min
+//!                          │ no event or bookmark for 10 min, or for 15 s after an outage
 //!   ┌──────────────────────▼───┐ not older ──► Opening, at the same version
 //!   │ Probing                  │ older ──────► Streaming or Listing, for the newest state
 //!   │ (list of one object)     │ failure ────► Backoff, then Opening

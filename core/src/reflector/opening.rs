@@ -74,7 +74,7 @@ impl Reflector {
 
     /// Handles a watch request that was rejected, or that ended before it opened.
     pub(super) fn opening_end(&mut self, now: Time, opening: Opening, end: &End) {
-        self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
+        self.note_unopened(&opening);
         if let Some((status, retry_after)) = opening.exchange.failure() {
             self.watch_rejected(now, &status, retry_after);
             return;
@@ -99,7 +99,7 @@ impl Reflector {
 
     pub(super) fn opening_timed_out(&mut self, now: Time, opening: Opening) {
         self.effects.push_back(Effect::Cancel(opening.exchange.id));
-        self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
+        self.note_unopened(&opening);
         match opening.exchange.failure() {
             Some((status, retry_after)) => self.watch_rejected(now, &status, retry_after),
             None => {
@@ -107,6 +107,13 @@ impl Reflector {
                 self.fail(now, Phase::Watching, Fault::timeout("the response to a watch"), delay, Next::Watch);
             }
         }
+    }
+
+    fn note_unopened(&mut self, opening: &Opening) {
+        self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
+        // A load balancer responds with these codes in place of a server that is down.
+        let is_outage = opening.exchange.failure().is_none_or(|(status, _)| matches!(status.code, 502..=504));
+        self.memory.may_be_restored |= is_outage;
     }
 
     /// Decides between watching again and relisting after an error. An HTTP status and an ERROR event with the same

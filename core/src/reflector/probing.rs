@@ -1,4 +1,4 @@
-//! The state `Probing`: asks the server for its newest version, after a long-silent watch or to catch up.
+//! The state `Probing`: asks the server for its newest version, if a watch is silent for long or after an outage, or to catch up.
 //!
 //! A server that was restored from a backup accepts a watch from a version that is now in its future. The watch stays
 //! silent until the server reaches that version again, with different changes under the same versions. The watch
@@ -28,6 +28,10 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
 
+/// How long the first watch after an outage may be silent before a probe. A restored server must be probed before it passes our
+/// version again, which takes about as long as the backup was old. The delay spares a starting server, and busy watches need no probe.
+const SILENCE_AFTER_OUTAGE: Duration = Duration::from_secs(15);
+
 /// A request for the server's newest version, and the parser of its response.
 pub(super) struct Probing {
     pub(super) exchange: Exchange,
@@ -51,7 +55,11 @@ impl Memory {
     /// to compare. Pending events directly follow the response headers, so a new watch first gets `short_watch` for
     /// them.
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Option<Time> {
-        let due = (self.quiet_since + tuning.version_probe).max(opened_at + tuning.short_watch);
+        let mut due = self.quiet_since + tuning.version_probe;
+        if self.may_be_restored && tuning.version_probe != Duration::MAX {
+            due = due.min(opened_at + SILENCE_AFTER_OUTAGE);
+        }
+        let due = due.max(opened_at + tuning.short_watch);
         (!self.version.is_unset()).then_some(due)
     }
 }

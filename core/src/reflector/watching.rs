@@ -7,7 +7,7 @@
 //!   │ broken: Backoff, then Opening
 //!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
 //!   │ suspended: Opening on a fresh connection, no sooner than 800 ms after the last request
-//!   │ no event or bookmark for 10 min, across reconnects: Probing
+//!   │ no event or bookmark for 10 min, across reconnects, or for 15 s after an outage: Probing
 //!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
 //!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)
 //! ```
@@ -187,9 +187,11 @@ impl Reflector {
     pub(super) fn watching_timed_out(&mut self, now: Time, watching: Watching, due: Time) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, &watching);
-        // The connection of a silent stream may be dead.
-        self.memory.fresh_connection = true;
-        if self.memory.probe_at(&self.config.tuning, watching.exchange.opened_at).is_some_and(|at| at <= due) {
+        let is_probe_due =
+            self.memory.probe_at(&self.config.tuning, watching.exchange.opened_at).is_some_and(|at| at <= due);
+        // The connection of a silent stream may be dead, but that of the first watch after an outage is new.
+        self.memory.fresh_connection |= !(is_probe_due && self.memory.may_be_restored);
+        if is_probe_due {
             self.begin_probe(now);
             return;
         }

@@ -344,14 +344,60 @@ fn paused_time_does_not_count_towards_the_probe() {
 }
 
 #[test]
-fn outage_and_suspend_do_not_count_towards_the_probe() {
-    // An outage of an hour after five minutes of silence.
+fn silent_watch_is_probed_15s_after_an_outage_and_a_restore_is_found() {
+    let outages: [fn(&mut World); 3] = [
+        |world| world.broken(),
+        |world| world.send_response(502, ""),
+        |world| world.sleep(30_000, "head of an answer"),
+    ];
+    for fail_to_open in outages {
+        let mut world = World::watching();
+        world.body(&bookmark("60"));
+        world.broken();
+        world.wake();
+        fail_to_open(&mut world);
+        world.wake();
+        world.head(200);
+        world.reasons();
+        world.sleep(15_000, "version probe");
+        assert_eq!(world.request(), PROBE);
+        world.send_response(200, &list("7", &[]));
+        assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"]);
+        world.send_response(200, &list("7", &[("restored", "6")]));
+        assert_eq!(world.watch_version(), "7");
+    }
+}
+
+#[test]
+fn outage_costs_one_probe_and_none_if_the_watch_delivers() {
+    for delivers in [false, true] {
+        let mut world = World::watching();
+        world.broken();
+        world.wake();
+        world.send_response(503, "");
+        world.wake();
+        world.head(200);
+        if delivers {
+            world.body(&bookmark("6"));
+        } else {
+            world.sleep(15_000, "version probe");
+            world.send_response(200, &list("9", &[]));
+            assert_eq!(world.watch_version(), "5");
+            world.head(200);
+        }
+        assert_eq!(world.deadline.unwrap().why, "silence of a body");
+    }
+}
+
+#[test]
+fn throttling_and_suspend_do_not_count_towards_the_probe() {
+    // An hour of rejections after five minutes of silence.
     let mut world = World::watching();
     world.quiet(301_000);
     world.close();
     let begin = world.now;
     for _ in 0..4 {
-        world.send_response(503, "");
+        world.send_response(429, "");
         world.pass(900_000);
     }
     let outage = world.now.since(begin);

@@ -63,12 +63,12 @@ macro_rules! __context_ext {
 
                 /// Returns a related object, and reconciles this key again when that object is created, changed or deleted.
                 ///
-                /// Declare its kind with [`Controller::fetches`](crate::Controller::fetches). It sends a request only if the object
-                /// has changed since a key last read it. The result is at least as new as that of [`Context::read`] would be.
+                /// Declare its kind with [`Controller::fetches`](crate::Controller::fetches). It sends a request only if no current copy
+                /// is kept. The result is at least as new as that of [`Context::read`] would be.
                 ///
                 /// # Errors
                 ///
-                /// If the kind was not declared, the key's namespace is not watched, the request fails, or the object does not fit `K`.
+                /// If the kind was not declared, the key's namespace is missing or not watched, the request fails, or the object does not fit `K`.
                 fn fetch<K: Object>(&self, key: &Key) -> $crate::__context_ext!(@returns Option<K> $(, $await)?);
 
                 /// Returns true if this reconcile may apply the children whose change disrupts `parent`. Otherwise, return early;

@@ -3,6 +3,9 @@
 //! The informer caches only a [`Stamp`] for each object: its key, uid and resource version. Without a stamp the object
 //! does not exist. Otherwise `fetch` GETs the full object, and reuses that copy until the informer shows a newer version or
 //! relists, so the copy is as fresh as a cached object. It is freed when no reconcile key depends on it.
+//!
+//! A GET can be ahead of the watch, so a copy may be of an object that was created after the deletion that the informer shows.
+//! An object that has a copy therefore counts as deleted only after a 404.
 
 use super::read_source::{FetchedCopy, Json, ReadSource, Stamp};
 use super::response::{Header, Revision, decode};
@@ -36,6 +39,9 @@ pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Box<dyn SendReque
 
 /// Registers the read and looks for a current copy. Runs when `fetch` is called, before its future is polled.
 fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Error> {
+    if resource.namespaced && key.namespace().is_empty() {
+        return Err(Error::Context(format!("cannot fetch {} {key}: its key needs a namespace", resource.kind)));
+    }
     let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
     let state = scope.shared.declarative.upgrade();
     let mut sources =
@@ -44,13 +50,11 @@ fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Er
         let kind = &resource.kind;
         return Err(Error::Context(format!("cannot fetch {kind} {key}: call Controller::fetches::<{kind}>()")));
     };
-    let Some(stamp) = cx.read(&fetched.stamps, key)? else {
-        fetched.copies.lock().remove(key);
-        return Ok(Start::Done(None));
-    };
-    Ok(match fetched.copies.lock().get(key).filter(|copy| copy.is_current(&stamp, source)) {
-        Some(copy) => Start::Done(Some(copy.json.clone())),
-        None => Start::Request(Some(Arc::clone(source))),
+    let stamp = cx.read(&fetched.stamps, key)?;
+    Ok(match (stamp, fetched.copies.lock().get(key)) {
+        (None, None) => Start::Done(None),
+        (Some(stamp), Some(copy)) if copy.is_current(&stamp, source) => Start::Done(Some(copy.json.clone())),
+        (Some(_), _) | (None, Some(_)) => Start::Request(Some(Arc::clone(source))),
     })
 }
 
@@ -68,10 +72,16 @@ fn finish(
         };
         // Read before the request, so that a relist during the request invalidates the copy.
         let lists = source.as_deref().map_or(0, completed_lists);
+        let earlier = source.as_deref().and_then(|source| source.copy_of(&key));
         let get = Verbs::new(resource, "").get::<DynamicObject>(key.borrowed(), None)?;
         let json: Json = match client.send_request(get.undecoded()).await {
-            // The deletion is on its way to the informer, and will run this key again.
-            Err(error) if error.is_not_found() => return Ok(None),
+            // If the informer has not shown the deletion yet, that will run this key again.
+            Err(error) if error.is_not_found() => {
+                if let (Some(source), Some(earlier)) = (source, earlier) {
+                    source.discard(&key, &earlier);
+                }
+                return Ok(None);
+            }
             response => response?.into(),
         };
         if let Some(source) = source {
@@ -99,6 +109,19 @@ impl FetchedCopy {
 }
 
 impl ReadSource {
+    fn copy_of(&self, key: &Key) -> Option<Json> {
+        self.fetched.as_ref()?.copies.lock().get(key).map(|copy| copy.json.clone())
+    }
+
+    /// Frees the copy of a deleted object, unless a concurrent request has replaced it.
+    fn discard(&self, key: &Key, json: &Json) {
+        let Some(fetched) = &self.fetched else { return };
+        let mut copies = fetched.copies.lock();
+        if copies.get(key).is_some_and(|copy| Json::ptr_eq(&copy.json, json)) {
+            copies.remove(key);
+        }
+    }
+
     /// Caches `copy`, unless no reconcile key depends on it any more or a newer copy is cached.
     fn keep(&self, key: Key, copy: FetchedCopy) {
         let dependencies = self.dependencies.lock();

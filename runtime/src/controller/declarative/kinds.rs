@@ -48,7 +48,7 @@ fn cached_to_json(
 ) -> Result<Value, Error> {
     let json = match dynamic {
         Some(object) => serde_json::from_str(object.json()),
-        None => serde_json::to_value(object),
+        None => to_exact_value(object),
     };
     let mut json: Value =
         json.map_err(DecodeError::from).map_err(|error| Error::Context(format!("cannot serialize {key}: {error}")))?;
@@ -59,6 +59,21 @@ fn cached_to_json(
     metadata["uid"] = uid.to_string().into();
     metadata["resourceVersion"] = version.as_str().into();
     Ok(json)
+}
+
+/// `to_value` widens the `f32` 0.1 to 0.10000000149011612, so an object with floats takes the slower way through text.
+fn to_exact_value(object: &dyn erased_serde::Serialize) -> serde_json::Result<Value> {
+    let value = serde_json::to_value(object)?;
+    if has_float(&value) { serde_json::from_slice(&serde_json::to_vec(object)?) } else { Ok(value) }
+}
+
+fn has_float(value: &Value) -> bool {
+    match value {
+        Value::Number(number) => number.is_f64(),
+        Value::Array(items) => items.iter().any(has_float),
+        Value::Object(fields) => fields.values().any(has_float),
+        Value::Null | Value::Bool(_) | Value::String(_) => false,
+    }
 }
 
 pub(crate) type KeyAndObject = (Key, Box<dyn Cached>);
@@ -184,5 +199,26 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
         // An owner reference does not reach across namespaces.
         unwanted.retain(|child| ["", child.key.namespace()].contains(&parent.key.namespace()));
         Ok(unwanted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use informer_core::object::Metadata;
+    use serde::Deserialize;
+
+    #[test]
+    fn cached_f32_has_the_value_that_the_server_sent() {
+        #[derive(Deserialize, Serialize)]
+        struct Gauge {
+            metadata: Metadata,
+            ratios: Vec<f32>,
+        }
+        informer_core::impl_object!(Gauge, Resource::namespaced("example.com", "v1", "gauges", "Gauge"));
+
+        let json = br#"{"metadata": {"name": "a", "uid": "u", "resourceVersion": "1"}, "ratios": [0.1]}"#;
+        let gauge = Obj::of(Gauge::decode(json, &Gauge::resource()).unwrap()).unwrap();
+        assert_eq!(gauge.to_json().unwrap()["ratios"][0], 0.1);
     }
 }

@@ -78,6 +78,11 @@ fn fetch_requests_an_object_once_for_each_version_and_keeps_it_while_it_is_read(
         reads(&seen, "b 3");
         cluster.delete::<ConfigMap>("two");
         reads(&seen, "b missing");
+        until(|| running.is_idle());
+        let (reconciles, sent) = (seen.len(), requests());
+        running.enqueue(Key::new("ns", "b"));
+        until(|| seen.len() > reconciles);
+        assert_eq!(requests(), sent, "one request confirms a deletion");
     });
 }
 
@@ -99,6 +104,27 @@ fn fetch_that_is_ahead_of_the_informer_never_goes_back() {
 }
 
 #[test]
+fn fetch_does_not_report_a_deletion_that_precedes_the_object_it_has_returned() {
+    with_cluster(|cluster| {
+        cluster.set_input("one", "old");
+        let (factory, running, seen, _) = cluster.fetch_inputs();
+        until(|| factory.lagging().is_empty());
+        cluster.hold_watches::<ConfigMap>();
+        cluster.delete::<ConfigMap>("one");
+        let deleted_at = cluster.served.with(|server, _| server.version());
+        cluster.set_input("one", "new");
+        cluster.refer("a", "one");
+        reads(&seen, "a new");
+        cluster.served.with(|server, _| {
+            server.release_watches();
+            server.hold_watches_at(&ConfigMap::resource(), deleted_at);
+        });
+        until(|| seen.len() > 1 && running.is_idle());
+        assert_eq!(distinct(&seen), ["a new"]);
+    });
+}
+
+#[test]
 fn fetch_fails_instead_of_reporting_an_unreadable_object_as_missing() {
     with_cluster(|cluster| {
         cluster.set_input("one", "1");
@@ -110,6 +136,27 @@ fn fetch_fails_instead_of_reporting_an_unreadable_object_as_missing() {
         cluster.served.with(|server, _| server.clear_faults());
         reads(&seen, "a 1");
         assert_eq!(seen.len(), 1);
+    });
+}
+
+#[test]
+fn fetch_of_a_namespaced_kind_needs_a_namespace() {
+    with_cluster(|cluster| {
+        cluster.refer("a", "one");
+        let errors = Log::default();
+        let log = errors.clone();
+        let _running =
+            Controller::new(cluster.factory.informer::<Widget>()).fetches::<ConfigMap>().start(move |_, cx| {
+                let log = log.clone();
+                reconcile!({
+                    if let Err(error) = wait!(cx.fetch::<ConfigMap>(&Key::new("", "one"))) {
+                        log.add(error.to_string());
+                    }
+                    Ok(Outcome::done())
+                })
+            });
+        cluster.factory.start();
+        reads(&errors, "cannot fetch ConfigMap one: its key needs a namespace");
     });
 }
 

@@ -345,11 +345,8 @@ fn paused_time_does_not_count_towards_the_probe() {
 
 #[test]
 fn silent_watch_is_probed_15s_after_an_outage_and_a_restore_is_found() {
-    let outages: [fn(&mut World); 3] = [
-        |world| world.broken(),
-        |world| world.send_response(502, ""),
-        |world| world.sleep(30_000, "head of an answer"),
-    ];
+    let outages: [fn(&mut World); 3] =
+        [|world| world.broken(), |world| world.send_response(502, ""), |world| world.sleep(10_000, "connecting")];
     for fail_to_open in outages {
         let mut world = World::watching();
         world.body(&bookmark("60"));

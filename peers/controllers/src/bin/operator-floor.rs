@@ -1,14 +1,19 @@
 //! The floor of `peers/run operator`: sends an operator's writes for each App, and discards the responses.
 //!
-//! It lists the Apps once, and has no watches, caches or Lease. Like an operator, it runs until it is terminated.
+//! It also watches and caches the Apps and their children, as an operator must, but never reads those caches. It has no Lease.
+//! Like an operator, it runs until it is terminated.
 
 use informer_controller_sides::{APPS, NAMESPACE, Result, connect};
-use informer_tokio::{Client, ListOptions, LossyObjectMeta, Object, Operation, Resource, Verb};
+use informer_tokio::{
+    Client, DynamicObject, Factory, InformerSpec, ListOptions, LossyObjectMeta, Object, Operation, Resource, Verb,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
+const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");
+const SERVICES: Resource = Resource::namespaced("", "v1", "services", "Service");
 const WORKERS: usize = 4;
 const MERGE: &str = "application/merge-patch+json";
 const APPLY: &str = "application/apply-patch+yaml";
@@ -17,6 +22,10 @@ const MESSAGE: &str = "the children are up to date";
 #[tokio::main]
 async fn main() -> Result {
     let client = connect()?;
+    let factory = Factory::new(client.clone());
+    let _caches = [APPS, DEPLOYMENTS, SERVICES]
+        .map(|resource| factory.informer_with(InformerSpec::<DynamicObject>::of(resource).namespace(NAMESPACE)));
+    factory.start();
     let apps = Arc::new(client.api::<App>().list(NAMESPACE, &ListOptions::default()).await?.items);
     let (deployed, mut unreported) = tokio::sync::mpsc::unbounded_channel();
     let mut tasks = JoinSet::<Result>::new();

@@ -188,9 +188,8 @@ impl Reflector {
 
     /// Puts the response to the current request of `check` in the shared cache, if it is a discovery document.
     fn share_document(&self, check: &InstallCheck, document: &[u8], requested_at: Time) {
-        if let Some(cache) = &self.memory.presence.discovery
-            && !check.reads_definition()
-        {
+        let Some(cache) = &self.memory.presence.discovery else { return };
+        if !check.reads_definition() {
             cache.put(&check.path(&self.config.resource), document, requested_at);
         }
     }

@@ -218,10 +218,14 @@ impl<'a> Soak<'a> {
         }
         for site in &mut self.sites {
             site.fleet.count_lists();
+            site.fleet.is_in_outage = true;
         }
         let until = Instant::now() + length;
         while Instant::now() < until {
             self.tick();
+        }
+        for site in &mut self.sites {
+            site.fleet.is_in_outage = false;
         }
         if matches!(fault, ServerFault::Pause) {
             self.cluster.thaw();

@@ -31,6 +31,8 @@ pub(super) struct Fleet {
     plan: Vec<(Instant, usize, Action)>,
     started: usize,
     is_measuring: bool,
+    /// Usage is not sampled meanwhile, because a replica without connections uses less.
+    pub(super) is_in_outage: bool,
     /// How often each fault was injected, and how often replicas exited for each reason.
     counts: BTreeMap<&'static str, usize>,
     /// The lists of each current replica since the last call of `take_lists`.
@@ -77,6 +79,7 @@ impl Fleet {
             plan: Vec::new(),
             started: 0,
             is_measuring: false,
+            is_in_outage: false,
             counts: BTreeMap::new(),
             lists: BTreeMap::new(),
         };
@@ -164,7 +167,9 @@ impl Fleet {
         for slot in 0..SLOTS {
             let Replica { process, was_told_to_exit, usage, .. } = &mut self.replicas[slot];
             let Some(status) = process.child.try_wait().unwrap() else {
-                usage.iter_mut().for_each(|usage| usage.sample(process.child.id()));
+                if let Some(usage) = usage.as_mut().filter(|_| !self.is_in_outage) {
+                    usage.sample(process.child.id());
+                }
                 continue;
             };
             let log = process.log();

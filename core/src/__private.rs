@@ -10,11 +10,12 @@ pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, R
 pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
+pub use crate::controller::field_mask::FieldMask;
 pub use crate::controller::plan::{Effect, Ending, ObjectName, Planner};
 pub use crate::controller::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
-pub use crate::controller::readiness::{NOT_APPLIED, RECONCILE_FAILED};
+pub use crate::controller::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
 pub use crate::controller::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
-pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, Setback, Slots};
+pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
 pub use crate::controller::status::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
 pub use crate::object::json::decode_json;

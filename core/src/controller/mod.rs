@@ -90,6 +90,7 @@ pub(crate) mod backoff;
 pub(crate) mod children;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;
+pub(crate) mod field_mask;
 mod json;
 mod outcome;
 mod overdue;

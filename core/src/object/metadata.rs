@@ -1,11 +1,13 @@
 //! [`Metadata`]: the complete `metadata` of an object, for types that are written back to the server.
 
+use super::json_text::JsonText;
 use super::meta::{Identity, LossyObjectMeta, Meta, OwnerRef, OwnerReference, null_is_default};
 use super::string_map::StringMap;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
+use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
@@ -86,10 +88,12 @@ impl ManagedFields {
     }
 }
 
-// Both directions go through `Value`, because `RawValue` works neither with other formats nor inside `#[serde(flatten)]`.
+// Neither direction uses `RawValue`, because that works neither with other formats nor inside `#[serde(flatten)]`.
 impl<'de> Deserialize<'de> for ManagedFields {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Value::deserialize(deserializer).map(|entries| ManagedFields(entries.to_string().into()))
+        let mut text = String::new();
+        JsonText(&mut text).deserialize(deserializer)?;
+        Ok(ManagedFields(text.into()))
     }
 }
 

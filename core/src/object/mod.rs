@@ -37,6 +37,7 @@ mod impl_object;
 mod interop;
 pub(crate) mod json;
 mod json_path;
+mod json_text;
 mod meta;
 mod metadata;
 mod metadata_only;

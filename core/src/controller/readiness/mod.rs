@@ -4,8 +4,11 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+pub use rules::READINESS_FIELDS;
+
 use super::json::text;
 use crate::object::{Condition, Key, Resource};
+use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -118,10 +121,11 @@ impl fmt::Display for Readiness {
 }
 
 /// Judges a child. A cached type may lack `apiVersion` and `kind`, so they are taken from `resource`.
-pub fn child_readiness(resource: &Resource, mut object: Value, rule: Option<&ReadinessRule>) -> Readiness {
+pub fn child_readiness(resource: &Resource, object: Cow<'_, Value>, rule: Option<&ReadinessRule>) -> Readiness {
     let kind = Kind::of(&resource.group, &resource.kind);
     kind.check_currency(&object).unwrap_or_else(|| match rule {
         Some(rule) => {
+            let mut object = object.into_owned();
             object["apiVersion"] = resource.api_version().into();
             object["kind"] = (*resource.kind).into();
             rule(&object)

@@ -2,10 +2,27 @@
 
 use super::Readiness;
 use crate::controller::children::is_built_in_group;
+use crate::controller::field_mask::FieldMask;
 use crate::controller::json::{items, text};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
+
+/// What the built-in rules read of a child.
+pub const READINESS_FIELDS: FieldMask = FieldMask(&[
+    ("metadata", FieldMask(&[("generation", FieldMask::ALL), ("deletionTimestamp", FieldMask::ALL)])),
+    (
+        "spec",
+        FieldMask(&[
+            ("replicas", FieldMask::ALL),
+            ("paused", FieldMask::ALL),
+            ("updateStrategy", FieldMask::ALL),
+            ("type", FieldMask::ALL),
+            ("externalIPs", FieldMask::ALL),
+        ]),
+    ),
+    ("status", FieldMask::ALL),
+]);
 
 /// Selects the readiness rule for an object.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,6 +9,10 @@ fn judge(kind: &str, spec: Value, status: Value) -> String {
         json!({"apiVersion": api_version, "kind": kind, "metadata": {"generation": 2}, "spec": spec, "status": status});
     let readiness = Readiness::of(&object);
     assert_eq!(readiness.is_ready(), readiness.message().is_empty(), "{object}");
+    let mut masked = READINESS_FIELDS.to_value(&object).unwrap();
+    masked["apiVersion"] = api_version.into();
+    masked["kind"] = kind.into();
+    assert_eq!(Readiness::of(&masked), readiness, "READINESS_FIELDS lacks a field of {object}");
     format!("{}{}", readiness.reason(), if readiness.is_failed() { "!" } else { "" })
 }
 
@@ -117,12 +121,21 @@ fn custom_resource_needs_a_current_ready_condition() {
 }
 
 #[test]
+fn load_balancer_with_external_ips_is_ready() {
+    assert_eq!(
+        judge("v1/Service", json!({"type": "LoadBalancer", "externalIPs": ["192.0.2.1"]}), Value::Null),
+        "Ready"
+    );
+}
+
+#[test]
 fn own_rule_is_not_asked_about_an_outdated_or_terminating_child() {
     let resource = Resource::namespaced("example.com", "v1", "things", "Thing");
     let rule: ReadinessRule = Arc::new(|object| Readiness::failed("Own", text(&object["kind"])));
     let reason = |metadata: Value| {
-        let readiness =
-            child_readiness(&resource, json!({"metadata": metadata, "status": {"observedGeneration": 1}}), Some(&rule));
+        let object = json!({"metadata": metadata, "status": {"observedGeneration": 1}});
+        let object = READINESS_FIELDS.to_value(&object).unwrap();
+        let readiness = child_readiness(&resource, Cow::Owned(object), Some(&rule));
         format!("{} {readiness}", readiness.reason())
     };
     assert_eq!(reason(json!({"generation": 1})), "Own Thing");

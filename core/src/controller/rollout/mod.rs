@@ -21,6 +21,7 @@ pub use setback::Setback;
 pub use slots::{ParentCache, Slots};
 pub use state::{Phase, RolloutState};
 
+use super::field_mask::FieldMask;
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
@@ -29,6 +30,12 @@ use state::UNKNOWN_REVISION;
 
 /// With it, an administrator holds or releases one parent.
 pub const ROLLOUT_ANNOTATION: &str = "informer-rollout";
+
+/// What the rules read of a parent.
+pub const ROLLOUT_FIELDS: FieldMask = FieldMask(&[
+    ("metadata", FieldMask(&[("annotations", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL)]))])),
+    ("status", FieldMask(&[("conditions", FieldMask::ALL)])),
+]);
 
 const MAX_REVISION_BYTES: usize = 128;
 

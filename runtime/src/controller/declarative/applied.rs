@@ -1,10 +1,12 @@
 //! [`AppliedChild`]: the result of `cx.apply_child`.
 
 use super::kinds::Cached;
-use super::response::decode;
+use super::response::decode_masked;
 use crate::error::Error;
 use crate::sync::Arc;
-use informer_core::__private::{ReadinessRule, child_readiness, decode_json, readiness_needs_status};
+use informer_core::__private::{
+    FieldMask, READINESS_FIELDS, ReadinessRule, child_readiness, decode_json, readiness_needs_status,
+};
 use informer_core::controller::Readiness;
 use informer_core::{Key, Resource};
 use serde::de::DeserializeOwned;
@@ -87,10 +89,11 @@ impl ChildState {
         if self.is_contested {
             return Ok(Readiness::in_progress("Contested", "another client keeps changing it"));
         }
+        let mask = if self.rule.is_some() { FieldMask::ALL } else { READINESS_FIELDS };
         let object = match &self.state {
-            State::Cached(cached) => cached.to_json()?,
-            State::Parsed(object) => object.clone(),
-            State::Response(body) => decode(body)?,
+            State::Cached(cached) => Cow::Owned(cached.masked(mask)?),
+            State::Parsed(object) => Cow::Borrowed(object),
+            State::Response(body) => Cow::Owned(decode_masked(body, mask)?),
             State::MetadataOnly if self.rule.is_none() && !readiness_needs_status(&self.resource) => {
                 return Ok(Readiness::ready());
             }

@@ -4,7 +4,7 @@ use super::applied::ChildState;
 use super::kinds::Cached;
 use super::progress::Gate;
 use super::readiness::readiness;
-use super::response::decode;
+use super::response::decode_masked;
 use super::session::{MAX_CONFLICTS, Pending, SendRequest, Session};
 use super::staging::Staging;
 use crate::api::PatchType;
@@ -13,7 +13,9 @@ use crate::clock::system_wall_clock;
 use crate::controller::Context;
 use crate::error::Error;
 use crate::observe::Observed;
-use informer_core::__private::{Admittance, Candidate, Phase, ROLLOUT_ANNOTATION, RolloutState, Setback};
+use informer_core::__private::{
+    Admittance, Candidate, Phase, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutState, Setback,
+};
 use informer_core::{DynamicObject, Obj, Object, Version};
 use serde::Serialize;
 use serde_json::Value;
@@ -41,8 +43,8 @@ async fn pass_gate(session: Result<Session, Error>, cached: Box<dyn Cached>) -> 
     let gate = match earlier {
         Some(gate) => gate,
         None if session.parent.is_terminating => Gate::Open(None),
-        None if session.scope.plan.is_some() => Rolling::new(&session)?.pass_in_plan(&cached.to_json()?),
-        None => Rolling::new(&session)?.admit(&cached.to_json()?).await?,
+        None if session.scope.plan.is_some() => Rolling::new(&session)?.pass_in_plan(&cached.masked(ROLLOUT_FIELDS)?),
+        None => Rolling::new(&session)?.admit(&cached.masked(ROLLOUT_FIELDS)?).await?,
     };
     if matches!(gate, Gate::Open(_)) {
         session.state.record(&session.parent.key, |record| record.children_while_waiting = 0);
@@ -247,7 +249,7 @@ impl<'a> Rolling<'a> {
         let verbs = Verbs::new(resource.clone(), &format!("{}-status", parent.manager));
         let operation =
             verbs.patch::<DynamicObject>(parent.key.borrowed(), Some("status"), PatchType::Merge, &patch)?;
-        let stored: Value = decode(&self.session.send(operation).await?)?;
+        let stored = decode_masked(&self.session.send(operation).await?, ROLLOUT_FIELDS)?;
         if !state.is_kept_in(rules.state(&stored).as_ref()) {
             return Err(self.not_kept("the schema of the parent's CRD"));
         }

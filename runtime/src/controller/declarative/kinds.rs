@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Dependencies, Parent, is_child_of, is_prunable_child_of};
+use informer_core::__private::{Dependencies, FieldMask, Parent, is_child_of, is_prunable_child_of};
 use informer_core::object::{DecodeError, Meta};
 use informer_core::{DynamicObject, Key, KeyRef, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
@@ -22,7 +22,12 @@ const NO_OWNER: &str = "none";
 pub(crate) trait Cached: Send + Sync {
     fn identity(&self) -> (UidRef<'_>, VersionRef<'_>);
     fn has_controller(&self) -> bool;
-    fn to_json(&self) -> Result<Value, Error>;
+    /// The fields of `mask`, which must include a part of the metadata, and the uid and version.
+    fn masked(&self, mask: FieldMask) -> Result<Value, Error>;
+
+    fn to_json(&self) -> Result<Value, Error> {
+        self.masked(FieldMask::ALL)
+    }
 }
 
 impl<K: Object + Serialize> Cached for Obj<K> {
@@ -34,9 +39,9 @@ impl<K: Object + Serialize> Cached for Obj<K> {
         self.metadata().owners().any(|owner| owner.controller)
     }
 
-    fn to_json(&self) -> Result<Value, Error> {
+    fn masked(&self, mask: FieldMask) -> Result<Value, Error> {
         let dynamic = (&**self as &dyn Any).downcast_ref::<DynamicObject>();
-        cached_to_json(self, self.key(), &**self, dynamic)
+        cached_to_json(self, self.key(), &**self, dynamic, mask)
     }
 }
 
@@ -45,10 +50,11 @@ fn cached_to_json(
     key: KeyRef<'_>,
     object: &dyn erased_serde::Serialize,
     dynamic: Option<&DynamicObject>,
+    mask: FieldMask,
 ) -> Result<Value, Error> {
     let json = match dynamic {
-        Some(object) => serde_json::from_str(object.json()),
-        None => to_exact_value(object),
+        Some(object) => mask.parse(object.json().as_bytes()),
+        None => mask.to_value(object),
     };
     let mut json: Value =
         json.map_err(DecodeError::from).map_err(|error| Error::Context(format!("cannot serialize {key}: {error}")))?;
@@ -59,21 +65,6 @@ fn cached_to_json(
     metadata["uid"] = uid.to_string().into();
     metadata["resourceVersion"] = version.as_str().into();
     Ok(json)
-}
-
-/// `to_value` widens the `f32` 0.1 to 0.10000000149011612, so an object with floats takes the slower way through text.
-fn to_exact_value(object: &dyn erased_serde::Serialize) -> serde_json::Result<Value> {
-    let value = serde_json::to_value(object)?;
-    if has_float(&value) { serde_json::from_slice(&serde_json::to_vec(object)?) } else { Ok(value) }
-}
-
-fn has_float(value: &Value) -> bool {
-    match value {
-        Value::Number(number) => number.is_f64(),
-        Value::Array(items) => items.iter().any(has_float),
-        Value::Object(fields) => fields.values().any(has_float),
-        Value::Null | Value::Bool(_) | Value::String(_) => false,
-    }
 }
 
 pub(crate) type KeyAndObject = (Key, Box<dyn Cached>);

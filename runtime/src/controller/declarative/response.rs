@@ -1,10 +1,12 @@
 //! Decodes the parts of responses that the calls of a reconciler need.
 
 use crate::error::Error;
+use informer_core::__private::FieldMask;
 use informer_core::LossyObjectMeta;
 use informer_core::object::DecodeError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 /// The part of a response that is decoded.
 #[derive(Deserialize)]
@@ -22,6 +24,13 @@ pub(super) struct Revision {
 }
 
 pub(super) fn decode<R: DeserializeOwned>(body: &[u8]) -> Result<R, Error> {
-    serde_json::from_slice(body)
-        .map_err(|error| Error::Context(format!("the response is not an object: {}", DecodeError::from(error))))
+    serde_json::from_slice(body).map_err(not_an_object)
+}
+
+pub(super) fn decode_masked(body: &[u8], mask: FieldMask) -> Result<Value, Error> {
+    mask.parse(body).map_err(not_an_object)
+}
+
+fn not_an_object(error: serde_json::Error) -> Error {
+    Error::Context(format!("the response is not an object: {}", DecodeError::from(error)))
 }

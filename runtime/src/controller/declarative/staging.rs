@@ -5,7 +5,7 @@ use crate::cache::lister::{Index, Lister};
 use crate::clock::system_wall_clock;
 use crate::informer::InformerHandle;
 use crate::sync::Mutex;
-use informer_core::__private::{ParentCache, Phase, RolloutRules, RolloutState, Slots};
+use informer_core::__private::{ParentCache, Phase, ROLLOUT_FIELDS, RolloutRules, RolloutState, Slots};
 use informer_core::controller::Rollout;
 use informer_core::object::Meta;
 use informer_core::{Key, Obj, Object, Resource, Version};
@@ -25,7 +25,7 @@ trait Parents: Send + Sync {
     fn in_phase(&self, phase: Phase) -> Vec<KeyAndObject>;
     #[cfg(feature = "metrics")]
     fn count(&self, phase: Phase) -> usize;
-    /// What the cache would keep of this object.
+    /// What the cache would keep of this object's [`ROLLOUT_FIELDS`].
     fn as_cached(&self, object: &Value) -> Option<Value>;
 }
 
@@ -54,7 +54,7 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
     }
 
     fn as_cached(&self, object: &Value) -> Option<Value> {
-        Obj::of(T::decode(object.to_string().as_bytes(), &self.resource).ok()?)?.to_json().ok()
+        Obj::of(T::decode(object.to_string().as_bytes(), &self.resource).ok()?)?.masked(ROLLOUT_FIELDS).ok()
     }
 }
 
@@ -64,7 +64,7 @@ impl Staging {
         let name = format!("informer:rollout:{}:{}", rules.condition_type(), rules.revision());
         let indexing = rules.clone();
         let phase = move |parent: &Obj<T>| {
-            let state = parent.to_json().ok().and_then(|parent| indexing.state(&parent));
+            let state = parent.masked(ROLLOUT_FIELDS).ok().and_then(|parent| indexing.state(&parent));
             (!parent.metadata().is_terminating()).then(|| indexing.counted_phase(state.as_ref()).name().to_string())
         };
         // This fails if an earlier controller of the informer has added the same index.
@@ -89,7 +89,7 @@ impl Staging {
 
     pub(super) fn changing(&self, phase: Phase) -> impl Iterator<Item = (Key, RolloutState)> {
         let parents = self.parents.in_phase(phase).into_iter();
-        parents.filter_map(|(key, parent)| Some((key, self.rules.state(&parent.to_json().ok()?)?)))
+        parents.filter_map(|(key, parent)| Some((key, self.rules.state(&parent.masked(ROLLOUT_FIELDS).ok()?)?)))
     }
 }
 

@@ -16,7 +16,7 @@ pub use crate::controller::readiness::{CombinedReadiness, ReadinessRule, child_r
 pub use crate::controller::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
 pub use crate::controller::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
 pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
-pub use crate::controller::status::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
+pub use crate::controller::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
 pub use crate::object::json::decode_json;
 pub use crate::redact::{MessageOrigin, redact};

@@ -7,15 +7,19 @@
 //! ```
 //!
 //! The *patch* is a merge patch of the server's own list of conditions, guarded by its version. An apply would have to know
-//! whether the CRD's list is a map or atomic. The cache cannot replace the read, because a cached type may hide conditions.
+//! whether the CRD's list is a map or atomic. A cached type may hide conditions, so the cache replaces the read only if a
+//! [`StatusDigest`] shows that it has all that the server last returned.
 //!
 //! A merge patch owns only the fields that it changes. A *claim* is an apply of the values that the server already has. It
 //! records the other stated fields in `managedFields`, so that a later process can remove them when they are dropped.
 
 mod conditions;
+mod digest;
 mod fields;
 #[cfg(test)]
 mod tests;
+
+pub use digest::StatusDigest;
 
 use super::json::{hash, items, managed_fields, members, remove, to_json};
 use crate::object::Condition;

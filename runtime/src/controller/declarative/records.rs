@@ -4,7 +4,7 @@
 use super::kinds::{Cached, ChildKind};
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Carried, Cause, Diagnosis, Note, Rewrites, StatedFields, Verified};
+use informer_core::__private::{Carried, Cause, Diagnosis, Note, Rewrites, StatedFields, StatusDigest, Verified};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -32,6 +32,8 @@ pub(super) struct StatusRecord {
     pub(super) seen: Seen,
     /// Of the update that it matched.
     pub(super) fingerprint: Option<u64>,
+    /// Of that object, if it came from the server and no write may have followed.
+    pub(super) digest: Option<StatusDigest>,
     pub(super) fields: Option<StatedFields>,
 }
 

@@ -10,7 +10,7 @@ use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
 use crate::controller::Context;
 use crate::error::{Error, ErrorKind};
-use informer_core::__private::{StatedFields, StatusSource, StatusStep, StatusUpdate, StatusWrite};
+use informer_core::__private::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 use informer_core::object::Condition;
 use informer_core::wire::rfc3339;
 use informer_core::{DynamicObject, Obj, Object};
@@ -50,24 +50,30 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
     let fingerprint = Some(update.fingerprint());
     let last = session.state.record(&session.parent.key, |record| record.status.clone());
     let last = last.filter(|last| last.seen.has_uid(uid));
+    let is_behind_own_write =
+        session.scope.progress.lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own));
     // The cache may still show the status from before the last write.
-    let may_be_stale =
-        session.scope.progress.lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own))
-            || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(&*cached));
-    if !may_be_stale && last.as_ref().is_some_and(|last| last.seen.is(&*cached, &*session.primary)) {
+    let may_be_stale = is_behind_own_write
+        || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(&*cached));
+    let is_unchanged = last.as_ref().is_some_and(|last| last.seen.is(&*cached, &*session.primary));
+    if !may_be_stale && is_unchanged {
         return Ok(false);
     }
 
     let mut verbs = Verbs::new(session.primary.scope().resource.clone(), &update.manager);
     verbs.force = true;
     let cached = cached.to_json()?;
+    let digest = last.as_ref().and_then(|last| last.digest).filter(|_| is_unchanged && !is_behind_own_write);
     let fields = last.and_then(|last| last.fields);
     let write = StatusWrite::new(update, fields.as_ref(), &cached, rfc3339(system_wall_clock().as_secs()));
     let mut call = Call { session, verbs, write, fields, has_changed: false };
-    let object = if !may_be_stale && call.write.is_settled(&cached) { Some(cached) } else { call.converge().await? };
-    if let Some(object) = object {
-        call.fields = call.write.stated_fields().or(call.fields);
-        call.remember(&object, fingerprint);
+    if !may_be_stale && call.write.is_settled(&cached) {
+        call.finish(&cached, fingerprint, None);
+        return Ok(false);
+    }
+    let confirmed = digest.and_then(|digest| digest.confirm(cached, &call.session.primary.scope().resource));
+    if let Some(stored) = call.converge(confirmed).await? {
+        call.finish(&stored, fingerprint, Some(StatusDigest::of(&stored)));
     }
     Ok(call.has_changed)
 }
@@ -83,11 +89,14 @@ struct Call {
 }
 
 impl Call {
-    /// Returns the object with the wanted status, or `None` if it is gone.
-    async fn converge(&mut self) -> Result<Option<Value>, Error> {
+    /// Returns the object with the wanted status, or `None` if it is gone. `known` replaces the first read.
+    async fn converge(&mut self, mut known: Option<Value>) -> Result<Option<Value>, Error> {
         let mut conflicts = 0;
         loop {
-            let Some(live) = self.session.read_parent().await? else { return Ok(None) };
+            if known.is_none() {
+                known = self.session.read_parent().await?;
+            }
+            let Some(live) = known.take() else { return Ok(None) };
             match self.send_steps(live).await {
                 Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
                 Err(error) if error.has_status(404) => {
@@ -130,7 +139,7 @@ impl Call {
     }
 
     async fn send(&mut self, live: &Value, kind: PatchType, body: &Value) -> Result<Value, Error> {
-        self.remember(live, None);
+        self.remember(live, None, None);
         let operation =
             self.verbs.patch::<DynamicObject>(self.session.parent.key.borrowed(), Some("status"), kind, body)?;
         let response: Value = decode(&self.session.send(operation).await?)?;
@@ -138,11 +147,17 @@ impl Call {
         Ok(response)
     }
 
-    fn remember(&self, object: &Value, fingerprint: Option<u64>) {
+    /// Records that `object` has the wanted status.
+    fn finish(&mut self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {
+        self.fields = self.write.stated_fields().or(self.fields.take());
+        self.remember(object, fingerprint, digest);
+    }
+
+    fn remember(&self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {
         let Session { parent, primary, state, .. } = &self.session;
         let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
         let seen = Seen::new(&parent.reference.uid, version, &**primary);
-        let status = StatusRecord { seen, fingerprint, fields: self.fields.clone() };
+        let status = StatusRecord { seen, fingerprint, digest, fields: self.fields.clone() };
         state.record(&parent.key, |record| record.status = Some(status));
     }
 }

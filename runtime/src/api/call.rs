@@ -29,7 +29,7 @@ pub struct Call {
     /// A 401 has been retried.
     refused: bool,
     /// The last response was that 401.
-    refresh: bool,
+    pub(super) refresh: bool,
     body: Vec<u8>,
 }
 

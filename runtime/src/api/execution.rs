@@ -97,6 +97,12 @@ pub struct Attempt {
 }
 
 impl Attempt {
+    /// True if the server has just rejected the credentials, so that they are read again.
+    #[cfg(feature = "async")]
+    pub(crate) fn refreshes_credentials(&self) -> bool {
+        self.call.refresh
+    }
+
     /// Builds the HTTP request. This may block to read credentials.
     pub fn outgoing(&self, config: &Config) -> Result<Outgoing, Error> {
         let mut outgoing = self.call.outgoing(config)?;

@@ -4,7 +4,7 @@ use super::inbox::ResponseSink;
 use super::shared::Transport;
 use super::task::{BoxFuture, Executor};
 use crate::api::adapter::{Attempt, Response};
-use crate::config::{Config, TokenSource};
+use crate::config::Config;
 use crate::error::Error;
 use crate::sync::Arc;
 use crate::transport::error::Fault;
@@ -14,7 +14,7 @@ use crate::transport::route::Route;
 use bytes::Bytes;
 use informer_core::wire::{Head, Request};
 use std::future::ready;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// An adapter's connections to one server.
 pub trait Connections: Send + Sync + 'static {
@@ -55,7 +55,8 @@ impl<C: Connections> Transport for C {
         // A watch stays in the loop below for minutes. This step is boxed, so that the watch keeps no memory for it.
         let start = Box::pin(async move {
             let timeout = request.connect_within;
-            let outgoing = prepare(self, move |config| Outgoing::request(config, &request)).await?;
+            let refresh = request.refresh_credentials;
+            let outgoing = prepare(self, refresh, move |config| Outgoing::request(config, &request)).await?;
             let (head, body) = send_to_sink(self, &outgoing, timeout, sink).await?;
             sink.head(head).await;
             Ok::<_, Fault>((body, outgoing.watch))
@@ -96,7 +97,8 @@ pub async fn call<C: Connections>(connections: &C, attempt: Attempt, timeout: Du
     let deadline = attempt.deadline;
     // Boxed, so that the future of every verb stays small.
     let exchange: BoxFuture<'_, _> = Box::pin(async move {
-        let outgoing = prepare(connections, move |config| attempt.outgoing(config)).await?;
+        let refresh = attempt.refreshes_credentials();
+        let outgoing = prepare(connections, refresh, move |config| attempt.outgoing(config)).await?;
         let (head, mut body) = send(connections, &outgoing, timeout, || ready(())).await?;
         let mut response = Response::new(head);
         while let Some(chunk) = C::chunk(&mut body).await {
@@ -111,12 +113,14 @@ pub async fn call<C: Connections>(connections: &C, attempt: Attempt, timeout: Du
     response.ok_or_else(|| Fault::broken(format_args!("no response within {timeout:?}")))?
 }
 
+/// Builds a request. `refresh` says that `build` reads the credentials again.
 async fn prepare<C: Connections>(
     connections: &C,
+    refresh: bool,
     build: impl FnOnce(&Config) -> Result<Outgoing, Error> + Send + 'static,
 ) -> Result<Outgoing, Fault> {
     let route = Arc::clone(connections.route());
-    if !matches!(route.config().token, TokenSource::File(_)) {
+    if !route.config().token.may_read_file(Instant::now(), refresh) {
         return Ok(build(route.config())?);
     }
     // A network mount that hangs must not stop the tasks of this thread.

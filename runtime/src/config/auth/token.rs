@@ -17,6 +17,10 @@ use std::time::{Duration, Instant};
 /// How long the content of a token file is cached. client-go uses 50 s.
 pub const TOKEN_FILE_PERIOD: Duration = Duration::from_secs(60);
 
+/// A cached token that expires within this time may have expired when the caller goes on to use it.
+#[cfg(feature = "async")]
+const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
+
 /// Where the bearer token comes from.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -50,6 +54,13 @@ impl TokenSource {
             TokenSource::Shared(cell) => Ok(cell.get()),
             TokenSource::File(file) => file.current_at(Instant::now(), force).map(Some),
         }
+    }
+
+    /// True if a call of [`current`](Self::current) right after `now` may read a file.
+    #[cfg(feature = "async")]
+    pub(crate) fn may_read_file(&self, now: Instant, force: bool) -> bool {
+        let TokenSource::File(file) = self else { return false };
+        force || file.fresh_token(now + EXPIRY_MARGIN).is_none()
     }
 }
 
@@ -135,11 +146,8 @@ impl TokenFile {
         force: bool,
         read: impl FnOnce(&Self) -> Result<Secret, ConfigError>,
     ) -> Result<Secret, ConfigError> {
-        if !force
-            && let Some(CachedToken { token, at: Some(at) }) = &*self.last.lock()
-            && now.saturating_duration_since(*at) < TOKEN_FILE_PERIOD
-        {
-            return Ok(token.clone());
+        if !force && let Some(token) = self.fresh_token(now) {
+            return Ok(token);
         }
         // Read outside the lock, so that a hanging network mount does not block callers that have a cached token.
         let read = read(self);
@@ -156,6 +164,13 @@ impl TokenFile {
             (Err(_), Some(last)) if !force => Ok(last.token.clone()),
             (Err(error), _) => Err(error),
         }
+    }
+
+    /// The cached token, unless it is too old at `now`.
+    fn fresh_token(&self, now: Instant) -> Option<Secret> {
+        let last = self.last.lock();
+        let cached = last.as_ref()?;
+        (now.saturating_duration_since(cached.at?) < TOKEN_FILE_PERIOD).then(|| cached.token.clone())
     }
 
     fn read(&self) -> Result<Secret, ConfigError> {
@@ -193,6 +208,20 @@ mod tests {
         assert_eq!(file.clone().current_at(start + TOKEN_FILE_PERIOD, false).unwrap().expose(), "two");
         dir.write("token", "three\n");
         assert_eq!(file.current_at(start + TOKEN_FILE_PERIOD, false).unwrap().expose(), "two", "clones share the read");
+    }
+
+    #[test]
+    #[cfg(feature = "async")]
+    fn token_file_may_be_read_unless_a_fresh_token_is_cached() {
+        let dir = Scratch::new();
+        let file = TokenFile::with_fallback(dir.write("token", "one"), "fallback");
+        let source = TokenSource::File(file.clone());
+        let start = Instant::now();
+        assert!(source.may_read_file(start, false), "a fallback is not fresh");
+        file.current_at(start, false).unwrap();
+        assert!(!source.may_read_file(start, false) && source.may_read_file(start, true));
+        assert!(source.may_read_file(start + TOKEN_FILE_PERIOD - EXPIRY_MARGIN, false));
+        assert!(!TokenSource::None.may_read_file(start, true));
     }
 
     #[test]

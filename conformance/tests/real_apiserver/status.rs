@@ -26,6 +26,7 @@ fn status_is_written_exactly_and_errors_hide_secrets() {
     dropped_keys_go_without_managed_fields_in_the_cache(&cluster);
     released_status_rests_and_loses_dropped_fields(&cluster);
     condition_is_removed_in_the_same_write(&cluster);
+    later_change_needs_a_read_only_after_a_write_of_another_client(&cluster);
     hidden_conditions_of_a_pod_stay(&cluster);
     errors_have_no_value_of_a_secret(&cluster);
 }
@@ -150,6 +151,24 @@ fn condition_is_removed_in_the_same_write(cluster: &Cluster) {
     assert_eq!(scene.get()["status"], json!({"phase": "Ready", "observedGeneration": 1}));
     scene.restart();
     assert_eq!(scene.set_status(Value::Null, &conditions), "");
+}
+
+fn later_change_needs_a_read_only_after_a_write_of_another_client(cluster: &Cluster) {
+    let mut scene = Scene::site(cluster, "status-later-change");
+    let ready = |is_ready: bool| [Condition::new("Ready", is_ready, "Test", "")];
+    let other = json!({"type": "Other", "severity": "Info"});
+    scene.write_status("APPLY", "other", &json!({"conditions": [other], "map": {"theirs": 1}}));
+    assert_eq!(scene.set_status(json!({"error": "x", "map": {"a": 1}}), &ready(false)), "GET PATCH");
+    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(true)), "PATCH");
+    let mut fields = scene.fields();
+    assert_eq!(fields["conditions"].take()[0], other);
+    assert_eq!(fields, json!({"conditions": null, "phase": "Ready", "map": {"theirs": 1}}));
+
+    scene.write_status("APPLY", "third", &json!({"conditions": [{"type": "Third"}]}));
+    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(false)), "GET PATCH");
+    assert_eq!(scene.condition_types(), ["Other", "Ready", "Third"]);
+    scene.restart();
+    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(false)), "");
 }
 
 fn hidden_conditions_of_a_pod_stay(cluster: &Cluster) {

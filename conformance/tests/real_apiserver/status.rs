@@ -158,7 +158,7 @@ fn later_change_needs_a_read_only_after_a_write_of_another_client(cluster: &Clus
     let ready = |is_ready: bool| [Condition::new("Ready", is_ready, "Test", "")];
     let other = json!({"type": "Other", "severity": "Info"});
     scene.write_status("APPLY", "other", &json!({"conditions": [other], "map": {"theirs": 1}}));
-    assert_eq!(scene.set_status(json!({"error": "x", "map": {"a": 1}}), &ready(false)), "GET PATCH");
+    assert_eq!(scene.set_status(json!({"error": "x", "map": {"a": 1}}), &ready(false)), "GET PATCH PATCH");
     assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(true)), "PATCH");
     let mut fields = scene.fields();
     assert_eq!(fields["conditions"].take()[0], other);

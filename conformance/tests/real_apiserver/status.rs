@@ -159,7 +159,10 @@ fn later_change_needs_a_read_only_after_a_write_of_another_client(cluster: &Clus
     let other = json!({"type": "Other", "severity": "Info"});
     scene.write_status("APPLY", "other", &json!({"conditions": [other], "map": {"theirs": 1}}));
     assert_eq!(scene.set_status(json!({"error": "x", "map": {"a": 1}}), &ready(false)), "GET PATCH PATCH");
-    assert_eq!(scene.set_status(json!({"phase": "Ready"}), &ready(true)), "PATCH");
+    let requests = scene.run_without_catching_up(move |cx, site| {
+        assert!(cx.set_status(site, json!({"phase": "Ready"}), ready(true)).unwrap());
+    });
+    assert_eq!(requests, "PATCH");
     let mut fields = scene.fields();
     assert_eq!(fields["conditions"].take()[0], other);
     assert_eq!(fields, json!({"conditions": null, "phase": "Ready", "map": {"theirs": 1}}));
@@ -305,8 +308,13 @@ impl<T: Object + Serialize> Scene<T> {
 
     /// Runs `job` in a reconcile on current caches. Returns the methods of its requests.
     fn run(&self, job: impl FnOnce(&Context<T>, &Obj<T>) + Send + 'static) -> String {
-        let (factory, running) = self.controller.as_ref().unwrap();
-        factory.catch_up(PATIENCE).unwrap();
+        self.controller.as_ref().unwrap().0.catch_up(PATIENCE).unwrap();
+        self.run_without_catching_up(job)
+    }
+
+    /// Like `run`, whose catching up lists again. The caches are only known to have the controller's own writes.
+    fn run_without_catching_up(&self, job: impl FnOnce(&Context<T>, &Obj<T>) + Send + 'static) -> String {
+        let (_, running) = self.controller.as_ref().unwrap();
         until("an idle controller", || running.is_idle());
         let before = self.proxy.requests().len();
         let (done, ended) = mpsc::channel();

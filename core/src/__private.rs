@@ -3,22 +3,23 @@
 pub use crate::controller::admission::{Admission, Caches, Conditions, DropReason, Evidence, HoldReason, KeyEvent};
 pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::backoff::Backoff;
-pub use crate::controller::children::{
-    Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of,
-};
-pub use crate::controller::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
-pub use crate::controller::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
-pub use crate::controller::field_mask::FieldMask;
-pub use crate::controller::plan::{Effect, Ending, ObjectName, Planner};
-pub use crate::controller::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
-pub use crate::controller::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
-pub use crate::controller::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
-pub use crate::controller::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
-pub use crate::controller::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
+pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
 pub use crate::object::json::decode_json;
+pub use crate::operator::children::{
+    Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of,
+};
+pub use crate::operator::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
+pub use crate::operator::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
+pub use crate::operator::field_mask::FieldMask;
+pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner};
+pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
+pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
+pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
+pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
+pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;
 pub use crate::sharding::outage::list_failed;

@@ -54,6 +54,7 @@ pub mod leader;
 pub mod listener;
 pub mod lister;
 pub mod object;
+pub mod operator;
 pub mod queue;
 mod redact;
 pub mod reflector;

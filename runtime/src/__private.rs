@@ -4,13 +4,11 @@ pub use crate::api::execution::{CANCEL_POLL, Cancellation};
 pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
 pub use crate::api::plan_log::{PlanEntry, PlanSwitch};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
+pub use crate::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
 pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, live_object, with_context_client};
-pub use crate::controller::declarative::{
-    Pending, SendRequest, apply_child, delete_children, fetch, finish_blocking, may_roll_out, prune_children,
-    set_status,
-};
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
+pub use crate::controller::fetch::fetch;
 pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
 pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::factory::supervisor::is_sharded;
@@ -20,6 +18,7 @@ pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, p
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
+pub use crate::operator::{Pending, SendRequest, finish_blocking};
 pub use serde_json::Value as Json;
 
 use crate::api::adapter::ClientSettings;

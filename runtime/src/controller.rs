@@ -8,15 +8,18 @@ mod added;
 mod barrier;
 mod builder;
 mod caches;
+pub(crate) mod calls;
 pub(crate) mod context;
-pub(crate) mod declarative;
 pub(crate) mod failing_keys;
 mod failures;
+pub(crate) mod fetch;
 mod inferred_owner;
 mod own_writes;
 mod plan;
+mod reads;
 mod reconcile;
 mod related;
+pub(crate) mod rollout;
 mod running;
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -33,12 +36,12 @@ mod watchdog;
 mod workers;
 
 pub use crate::observe::Awaited;
+pub use crate::operator::AppliedChild;
 pub use added::SourceHandle;
 pub(crate) use barrier::{Barrier, SyncLimits, start_without_failing_informers};
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;
-pub use declarative::AppliedChild;
 #[doc(hidden)]
 pub use running::{ControllerCore, Work};
 pub use startup::GATE_PATIENCE;

@@ -27,6 +27,7 @@ pub mod informer;
 pub mod leader;
 pub mod manager;
 pub mod observe;
+mod operator;
 pub mod prelude;
 #[cfg(all(test, shuttle))]
 mod schedules;

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const CORE: &str = "time rng escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
-    controller credentials leader sharding __private compat";
+    operator controller credentials leader sharding __private compat";
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
-    controller testing leader sharding manager executor __private wrappers exports prelude compat";
+    operator controller testing leader sharding manager executor __private wrappers exports prelude compat";
 const ADAPTER: &str =
     "time socket transport client shared request driver items informer factory controller standalone manager";
 

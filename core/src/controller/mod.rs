@@ -87,30 +87,20 @@
 pub mod acked;
 pub(crate) mod admission;
 pub(crate) mod backoff;
-pub(crate) mod children;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;
-pub(crate) mod field_mask;
-mod json;
-mod outcome;
+pub(crate) mod outcome;
 mod overdue;
-pub(crate) mod plan;
 mod predicate;
-pub(crate) mod readiness;
-pub(crate) mod rollout;
 mod source;
-pub(crate) mod status;
 
-pub use children::{Child, IntoChild};
+pub use crate::operator::{Child, IntoChild, Plan, Readiness, Rollout};
 pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;
-pub use plan::Plan;
 pub use predicate::{
     And, Any, GenerationChanged, LabelsMatch, MetadataChanged, Not, Or, Predicate, ResourceVersionChanged, Vote, When,
     annotations_changed, any, finalizers_changed, generation_changed, labels_changed, labels_match,
     resource_version_changed, when,
 };
-pub use readiness::Readiness;
-pub use rollout::Rollout;
 pub use source::{Itself, Keys, Mapped, Mapper, OwnerOf, OwnerScopeError, controller_of, itself, mapped, owners_of};

@@ -21,6 +21,7 @@
 
 use crate::time::Duration;
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::{String, ToString};
 use core::error::Error;
 use core::fmt;
@@ -155,6 +156,19 @@ pub enum Verdict {
     RetryAfter(String, Duration),
 }
 
+/// Describes how a reconcile has failed, as in `panicked: no image`. Returns `None` if it has succeeded.
+pub fn describe_failure(verdict: &Verdict) -> Option<String> {
+    match verdict {
+        Verdict::Done | Verdict::RequeueAfter(_) => None,
+        Verdict::Retry(error) | Verdict::RetryAfter(error, _) | Verdict::GiveUp(error) => {
+            Some(format!("failed: {error}"))
+        }
+        Verdict::Panicked(message) => Some(format!("panicked: {message}")),
+        Verdict::CutShort(deadline) => Some(format!("was cancelled after {deadline:?}")),
+        Verdict::Unanswered => Some("did not finish".into()),
+    }
+}
+
 impl From<Outcome> for Verdict {
     fn from(outcome: Outcome) -> Self {
         match outcome {
@@ -178,7 +192,6 @@ impl From<Result<Outcome, ReconcileError>> for Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::format;
     use core::sync::atomic::{AtomicUsize, Ordering};
 
     #[derive(Debug)]

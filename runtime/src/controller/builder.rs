@@ -1,7 +1,6 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
 use super::caches::SourceCaches;
-use super::declarative::{ChildKind, Declarative, ReadSource, Staging, Stamp, child_kind};
 use super::related::related_informer;
 use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
@@ -14,6 +13,10 @@ use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::observe::Observed;
+use crate::operator::kinds::{ChildKind, child_kind};
+use crate::operator::read_source::{ReadSource, Stamp};
+use crate::operator::staging::Staging;
+use crate::operator::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
@@ -310,7 +313,7 @@ impl<T: Object> ControllerBuilder<T> {
         if has_children {
             self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
         }
-        let declarative = self.take_declarative(factory);
+        let operator = self.take_operator(factory);
         let mut config = ControllerConfig::new(random_seed()).workers(self.workers).limiter(self.limiter.bucket_only());
         (config.reconcile_deadline, config.cuts_short, config.debounce) =
             (self.deadline, self.cuts_short, self.debounce);
@@ -326,7 +329,7 @@ impl<T: Object> ControllerBuilder<T> {
         let admission = Admission::new(self.own_writes_timeout.unwrap_or_default());
         let core = Arc::new_cyclic(|this| ControllerCore {
             this: this.clone(),
-            state: Mutex::new(State::new(Controller::new(config), admission, caches, declarative.clone())),
+            state: Mutex::new(State::new(Controller::new(config), admission, caches, operator.clone())),
             cluster_scoped: !self.primary.resource().namespaced,
             signal,
             clock: factory.clock(),
@@ -343,7 +346,7 @@ impl<T: Object> ControllerBuilder<T> {
             limiter: Quiet::new(self.limiter),
             is_for_kube: self.is_for_kube,
             scope: Arc::new(ControllerScope {
-                declarative: declarative.as_ref().map(Arc::downgrade).unwrap_or_default(),
+                operator: operator.as_ref().map(Arc::downgrade).unwrap_or_default(),
                 client: factory.client.clone(),
                 tracks_writes: self.own_writes_timeout.is_some(),
                 condition: factory.run_condition(),
@@ -383,14 +386,14 @@ impl<T: Object> ControllerBuilder<T> {
         (core, loops)
     }
 
-    fn take_declarative(&mut self, factory: &FactoryCore) -> Option<Arc<Declarative>> {
+    fn take_operator(&mut self, factory: &FactoryCore) -> Option<Arc<OperatorState>> {
         if self.field_manager.is_none() && self.reads.is_empty() && !factory.records_runs {
             return None;
         }
         let primary = Arc::downgrade(&(Arc::clone(&self.primary.0) as Arc<dyn AnyCache>));
         let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
-        let mut others = running.filter_map(|other| other.scope.declarative.upgrade());
-        Some(Arc::new(Declarative {
+        let mut others = running.filter_map(|other| other.scope.operator.upgrade());
+        Some(Arc::new(OperatorState {
             is_duplicate: others
                 .any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager),
             primary,

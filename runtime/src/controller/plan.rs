@@ -6,7 +6,7 @@ use super::trigger::PRIMARY;
 use crate::api::plan_log::{PlanEntry, PlanLog};
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::Arc;
-use informer_core::__private::{Ending, HoldReason, ObjectName};
+use informer_core::__private::{Ending, HoldReason, ObjectName, describe_failure};
 use informer_core::controller::Verdict;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
@@ -38,7 +38,8 @@ impl ControllerCore {
     pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
         let Some(PlanEntry { log, parent: Some(parent) }) = &scope.plan else { return };
         let has_skipped_prune = self.has_children && !scope.progress.lock().has_finished_pruning;
-        let ending = Ending { controller: self.name_without_shard(), verdict, has_skipped_prune };
+        let failure = describe_failure(verdict);
+        let ending = Ending { controller: self.name_without_shard(), failure: failure.as_deref(), has_skipped_prune };
         log.with(|planner| planner.reconciled(parent, &ending));
     }
 

@@ -93,7 +93,7 @@ impl ControllerCore {
             early_read: OnceLock::new(),
             retry_after: Mutex::default(),
             progress: Mutex::default(),
-            install_changes: self.scope.declarative.upgrade().map_or(0, |state| state.install_changes()),
+            install_changes: self.scope.operator.upgrade().map_or(0, |state| state.install_changes()),
             plan: self.plan_entry(informer, run.key()),
         });
         let context = Context {

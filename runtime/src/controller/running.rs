@@ -1,8 +1,6 @@
 //! [`ControllerCore`]: hands keys to workers and records the results.
 
 use super::caches::SourceCaches;
-use super::declarative::staging::Staging;
-use super::declarative::state::Declarative;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
 use super::shared::ControllerScope;
@@ -18,6 +16,9 @@ use crate::informer::AnyCache;
 use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{Observed, Observer, notify_observer};
+use crate::operator::host::Host;
+use crate::operator::staging::Staging;
+use crate::operator::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
@@ -90,7 +91,7 @@ pub(super) struct State {
     /// Read under this lock, so that no release of a held key is missed.
     pub(super) caches: SourceCaches,
     /// Dropped when the last reconcile after a stop has ended, because it keeps caches alive.
-    declarative: Option<Arc<Declarative>>,
+    operator: Option<Arc<OperatorState>>,
     pub(super) failing: Failures,
     pub(super) early_runs: EarlyRuns,
     pub(super) running: Vec<Running>,
@@ -131,13 +132,13 @@ impl State {
         machine: Controller,
         admission: Admission<ExpectedWrite>,
         caches: SourceCaches,
-        declarative: Option<Arc<Declarative>>,
+        operator: Option<Arc<OperatorState>>,
     ) -> Self {
         State {
             machine,
             admission,
             caches,
-            declarative,
+            operator,
             failing: Failures::default(),
             early_runs: EarlyRuns::default(),
             running: Vec::new(),
@@ -230,15 +231,6 @@ impl ControllerCore {
     /// Enqueues a key from outside.
     pub fn enqueue(&self, key: Key) {
         self.enqueue_from([key], Priority::Normal, EXTERNAL);
-    }
-
-    /// Runs `key` after `delay` at the latest, whatever its current reconcile returns.
-    pub(super) fn enqueue_after(&self, key: Key, delay: Duration) {
-        let now = self.clock.now();
-        self.update(|state| {
-            enqueue_after(&mut state.machine, now, key, delay);
-            true
-        });
     }
 
     /// Enqueues every key of the primary cache.
@@ -445,7 +437,7 @@ impl ControllerCore {
         backoff.apply(&mut run, &verdict, |key, failures| guard::call(|| self.limiter.backoff(key, failures)).ok());
         let now = self.clock.now();
         let trigger = run.source();
-        let declarative = self.scope.declarative.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
+        let operator = self.scope.operator.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
         let mut state = self.state.lock();
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
             state.running.remove(position);
@@ -453,7 +445,7 @@ impl ControllerCore {
         let mut finished = state.machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
         let stopped = state.machine.is_stopped();
-        state.declarative.take_if(|_| stopped);
+        state.operator.take_if(|_| stopped);
         let has_work = finished.due.is_some() || !state.machine.queue().is_empty();
         let wake = stopped || (has_work && std::mem::take(&mut state.parked));
         drop(state);
@@ -463,9 +455,9 @@ impl ControllerCore {
         if stopped {
             self.watch.notify();
         }
-        if let Some(declarative) = declarative {
-            declarative.finished(&finished, trigger);
-            if let Some(staging) = &declarative.staging {
+        if let Some(operator) = operator {
+            operator.finished(&finished, trigger);
+            if let Some(staging) = &operator.staging {
                 self.fill_rollout_slots(staging);
             }
         }
@@ -485,9 +477,9 @@ impl ControllerCore {
         let mut state = self.state.lock();
         state.machine.stop();
         let caches = std::mem::take(&mut state.caches.all);
-        let declarative = if state.machine.is_stopped() { state.declarative.take() } else { None };
+        let operator = if state.machine.is_stopped() { state.operator.take() } else { None };
         drop(state);
-        drop_catching_panic((caches, declarative)); // may have the last handle of a cache
+        drop_catching_panic((caches, operator)); // may have the last handle of a cache
         // Removing a handler drops its pending objects, which may run user code, so no lock is held.
         let sources = self.gate.lock().registrations();
         sources.iter().for_each(Registration::remove);
@@ -523,6 +515,28 @@ impl ControllerCore {
     pub fn is_idle(&self) -> bool {
         let state = self.state.lock();
         state.machine.is_idle() && (self.is_stopping() || !state.awaits_writes())
+    }
+}
+
+impl Host for ControllerCore {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn now(&self) -> Time {
+        self.clock.now()
+    }
+
+    fn observe(&self, observed: &Observed<'_>) {
+        ControllerCore::observe(self, observed);
+    }
+
+    fn enqueue_after(&self, key: Key, delay: Duration) {
+        let now = self.clock.now();
+        self.update(|state| {
+            enqueue_after(&mut state.machine, now, key, delay);
+            true
+        });
     }
 }
 

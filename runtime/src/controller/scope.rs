@@ -7,12 +7,14 @@
 //! - writes to the parent (the reconciled object), so that later calls know its newest version;
 //! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
 
-use super::declarative::progress::Progress;
 use super::own_writes::ExpectedWrite;
 use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
+use crate::operator::host::{Host, Reconcile};
+use crate::operator::progress::Progress;
+use crate::operator::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::HoldReason;
@@ -37,7 +39,7 @@ pub(super) struct ReconcileScope {
     pub(super) retry_after: Mutex<Option<Duration>>,
     /// What the reconcile has done to its parent and children so far.
     pub(super) progress: Mutex<Progress>,
-    /// `Declarative::install_changes` when the reconcile began. If that has changed since, a kind of children was
+    /// `OperatorState::install_changes` when the reconcile began. If that has changed since, a kind of children was
     /// installed or removed, and pruning is refused.
     pub(super) install_changes: u64,
     /// Set if the reconcile is part of a plan.
@@ -56,7 +58,7 @@ impl ReconcileScope {
 
     /// True if the write was to the reconciled object.
     fn is_parent(&self, written: &Written) -> bool {
-        let primary = || self.shared.declarative.upgrade()?.primary.upgrade();
+        let primary = || self.shared.operator.upgrade()?.primary.upgrade();
         written.key == self.key
             && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }
@@ -76,6 +78,32 @@ impl ReconcileScope {
         } else {
             verdict
         }
+    }
+}
+
+impl Reconcile for ReconcileScope {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+
+    fn progress(&self) -> &Mutex<Progress> {
+        &self.progress
+    }
+
+    fn plan_entry(&self) -> Option<&PlanEntry> {
+        self.plan.as_ref()
+    }
+
+    fn install_changes(&self) -> u64 {
+        self.install_changes
+    }
+
+    fn state(&self) -> Option<Arc<OperatorState>> {
+        self.shared.operator.upgrade()
+    }
+
+    fn controller(&self) -> Option<Arc<dyn Host>> {
+        Some(self.controller.upgrade()?)
     }
 }
 

@@ -1,7 +1,7 @@
 //! [`ControllerScope`]: what a controller shares with its reconciles.
 
-use super::declarative::state::Declarative;
 use crate::factory::{AnyClient, RunCondition};
+use crate::operator::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Signal, Weak};
 use informer_core::Resource;
@@ -9,7 +9,7 @@ use informer_core::Resource;
 /// What all reconciles of a controller share. A context can keep it after the controller has ended.
 pub(super) struct ControllerScope {
     pub(super) client: Option<AnyClient>,
-    pub(super) declarative: Weak<Declarative>,
+    pub(super) operator: Weak<OperatorState>,
     pub(super) tracks_writes: bool,
     /// The primary resource, if the reconciler does not see its objects while they are being deleted.
     pub(super) skipped_deletions: Option<Resource>,

@@ -184,7 +184,7 @@ fn attach<T: Object>(
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
         // A predicate may drop the event, so no reconcile need follow.
         if sink.trigger == PRIMARY
-            && let Some(state) = sink.core.scope.declarative.upgrade()
+            && let Some(state) = sink.core.scope.operator.upgrade()
         {
             if matches!(event, Notification::Deleted { .. }) {
                 state.forget_if_deleted(&event.key().to_key());

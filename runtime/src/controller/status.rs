@@ -92,9 +92,16 @@ impl ControllerCore {
         sources.iter().filter_map(|source| source.status().lagging(false)).collect()
     }
 
+    /// What the status page shows about one key.
+    #[cfg(feature = "http-server")]
+    pub(crate) fn key_details(&self, key: &Key) -> crate::operator::details::KeyDetails {
+        let state = self.scope.operator.upgrade();
+        state.map(|state| state.key_details(key, self.clock.now(), |trigger| self.trigger(trigger))).unwrap_or_default()
+    }
+
     /// Up to `limit` keys that are undecodable, failing, rewriting a child, or held, in that order.
     pub fn problems(&self, limit: usize) -> Vec<KeyProblem> {
-        let rewriting = self.rewriting_keys(limit);
+        let rewriting = self.scope.operator.upgrade().map(|state| state.rewriting_keys(limit, self.clock.now()));
         let state = self.state.lock();
         let now = self.clock.now();
         let problem = |key: &Key, trigger, attempts, message: &str, retry_in| KeyProblem {
@@ -115,7 +122,7 @@ impl ControllerCore {
         let held = [HoldReason::OwnWrites, HoldReason::Namespace].into_iter().flat_map(|reason| {
             state.admission.held(reason).map(move |(key, trigger)| problem(key, *trigger, 0, &reason.to_string(), None))
         });
-        let rewriting = rewriting.iter().map(|(key, message)| problem(key, PRIMARY, 0, message, None));
+        let rewriting = rewriting.iter().flatten().map(|(key, message)| problem(key, PRIMARY, 0, message, None));
         undecodable.chain(failing).chain(rewriting).chain(held).take(limit).collect()
     }
 }

@@ -26,8 +26,8 @@ impl FactoryCore {
     /// outdate. Call it once no reconcile is running.
     pub(crate) fn prepare_next_term(&self) {
         for controller in self.controllers() {
-            if let Some(declarative) = controller.scope.declarative.upgrade() {
-                declarative.records.lock().clear();
+            if let Some(operator) = controller.scope.operator.upgrade() {
+                operator.records.lock().clear();
             }
             controller.enqueue_selected(PRIMARY);
         }

@@ -58,7 +58,7 @@ pub fn reconcile_again(factory: &FactoryCore, reconciled: &Reconciled) {
 pub fn subscription(factory: &FactoryCore, reconciled: &Reconciled, resource: &str) -> Subscription {
     let Some(controller) = controller_of(factory, reconciled) else { return Subscription::None };
     let sources = controller.source_names.iter().filter(|name| *name == resource).count();
-    let read_sources = controller.scope.declarative.upgrade().map_or(0, |state| state.read_sources(resource));
+    let read_sources = controller.scope.operator.upgrade().map_or(0, |state| state.read_sources(resource));
     match sources {
         0 => Subscription::None,
         _ if sources == read_sources => Subscription::TrackedReads,
@@ -77,7 +77,7 @@ impl ControllerCore {
 
     pub(super) fn summarize(&self, scope: &ReconcileScope, lookups: Vec<CacheLookup>, verdict: &Verdict) -> Reconciled {
         let progress = scope.progress.lock();
-        let children = self.scope.declarative.upgrade().map(|state| state.stated_children(&progress));
+        let children = self.scope.operator.upgrade().map(|state| state.stated_children(&progress));
         Reconciled {
             controller: self.id(),
             resource: self.resource.clone(),

@@ -5,7 +5,7 @@
 use super::elector::Elector;
 use super::lease::LeaseCall;
 use crate::api::{ListOptions, ObjectList};
-use crate::controller::declarative::Pending;
+use crate::operator::Pending;
 use crate::sync::{Arc, Signal};
 use informer_core::{DynamicObject, Key};
 use std::pin::Pin;

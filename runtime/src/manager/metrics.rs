@@ -2,7 +2,7 @@
 
 use super::handle::ManagerHandle;
 use crate::controller::ControllerStatus;
-use crate::controller::declarative::RolloutStatus;
+use crate::controller::rollout::RolloutStatus;
 use crate::informer::InformerHealth;
 use crate::sharding::ShardStatus;
 use informer_core::__private::Phase;

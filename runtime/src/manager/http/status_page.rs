@@ -1,6 +1,6 @@
 //! The status page: why an object is, or is not, being reconciled.
 
-use crate::controller::declarative::RolloutStatus;
+use crate::controller::rollout::RolloutStatus;
 use crate::controller::{ControllerCore, ControllerStatus, KeyProblem};
 use crate::informer::InformerHealth;
 use crate::manager::handle::ManagerHandle;

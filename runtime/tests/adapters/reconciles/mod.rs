@@ -1,8 +1,8 @@
 //! Controller guarantees on every runtime.
 
 mod by_type;
-mod declarative;
 mod freshness;
+mod operator;
 mod outages;
 mod parent_writes;
 mod plan;

@@ -1,0 +1,323 @@
+//! [`Desired`]: a child with its owner reference and marker, ready to be applied.
+
+use super::child::{Child, Dependents, Options};
+use super::coverage::is_built_in;
+use super::marker::{ANNOTATION, Marker};
+use super::note::NOTE_PREFIX;
+use super::parent::Parent;
+use super::release::Released;
+use crate::object::{Key, Resource};
+use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
+use crate::selector::LabelSelector;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use base64::Engine;
+use serde_json::{Value, json};
+
+/// Present if the child was copied from a stored object.
+const SERVER_METADATA: [&str; 8] = [
+    "uid",
+    "resourceVersion",
+    "generation",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "managedFields",
+    "selfLink",
+];
+
+const REPLICAS: &str = "/spec/replicas";
+
+/// From `kubectl rollout restart`. A recreated workload that lacked it would replace the Pods that it adopts.
+const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt";
+
+/// A child that is ready to be applied.
+pub struct Desired {
+    /// The child's key.
+    pub key: Key,
+    /// Covers the whole body, including a Secret's values. It is only kept in memory.
+    pub fingerprint: u64,
+    /// The label selector of its informer.
+    pub selector: Option<LabelSelector>,
+    /// The fields that are kept up to date.
+    pub(super) body: Value,
+    /// The body with the values of released fields, if it has any.
+    pub(super) initial: Option<Value>,
+    /// The fields that are left to other managers: those that the options release, and those that always are.
+    pub(super) released: Vec<Released>,
+    /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
+    pub(super) ttl: Option<Value>,
+    pub(super) options: Options,
+}
+
+impl Desired {
+    /// Completes `child`, and returns it with its resource among `kinds`.
+    pub fn new<'a>(
+        child: Child,
+        parent: &Parent,
+        kinds: impl Iterator<Item = &'a Resource>,
+    ) -> Result<(Self, &'a Resource), String> {
+        let mut body = child.body?;
+        let options = check_options(child.options, &body)?;
+        normalize_child(&mut body, &options);
+        let resource = resource(&body, kinds)?;
+        let key = key(&body["metadata"], resource, parent)?;
+        remove(&mut body, "status");
+        remove_copied_notes(&mut body);
+        complete_metadata(&mut body["metadata"], &key, parent, &options)?;
+        if is_secret(&body) {
+            move_string_data(&mut body)?;
+        }
+        let spec = body.get_mut("spec").filter(|_| options.run_once);
+        let ttl = spec.and_then(|spec| remove(spec, "ttlSecondsAfterFinished"));
+
+        let released = released(&body, &options)?;
+        let has_initial_values = !options.released.is_empty() || is_aggregated(&body);
+        let initial = has_initial_values.then(|| body.clone());
+        for field in &released {
+            field.remove_from(&mut body)?;
+        }
+        let mut desired = Desired { key, fingerprint: 0, selector: None, body, initial, released, ttl, options };
+        desired.add_marker(parent);
+        Ok((desired, resource))
+    }
+
+    fn add_marker(&mut self, parent: &Parent) {
+        // The marker is metadata, so its hash must not allow guesses at a Secret's values.
+        let values = if self.is_secret() { take_secret_values(&mut self.body) } else { Value::Null };
+        let Options { create_only, keep, outlive_parent, .. } = self.options;
+        let marker = Marker {
+            parent_uid: &parent.reference.uid,
+            hash: if create_only { 0 } else { hash(&self.body) },
+            keep: keep || outlive_parent,
+            manager: &parent.manager,
+        };
+        let marker = Value::from(marker.to_string());
+        self.fingerprint = hash(&marker) ^ if create_only { u64::from(outlive_parent) } else { hash(&values) };
+        if !values.is_null() {
+            self.body["data"] = values;
+        }
+        for body in self.initial.iter_mut().chain([&mut self.body]) {
+            body["metadata"]["annotations"][ANNOTATION] = marker.clone();
+        }
+    }
+
+    /// The object as it is created.
+    pub fn initial(&self) -> &Value {
+        self.initial.as_ref().unwrap_or(&self.body)
+    }
+
+    /// Whether the child gets an owner reference. It does not if it outlives its parent.
+    pub fn has_owner(&self) -> bool {
+        !self.options.outlive_parent
+    }
+
+    /// True if the stored child may rightly differ from a new one: it is create-only, runs once or has released fields.
+    pub fn keeps_values(&self) -> bool {
+        self.options.create_only || self.options.run_once || !self.options.released.is_empty()
+    }
+
+    /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
+    pub fn recreation(&self) -> Option<Dependents> {
+        self.options.recreate.filter(|_| !self.options.create_only)
+    }
+
+    /// True if the body states a null, which a merge patch would take for a removal.
+    pub fn has_nulls(&self) -> bool {
+        fn has_null_member(value: &Value) -> bool {
+            members(value).any(|(_, member)| member.is_null() || has_null_member(member))
+        }
+        self.options.keep_nulls && has_null_member(&self.body)
+    }
+
+    /// Whether a new object would select the Pods of `live`. If not, they would keep running without an owner.
+    pub fn selects_pods_of(&self, live: &Value) -> bool {
+        let labels = &live["spec"]["template"]["metadata"]["labels"];
+        members(&self.body["spec"]["selector"]["matchLabels"]).all(|(name, value)| labels[name] == *value)
+    }
+
+    pub(super) fn marker(&self) -> &Value {
+        &self.body["metadata"]["annotations"][ANNOTATION]
+    }
+
+    /// The merge patch of labels that brings a stored object back into its informer; null if it is there.
+    pub(super) fn selector_labels(&self, live: &Value) -> Value {
+        let is_unmatched =
+            |selector: &&LabelSelector| !selector.matches_labels(|name| live["metadata"]["labels"][name].as_str());
+        self.selector.as_ref().filter(is_unmatched).map_or(Value::Null, |selector| {
+            selector.requirements().map(|one| (one.key(), self.body["metadata"]["labels"][one.key()].clone())).collect()
+        })
+    }
+
+    pub(super) fn is_secret(&self) -> bool {
+        is_secret(&self.body)
+    }
+}
+
+fn is_secret(body: &Value) -> bool {
+    body["kind"] == "Secret" && body["apiVersion"] == "v1"
+}
+
+/// The control plane writes the rules of such a ClusterRole.
+fn is_aggregated(body: &Value) -> bool {
+    body["kind"] == "ClusterRole" && is_built_in(body) && body["aggregationRule"].is_object()
+}
+
+fn check_options(mut options: Options, body: &Value) -> Result<Options, String> {
+    if options.recreate.is_some() && (options.keep || options.outlive_parent) {
+        let other = if options.keep { "keep" } else { "outlive_parent" };
+        return Err(format!("{other} and recreate exclude each other, because recreating deletes the contents"));
+    }
+    if options.run_once && (body["kind"] != "Job" || body["apiVersion"] != "batch/v1") {
+        return Err("run_once is only for a Job of batch/v1".into());
+    }
+    options.create_only |= options.run_once && options.recreate.is_none();
+    Ok(options)
+}
+
+fn normalize_child(body: &mut Value, options: &Options) {
+    if !options.keep_nulls {
+        return normalize(body);
+    }
+    normalize_numbers(body);
+    if let Some(metadata) = body.get_mut("metadata") {
+        normalize(metadata);
+    }
+}
+
+/// The fields that are left to other clients: those that the options name, and those that are released by default.
+fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
+    let mut released = Vec::new();
+    for pointer in &options.released {
+        // A Secret's `stringData` has been moved to `data`.
+        let key = pointer.strip_prefix("/stringData").filter(|_| is_secret(body));
+        released.push(Released::parse(&key.map_or(pointer.clone(), |key| format!("/data{key}")))?);
+    }
+    let omits = |pointer: &str| !body["spec"].is_array() && body.pointer(pointer).is_none();
+    if omits(REPLICAS) {
+        released.push(Released::parse(REPLICAS)?);
+    }
+    if options.recreate == Some(Dependents::Orphan) && omits(RESTARTED_AT) {
+        released.push(Released::parse(RESTARTED_AT)?);
+    }
+    if is_aggregated(body) {
+        released.push(Released::parse("/rules")?.not_carried());
+    }
+    if options.run_once {
+        released.push(Released::parse("/spec/ttlSecondsAfterFinished")?.not_carried());
+    }
+    Ok(released)
+}
+
+fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> Result<&'a Resource, String> {
+    let api_version = text(&body["apiVersion"]);
+    let kind = text(&body["kind"]);
+    kinds.find(|resource| !kind.is_empty() && resource.kind == kind && resource.is_api_version(api_version)).ok_or_else(
+        || {
+            format!(
+                "no informer passed to Controller::manages has the apiVersion {api_version:?} and the kind {kind:?}"
+            )
+        },
+    )
+}
+
+/// Reconcilers often copy the parent's annotations. A note among them would restart Pods, or run a Job again.
+fn remove_copied_notes(body: &mut Value) {
+    for pointer in ["/metadata", "/spec/template/metadata"] {
+        let Some(metadata) = body.pointer_mut(pointer) else { continue };
+        let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) else { continue };
+        let count = annotations.len();
+        annotations.retain(|name, _| !name.starts_with(NOTE_PREFIX));
+        if count > 0 && annotations.is_empty() {
+            remove(metadata, "annotations");
+        }
+    }
+}
+
+fn key(metadata: &Value, resource: &Resource, parent: &Parent) -> Result<Key, String> {
+    let name = text(&metadata["name"]);
+    let own = parent.key.namespace();
+    let namespace = if resource.namespaced {
+        metadata["namespace"].as_str().filter(|name| !name.is_empty()).unwrap_or(own)
+    } else {
+        ""
+    };
+    if name.is_empty() || name.contains('/') {
+        Err(format!("a {} needs a metadata.name without '/'; generateName is not supported", resource.kind))
+    } else if !own.is_empty() && namespace != own {
+        Err(format!("{} {name:?} is not in the namespace {own:?}, so its parent cannot own it", resource.kind))
+    } else if resource.namespaced && namespace.is_empty() {
+        Err(format!("{} {name:?} needs metadata.namespace, because its parent is cluster-scoped", resource.kind))
+    } else {
+        Ok(Key::new(namespace, name))
+    }
+}
+
+/// Removes the metadata that the server owns, and sets the namespace and ownership of a child.
+fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: &Options) -> Result<(), String> {
+    for name in SERVER_METADATA.iter().chain(&["namespace"]) {
+        remove(metadata, name);
+    }
+    if !key.namespace().is_empty() {
+        metadata["namespace"] = key.namespace().into();
+    }
+    match metadata.get_mut("annotations") {
+        Some(Value::Object(annotations)) => {
+            annotations.remove(ANNOTATION);
+        }
+        Some(_) => return Err(format!("metadata.annotations of {key} is not an object")),
+        None => {}
+    }
+    if controller(metadata).is_some_and(|owner| owner["uid"] != parent.reference.uid) {
+        return Err(format!("{key} names another controlling owner; remove it from metadata.ownerReferences"));
+    }
+    let owners = if options.outlive_parent { owners_without(parent, metadata) } else { owners_with(parent, metadata) };
+    remove(metadata, "ownerReferences");
+    if !items(&owners).is_empty() {
+        metadata["ownerReferences"] = owners;
+    }
+    Ok(())
+}
+
+pub(super) fn controller(metadata: &Value) -> Option<&Value> {
+    items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true)
+}
+
+fn other_owners<'a>(parent: &'a Parent, metadata: &'a Value) -> impl Iterator<Item = Value> + 'a {
+    items(&metadata["ownerReferences"]).iter().filter(|owner| owner["uid"] != parent.reference.uid).cloned()
+}
+
+pub(super) fn owners_with(parent: &Parent, metadata: &Value) -> Value {
+    other_owners(parent, metadata).chain([json!(parent.reference)]).collect()
+}
+
+pub(super) fn owners_without(parent: &Parent, metadata: &Value) -> Value {
+    other_owners(parent, metadata).collect()
+}
+
+/// Moves `stringData` into `data`. The server does not remove a key that was applied as `stringData`.
+fn move_string_data(secret: &mut Value) -> Result<(), String> {
+    let mut values = remove(secret, "data").unwrap_or_default();
+    let plain = remove(secret, "stringData").unwrap_or_default();
+    let is_valid = |map: &Value| (map.is_null() || map.is_object()) && members(map).all(|(_, value)| value.is_string());
+    if !is_valid(&values) || !is_valid(&plain) {
+        return Err("data and stringData of a Secret must be maps of strings".into());
+    }
+    for (name, value) in members(&plain) {
+        values[name] = base64::prelude::BASE64_STANDARD.encode(text(value)).into();
+    }
+    if members(&values).next().is_some() {
+        secret["data"] = values;
+    }
+    Ok(())
+}
+
+/// Returns `data`, and leaves only its keys.
+fn take_secret_values(secret: &mut Value) -> Value {
+    let values = remove(secret, "data").unwrap_or_default();
+    for (name, _) in members(&values) {
+        secret["data"][name] = "".into();
+    }
+    values
+}

@@ -1,0 +1,157 @@
+//! [`Rewrites`]: notices a child that is written again and again, and slows down a fight over it.
+
+use super::coverage::{Coverage, coverage};
+use super::desired::Desired;
+use super::fieldset::{describe, is_apply_of};
+use super::parent::Parent;
+use crate::operator::json::{is_leaf, managed_fields, text};
+use crate::time::{Duration, Time};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use serde_json::Value;
+
+/// A child is flagged after this many writes in a row, and repairs are delayed once as many were for the same fields.
+const THRESHOLD: u32 = 5;
+
+/// Writes are in a row while their parent's generation stays the same, and each is within this time of the last.
+const INTERVAL: Duration = Duration::from_secs(60);
+/// Replaces [`INTERVAL`] for repairs of one field, because a GitOps tool reverts an object only every few minutes.
+const FIGHT_INTERVAL: Duration = Duration::from_secs(600);
+
+const FIRST_DELAY: Duration = Duration::from_millis(500);
+const MAX_DELAY: Duration = Duration::from_secs(30);
+
+/// How many repaired fields are remembered for one child.
+const MAX_FIELDS: usize = 8;
+
+/// Another client's change that a write repairs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rival {
+    /// The other client's field manager; empty if `managedFields` does not show it.
+    manager: String,
+    /// What it does, as in `changes spec.replicas`.
+    action: String,
+}
+
+impl fmt::Display for Rival {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.manager.as_str() {
+            "" => write!(f, "another client {}", self.action),
+            manager => write!(f, "the field manager {manager:?} {}", self.action),
+        }
+    }
+}
+
+impl Desired {
+    /// Describes how `live`, which is null if it was deleted, has come to differ from this unchanged child.
+    pub fn rival(&self, parent: &Parent, live: &Value) -> Rival {
+        if live.is_null() {
+            return Rival { manager: String::new(), action: "deletes it".into() };
+        }
+        let path = match (coverage(&self.body, live, &parent.manager), self.changed_secret_key(live)) {
+            (Coverage::Lost(path), _) if !self.options.create_only => path,
+            (_, Some(key)) if !self.options.create_only => ["f:data".into(), format!("f:{key}")].into(),
+            _ => Vec::new(),
+        };
+        let others = || {
+            let entries = managed_fields(live).iter();
+            entries.filter(|entry| !is_apply_of(entry, &parent.manager) && entry["subresource"] != "status")
+        };
+        let owns_field = |entry: &&Value| {
+            let node = path.iter().fold(&entry["fieldsV1"], |set, step| if is_leaf(set) { set } else { &set[step] });
+            !node.is_null()
+        };
+        // A client that removes a field leaves no entry for it.
+        let writer = others().filter(owns_field).max_by_key(|entry| text(&entry["time"]));
+        let field = if path.is_empty() { "it".into() } else { describe(path.iter().map(String::as_str)) };
+        match writer {
+            Some(entry) => Rival { manager: text(&entry["manager"]).into(), action: format!("changes {field}") },
+            None => Rival { manager: String::new(), action: format!("changes or removes {field}") },
+        }
+    }
+}
+
+/// The latest writes in a row to one child.
+#[derive(Debug)]
+pub struct Rewrites {
+    count: u32,
+    last: Time,
+    parent_generation: Option<i64>,
+    /// The changes that were repaired, the latest last.
+    rivals: Vec<Rival>,
+    /// Repairs of a change that had been repaired before.
+    repeats: u32,
+    is_delay_skipped: bool,
+}
+
+impl Rewrites {
+    /// Adds a write to `earlier`. `rival` is `None` if the desired object had changed.
+    pub fn add(earlier: Option<Self>, now: Time, parent_generation: Option<i64>, rival: Option<Rival>) -> Self {
+        let continues = |earlier: &Self| {
+            let is_repeat = rival.as_ref().is_some_and(|rival| earlier.rivals.contains(rival));
+            let interval = if is_repeat { FIGHT_INTERVAL } else { INTERVAL };
+            earlier.parent_generation == parent_generation && now.since(earlier.last) < interval
+        };
+        let first = Rewrites {
+            count: 0,
+            last: now,
+            parent_generation,
+            rivals: Vec::new(),
+            repeats: 0,
+            is_delay_skipped: false,
+        };
+        let mut writes = earlier.filter(continues).unwrap_or(first);
+        writes.count = writes.count.saturating_add(1);
+        writes.last = now;
+        writes.is_delay_skipped = false;
+        let Some(rival) = rival else {
+            writes.rivals.clear();
+            writes.repeats = 0;
+            return writes;
+        };
+        if let Some(index) = writes.rivals.iter().position(|known| *known == rival) {
+            writes.rivals.remove(index);
+            writes.repeats = writes.repeats.saturating_add(1);
+        } else if writes.rivals.len() == MAX_FIELDS {
+            writes.rivals.remove(0);
+        }
+        writes.rivals.push(rival);
+        writes
+    }
+
+    /// How much longer the repair of this change has to wait, if at all.
+    pub fn delay(&self, now: Time, rival: &Rival) -> Option<Duration> {
+        let doublings = self.repeats.checked_sub(THRESHOLD - 1)?;
+        let delay = FIRST_DELAY.saturating_mul(2u32.saturating_pow(doublings)).min(MAX_DELAY);
+        let remaining = delay.saturating_sub(now.since(self.last));
+        (self.rivals.contains(rival) && !self.is_delay_skipped && !remaining.is_zero()).then_some(remaining)
+    }
+
+    /// Lets the next repair go ahead, as if its delay had passed. For the test kit.
+    pub fn skip_delay(&mut self) {
+        self.is_delay_skipped = true;
+    }
+
+    /// True if the last write should be reported: it got the child flagged, or it starts the delays.
+    pub fn is_newly_flagged(&self) -> bool {
+        self.count == THRESHOLD || (self.repeats == THRESHOLD - 1 && self.count > THRESHOLD + 1)
+    }
+
+    /// The number of writes, while the child is flagged.
+    pub fn flagged(&self, now: Time) -> Option<u32> {
+        let interval = if self.repeats >= THRESHOLD - 1 { FIGHT_INTERVAL } else { INTERVAL };
+        (self.count >= THRESHOLD && now.since(self.last) < interval).then_some(self.count)
+    }
+
+    /// The change that the last write repaired.
+    pub fn rival(&self) -> Option<&Rival> {
+        self.rivals.last()
+    }
+
+    /// The time of the last write.
+    pub fn last(&self) -> Time {
+        self.last
+    }
+}

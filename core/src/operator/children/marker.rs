@@ -1,0 +1,57 @@
+//! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
+
+use crate::object::Meta;
+use core::fmt;
+use serde_json::Value;
+
+pub(in crate::operator) const ANNOTATION: &str = "informer-child";
+
+/// The parsed annotation: the child's parent, content hash and field manager.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Marker<'a> {
+    pub(super) parent_uid: &'a str,
+    /// Of the applied body; 0 for a create-only child.
+    pub(super) hash: u64,
+    pub(super) keep: bool,
+    pub(super) manager: &'a str,
+}
+
+impl<'a> Marker<'a> {
+    pub(super) fn of(object: &'a Value) -> Option<Self> {
+        Marker::parse(object["metadata"]["annotations"][ANNOTATION].as_str()?)
+    }
+
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
+        let mut parts = text.strip_prefix("1 ")?.splitn(4, ' ');
+        Some(Marker {
+            parent_uid: parts.next()?,
+            hash: u64::from_str_radix(parts.next()?, 16).ok()?,
+            keep: parts.next()? != "prune",
+            manager: parts.next()?,
+        })
+    }
+}
+
+/// Whether an object that a parent controls may be a child of `manager`. False if its marker names another manager.
+pub fn is_child_of(object: &impl Meta, manager: &str) -> bool {
+    object.annotation(ANNOTATION).and_then(Marker::parse).is_none_or(|marker| marker.manager == manager)
+}
+
+/// True if an object has the marker of a child that does not outlive its parent. `None` matches any field manager.
+pub fn is_prunable_child_of(object: &impl Meta, manager: Option<&str>) -> bool {
+    let marker = object.annotation(ANNOTATION).and_then(Marker::parse);
+    marker.is_some_and(|marker| !marker.keep && manager.is_none_or(|manager| marker.manager == manager))
+}
+
+impl fmt::Display for Marker<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "1 {} {:016x} {} {}",
+            self.parent_uid,
+            self.hash,
+            if self.keep { "keep" } else { "prune" },
+            self.manager
+        )
+    }
+}

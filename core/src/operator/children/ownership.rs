@@ -1,0 +1,133 @@
+//! [`Ownership`]: edits `managedFields` so that the next apply removes the right fields.
+//!
+//! An apply removes the fields that are in our entry, are no longer stated, and are in no other entry.
+
+use super::fieldset::{ListKeys, is_apply_of, subtract, unstated};
+use super::parent::Parent;
+use super::relation::Relation;
+use super::release::Released;
+use crate::operator::json::{field, is_leaf, managed_fields, members, remove, text, union};
+use alloc::format;
+use alloc::vec::Vec;
+use serde_json::{Value, json};
+
+/// The entries of one object.
+pub(super) struct Ownership {
+    /// The entry of our applies; null if there is none.
+    ours: Value,
+    others: Vec<Value>,
+    is_changed: bool,
+}
+
+impl Ownership {
+    pub(super) fn of(live: &Value, manager: &str) -> Self {
+        let (mut ours, others): (Vec<_>, _) =
+            managed_fields(live).iter().cloned().partition(|entry| is_apply_of(entry, manager));
+        Ownership { ours: ours.pop().unwrap_or_default(), others, is_changed: false }
+    }
+
+    /// Merges the entries of the object's previous authors into ours, and that of an earlier repair.
+    pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
+        let repairer = parent.repair_manager();
+        let is_ours = |entry: &Value| {
+            text(&entry["subresource"]).is_empty()
+                && entry["apiVersion"] == body["apiVersion"]
+                && (entry["manager"] == repairer || is_author(entry, body, parent, relation))
+        };
+        let (authors, others): (Vec<_>, Vec<_>) = core::mem::take(&mut self.others).into_iter().partition(is_ours);
+        self.others = others;
+        if authors.is_empty() {
+            return;
+        }
+        let mut set = union(&authors);
+        if let Some(metadata) = set.get_mut("f:metadata") {
+            // Removing these could delete the object or skip a cleanup.
+            remove(metadata, "f:finalizers");
+            remove(metadata, "f:ownerReferences");
+            if is_leaf(metadata) {
+                remove(&mut set, "f:metadata");
+            }
+        }
+        let taken = json!({"fieldsV1": set});
+        let mut set = union([&self.ours, &taken].into_iter().filter(|entry| !entry.is_null()));
+        remove(&mut set, ".");
+        self.ours = json!({
+            "manager": *parent.manager, "operation": "Apply", "apiVersion": body["apiVersion"],
+            "fieldsType": "FieldsV1", "fieldsV1": set,
+        });
+        self.is_changed = true;
+    }
+
+    pub(super) fn release(&mut self, released: &Released, live: &Value) {
+        self.edit(|set| released.disown(set, live));
+    }
+
+    /// Takes a set out of our entry.
+    pub(super) fn disown(&mut self, part: &Value) {
+        self.edit(|set| subtract(set, part));
+    }
+
+    fn edit(&mut self, edit: impl FnOnce(&mut Value)) {
+        if let Some(set) = self.ours.get_mut("fieldsV1") {
+            let before = set.clone();
+            edit(set);
+            self.is_changed |= *set != before;
+        }
+    }
+
+    /// The fields that are ours and that `body` does not state; null if there are none.
+    pub(super) fn dropped(&self, body: &Value) -> Value {
+        unstated(&self.ours["fieldsV1"], body)
+    }
+
+    /// Takes `dropped` away from clients that wrote the same values before we did, as a restore does for every field.
+    ///
+    /// Another controller that applies a field still wants it, so its entry is left alone.
+    pub(super) fn claim(&mut self, dropped: &Value) {
+        let is_earlier_writer = |entry: &&mut Value| {
+            (entry["operation"] == "Update" || entry["manager"] == "kubectl")
+                && text(&entry["subresource"]).is_empty()
+                && entry["apiVersion"] == self.ours["apiVersion"]
+        };
+        for entry in self.others.iter_mut().filter(is_earlier_writer) {
+            let before = entry["fieldsV1"].clone();
+            subtract(&mut entry["fieldsV1"], dropped);
+            self.is_changed |= entry["fieldsV1"] != before;
+        }
+    }
+
+    /// The new `managedFields`, if they differ. The server drops entries that are empty.
+    pub(super) fn into_entries(self) -> Option<Value> {
+        self.is_changed.then(|| self.others.into_iter().chain([self.ours]).collect())
+    }
+}
+
+/// True if the fields of `entry` should go unless we state them.
+fn is_author(entry: &Value, body: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
+    let set = &entry["fieldsV1"];
+    let has_our_name = entry["manager"] == *parent.manager;
+    match relation {
+        // Whichever client restored or replaced the object also owns what administrators and controllers had added.
+        Relation::Marked | Relation::Unmarked | Relation::Inherited(_) | Relation::Controlled(_) => false,
+        Relation::OtherManager(manager) => entry["manager"] == *manager,
+        Relation::Legacy => {
+            let reference = format!("k:{}", json!({"uid": parent.reference.uid}));
+            has_our_name || !set["f:metadata"]["f:ownerReferences"][&reference].is_null()
+        }
+        Relation::Unowned => {
+            has_our_name || members(body).any(|(name, value)| name != "metadata" && overlaps(value, field(set, name)))
+        }
+    }
+}
+
+fn overlaps(body: &Value, set: &Value) -> bool {
+    match body {
+        _ if is_leaf(set) => true,
+        Value::Array(list) => {
+            let steps = ListKeys::of(set).steps_of(list);
+            list.iter().zip(steps).any(|(item, step)| step.is_some_and(|step| overlaps(item, &set[step])))
+        }
+        Value::Object(fields) => fields.iter().any(|(name, value)| overlaps(value, field(set, name))),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}

@@ -1,0 +1,93 @@
+//! [`Relation`]: who a stored object belongs to.
+
+use super::desired::controller;
+use super::fieldset::is_apply_of;
+use super::marker::Marker;
+use super::parent::Parent;
+use crate::operator::json::{managed_fields, text};
+use alloc::format;
+use alloc::string::String;
+use serde_json::Value;
+
+/// How an object with a child's name relates to the parent and its controller.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Relation<'a> {
+    /// The object has this parent's marker.
+    Marked,
+    /// We have applied it, but an edit such as `kubectl replace` has removed the marker.
+    Unmarked,
+    /// The parent controls it without a marker of its own, as after an upgrade from hand-written code.
+    Legacy,
+    /// This controller applied it for another uid: it was restored from a backup, or has outlived its parent.
+    Inherited(Marker<'a>),
+    /// The object has the marker of another field manager.
+    OtherManager(&'a str),
+    /// The object has neither a marker nor a controlling owner.
+    Unowned,
+    /// The object has this other controlling owner.
+    Controlled(&'a Value),
+}
+
+impl<'a> Relation<'a> {
+    /// Classifies `live`. `was_applied` is true if this process has applied an object with the same uid for `parent`.
+    pub(super) fn of(live: &'a Value, parent: &Parent, was_applied: bool) -> Self {
+        let owner = controller(&live["metadata"]);
+        if let Some(owner) = owner.filter(|owner| owner["uid"] != parent.reference.uid) {
+            return Relation::Controlled(owner);
+        }
+        let has_our_entry = || managed_fields(live).iter().any(|entry| is_apply_of(entry, &parent.manager));
+        match Marker::of(live) {
+            Some(marker) if parent.wrote(&marker) => Relation::Marked,
+            Some(marker) if marker.manager == &*parent.manager => Relation::Inherited(marker),
+            Some(marker) if marker.parent_uid == parent.reference.uid || owner.is_none() => {
+                Relation::OtherManager(marker.manager)
+            }
+            Some(_) | None if owner.is_some() => Relation::Legacy,
+            Some(_) | None if was_applied || has_our_entry() => Relation::Unmarked,
+            Some(_) | None => Relation::Unowned,
+        }
+    }
+
+    /// Why the object may not be written, if it may not. `is_parent` tells whether a uid is that of an existing parent.
+    pub(super) fn conflict(&self, may_adopt: bool, is_parent: &dyn Fn(&str) -> bool) -> Option<String> {
+        match self {
+            Relation::Controlled(owner) => Some(format!(
+                "it is controlled by the {} {} with uid {}",
+                text(&owner["kind"]),
+                owner["name"],
+                owner["uid"]
+            )),
+            // A child that outlives its parent has no owner reference to say so.
+            Relation::Inherited(marker) if marker.keep && is_parent(marker.parent_uid) => {
+                Some(format!("it belongs to the parent with uid {}", marker.parent_uid))
+            }
+            Relation::OtherManager(manager) if !may_adopt => {
+                Some(format!("it is managed by {manager:?}; use Child::adopt to take it over"))
+            }
+            Relation::Unowned if !may_adopt => {
+                Some("it exists without an owner; use Child::adopt to take it over".into())
+            }
+            Relation::Marked
+            | Relation::Unmarked
+            | Relation::Legacy
+            | Relation::Inherited(_)
+            | Relation::OtherManager(_)
+            | Relation::Unowned => None,
+        }
+    }
+
+    /// Why writing the object adopts it, if it does.
+    pub(super) fn adoption(&self, lacks_owner: bool) -> Option<String> {
+        match self {
+            Relation::Marked if lacks_owner => Some("its owner reference was removed".into()),
+            Relation::Marked | Relation::Controlled(_) => None,
+            Relation::Unmarked => Some("its owner reference and annotation were removed".into()),
+            Relation::Legacy => Some("its parent controlled it, but it had no annotation".into()),
+            Relation::Inherited(marker) => {
+                Some(format!("it was applied for an earlier parent with uid {}", marker.parent_uid))
+            }
+            Relation::OtherManager(manager) => Some(format!("it was managed by {manager:?}")),
+            Relation::Unowned => Some("it had no owner".into()),
+        }
+    }
+}

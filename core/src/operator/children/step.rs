@@ -1,0 +1,353 @@
+//! [`ChildStep`]: the next request that brings a child to its desired state.
+
+use super::child::Options;
+use super::coverage::{Coverage, coverage, is_built_in};
+use super::desired::{Desired, controller, owners_with, owners_without};
+use super::marker::ANNOTATION;
+use super::ownership::Ownership;
+use super::parent::Parent;
+use super::relation::Relation;
+use crate::operator::json::{field, items, managed_fields, members, text, union};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::{Value, json};
+
+/// No object has this version. The server ignores an apply's version when it creates, and rejects a wrong one otherwise, so this
+/// confirms a cache miss in the same request.
+const MUST_NOT_EXIST: &str = "9223372036854775807";
+
+/// Every apply states this metadata field as empty. The server does not store that value, so no edit takes the field out of our
+/// `managedFields` entry. The entry then still shows that the object is ours after a replace has changed everything else.
+pub(super) const ANCHOR: &str = "generateName";
+
+/// The two names of one field of a Pod. The server fills in each from the other.
+const SERVICE_ACCOUNT: [&str; 2] = ["serviceAccountName", "serviceAccount"];
+
+/// A state of a child that is known to match a desired body.
+#[derive(Clone, Copy, Debug)]
+pub struct Verified {
+    /// The [`Desired::fingerprint`].
+    pub fingerprint: u64,
+    /// The child's generation then.
+    pub generation: Option<i64>,
+}
+
+/// What is known about the stored object.
+#[derive(Clone, Debug)]
+pub enum Stored {
+    /// The object is not in the cache, or not on the server.
+    Missing,
+    /// From the cache, which may be behind and may omit fields.
+    Cached(Value),
+    /// From the server.
+    Read(Value),
+}
+
+impl Stored {
+    /// The object; null if it is missing.
+    pub fn object(&self) -> &Value {
+        match self {
+            Stored::Missing => &Value::Null,
+            Stored::Cached(live) | Stored::Read(live) => live,
+        }
+    }
+
+    /// The object; null if it is missing.
+    pub fn into_object(self) -> Value {
+        match self {
+            Stored::Missing => Value::Null,
+            Stored::Cached(live) | Stored::Read(live) => live,
+        }
+    }
+}
+
+/// What the controller knows besides the object.
+#[derive(Clone, Copy)]
+pub struct Known<'a> {
+    /// An earlier state of the object with the same uid.
+    pub verified: Option<Verified>,
+    /// This process has applied the object with the same uid for this parent.
+    pub was_applied: bool,
+    /// [`ChildStep::ConfirmParent`] is done.
+    pub is_parent_confirmed: bool,
+    /// Tells whether a uid is that of an existing parent.
+    pub is_parent: &'a dyn Fn(&str) -> bool,
+}
+
+/// The next request for a child.
+#[derive(Debug, PartialEq, Eq)]
+pub enum ChildStep {
+    /// None is needed.
+    Done,
+    /// Read the object from the server.
+    Read,
+    /// Check that the parent [is current](Parent::is_current) on the server, and decide again.
+    ConfirmParent,
+    /// An object of this name is being deleted. The child can be created once it is gone.
+    AwaitDeletion,
+    /// Send this merge patch, and decide again with the response.
+    Patch(Value),
+    /// Send this JSON patch, and decide again with the response.
+    JsonPatch(Value),
+    /// Force-apply this object. The child is then up to date.
+    Apply(Value),
+}
+
+/// Whether an object that has the desired marker still has the desired contents.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Drift {
+    None,
+    /// The object suggests it, but a cache may only be hiding something.
+    Likely,
+    Certain,
+}
+
+/// What an object from the server needs, given that it may be written.
+enum Need {
+    /// The object has no controlling owner, so writing it would adopt it. The parent must still exist for that.
+    ConfirmedParent,
+    Nothing,
+    /// A write of only its owner references and marker, and of these labels unless they are null.
+    Metadata {
+        labels: Value,
+    },
+    Contents,
+}
+
+impl Desired {
+    /// Returns the next request, or why the name is taken.
+    pub fn next_step(&self, parent: &Parent, stored: &Stored, known: Known<'_>) -> Result<ChildStep, String> {
+        match stored {
+            Stored::Missing => Ok(self.step_to_create()),
+            Stored::Cached(live) => Ok(self.step_from_cache(parent, live, known)),
+            Stored::Read(live) => self.step_from_server(parent, live, known),
+        }
+    }
+
+    /// Why writing `live` adopts it, if it does.
+    pub fn adoption(&self, parent: &Parent, live: &Value, was_applied: bool) -> Option<String> {
+        let lacks_owner = self.has_owner() && controller(&live["metadata"]).is_none();
+        Relation::of(live, parent, was_applied).adoption(lacks_owner)
+    }
+
+    fn step_to_create(&self) -> ChildStep {
+        let mut body = self.initial().clone();
+        add_anchor(&mut body);
+        body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
+        ChildStep::Apply(body)
+    }
+
+    /// The cache decides only the two common cases: nothing to do, and an apply that removes nothing.
+    fn step_from_cache(&self, parent: &Parent, live: &Value, known: Known<'_>) -> ChildStep {
+        if Relation::of(live, parent, false) != Relation::Marked
+            || !self.has_right_owner(parent, live)
+            || is_terminating(live)
+        {
+            return ChildStep::Read;
+        }
+        match self.drift(parent, live, known.verified) {
+            Drift::None => ChildStep::Done,
+            Drift::Likely => ChildStep::Read,
+            Drift::Certain => self.apply_from_cache(parent, live).map_or(ChildStep::Read, ChildStep::Apply),
+        }
+    }
+
+    /// The body to apply to a cached object, if the apply removes no field and needs no patch before it.
+    fn apply_from_cache(&self, parent: &Parent, live: &Value) -> Option<Value> {
+        let Options { create_only, keep_nulls, released, .. } = &self.options;
+        if *create_only || *keep_nulls || !released.is_empty() || managed_fields(live).is_empty() {
+            return None;
+        }
+        let body = self.body_for(live);
+        let mut ownership = Ownership::of(live, &parent.manager);
+        ownership.take_over(&body, parent, &Relation::Marked);
+        (ownership.dropped(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
+    }
+
+    fn step_from_server(&self, parent: &Parent, live: &Value, known: Known<'_>) -> Result<ChildStep, String> {
+        if is_terminating(live) {
+            return Ok(ChildStep::AwaitDeletion);
+        }
+        let relation = Relation::of(live, parent, known.was_applied);
+        if let Some(conflict) = relation.conflict(self.options.adopt, known.is_parent) {
+            return Err(conflict);
+        }
+        Ok(match self.need(parent, live, &relation, known) {
+            Need::ConfirmedParent => ChildStep::ConfirmParent,
+            Need::Nothing => ChildStep::Done,
+            Need::Metadata { labels } => self.patch_metadata(parent, live, labels),
+            Need::Contents => self.step_to_update(parent, live, &relation),
+        })
+    }
+
+    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, known: Known<'_>) -> Need {
+        // The garbage collector removes the reference when the parent is deleted with the orphan policy.
+        let is_controlled = controller(&live["metadata"]).is_some();
+        if !is_controlled && (self.has_owner() || *relation != Relation::Marked) && !known.is_parent_confirmed {
+            return Need::ConfirmedParent;
+        }
+
+        let has_right_owner = self.has_right_owner(parent, live);
+        let labels = if self.options.create_only { self.selector_labels(live) } else { Value::Null };
+        if has_right_owner && labels.is_null() && self.drift(parent, live, known.verified) == Drift::None {
+            return Need::Nothing;
+        }
+        // An apply does not remove an owner reference that another client wrote.
+        if self.options.create_only || (!self.has_owner() && !has_right_owner) {
+            return Need::Metadata { labels };
+        }
+        Need::Contents
+    }
+
+    /// Returns the apply, or a patch that must precede it: first of the field ownership, then of explicit nulls.
+    fn step_to_update(&self, parent: &Parent, live: &Value, relation: &Relation<'_>) -> ChildStep {
+        let mut body = self.body_for(live);
+        let mut ownership = Ownership::of(live, &parent.manager);
+        ownership.take_over(&body, parent, relation);
+        for released in &self.released {
+            ownership.release(released, live);
+        }
+        let dropped = ownership.dropped(&body);
+        ownership.claim(&dropped);
+        if let Some(entries) = ownership.into_entries() {
+            return ChildStep::Patch(guarded(json!({"metadata": {"managedFields": entries}}), live));
+        }
+        if let Some(patch) = self.nulls_patch(&body, live) {
+            return ChildStep::JsonPatch(patch);
+        }
+        if is_built_in(&body) {
+            clear_service_account(&mut body, live, &dropped);
+        }
+        ChildStep::Apply(body)
+    }
+
+    /// The JSON patch that sets stored maps and lists to null where `body` states a null, if there are any.
+    fn nulls_patch(&self, body: &Value, live: &Value) -> Option<Value> {
+        let mut operations = Vec::new();
+        if self.options.keep_nulls {
+            replace_with_nulls(body, live, "", &mut operations);
+        }
+        if operations.is_empty() {
+            return None;
+        }
+        let version = &live["metadata"]["resourceVersion"];
+        operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
+        Some(operations.into())
+    }
+
+    /// Compares the marker, and then the contents.
+    pub(super) fn drift(&self, parent: &Parent, live: &Value, verified: Option<Verified>) -> Drift {
+        if live["metadata"]["annotations"][ANNOTATION] != *self.marker() {
+            return Drift::Certain;
+        }
+        if self.options.create_only {
+            return Drift::None;
+        }
+        let generation = verified.filter(|then| then.fingerprint == self.fingerprint).and_then(|then| then.generation);
+        let is_same_generation = generation.map(|then| live["metadata"]["generation"] == then);
+        let is_likely = match coverage(&self.body, live, &parent.manager) {
+            Coverage::Complete => false,
+            Coverage::Unverified => is_same_generation == Some(false),
+            Coverage::Doubtful => is_same_generation != Some(true),
+            Coverage::Lost(_) => return Drift::Certain,
+        };
+        match self.changed_secret_key(live) {
+            Some(key) if live["data"][key].is_string() => Drift::Certain,
+            Some(_) => Drift::Likely,
+            None if is_likely => Drift::Likely,
+            None => Drift::None,
+        }
+    }
+
+    /// The marker's hash leaves a Secret's values out, and a write to `stringData` changes them without taking ownership.
+    pub(super) fn changed_secret_key<'a>(&'a self, live: &Value) -> Option<&'a str> {
+        let mut values = members(&self.body["data"]).filter(|_| self.is_secret());
+        values.find(|(key, value)| live["data"][key] != **value).map(|(key, _)| key.as_str())
+    }
+
+    /// The garbage collector cannot follow a reference to an API version that is no longer served.
+    fn has_right_owner(&self, parent: &Parent, live: &Value) -> bool {
+        let reference = &parent.reference;
+        let metadata = &live["metadata"];
+        if !self.has_owner() {
+            return items(&metadata["ownerReferences"]).iter().all(|owner| owner["uid"] != reference.uid);
+        }
+        controller(metadata).is_some_and(|owner| {
+            owner["uid"] == reference.uid
+                && owner["apiVersion"] == reference.api_version
+                && owner["kind"] == reference.kind
+                && owner["name"] == reference.name
+        })
+    }
+
+    fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Value) -> ChildStep {
+        let owners = if self.has_owner() { owners_with } else { owners_without };
+        let mut metadata =
+            json!({"annotations": {ANNOTATION: self.marker()}, "ownerReferences": owners(parent, &live["metadata"])});
+        if !labels.is_null() {
+            metadata["labels"] = labels;
+        }
+        ChildStep::Patch(guarded(json!({"metadata": metadata}), live))
+    }
+
+    /// The body of an apply to `live`.
+    fn body_for(&self, live: &Value) -> Value {
+        let mut body = self.body.clone();
+        let owned = union(managed_fields(live));
+        for released in &self.released {
+            released.initialize_new_items(&mut body, self.initial(), live);
+            released.preserve(&mut body, live, &owned);
+        }
+        if text(&live["metadata"][ANCHOR]).is_empty() {
+            add_anchor(&mut body);
+        }
+        guarded(body, live)
+    }
+}
+
+fn is_terminating(live: &Value) -> bool {
+    !live["metadata"]["deletionTimestamp"].is_null()
+}
+
+fn add_anchor(body: &mut Value) {
+    if body["metadata"][ANCHOR].is_null() {
+        body["metadata"][ANCHOR] = "".into();
+    }
+}
+
+/// Adds the uid and version of `live` as preconditions.
+pub(super) fn guarded(mut body: Value, live: &Value) -> Value {
+    body["metadata"]["resourceVersion"] = live["metadata"]["resourceVersion"].clone();
+    body["metadata"]["uid"] = live["metadata"]["uid"].clone();
+    body
+}
+
+/// An apply of null leaves a map or list in place, and only empties it.
+fn replace_with_nulls(body: &Value, live: &Value, pointer: &str, operations: &mut Vec<Value>) {
+    for (name, value) in members(body) {
+        let stored = &live[name];
+        let pointer = format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"));
+        if value.is_null() && (stored.is_object() || stored.is_array()) {
+            operations.push(json!({"op": "replace", "path": pointer, "value": null}));
+        } else if stored.is_object() {
+            replace_with_nulls(value, stored, &pointer, operations);
+        }
+    }
+}
+
+/// Where we drop one name of a Pod's service account, states both as empty. The other name would bring it back.
+fn clear_service_account(body: &mut Value, live: &Value, dropped: &Value) {
+    if dropped.is_null() {
+        return;
+    }
+    let Some(fields) = body.as_object_mut() else { return };
+    let is_dropped = SERVICE_ACCOUNT.iter().any(|name| !field(dropped, name).is_null());
+    let is_stale = SERVICE_ACCOUNT.iter().all(|name| !fields.contains_key(*name) && live[name].is_string());
+    if is_dropped && is_stale && live["containers"].is_array() {
+        fields.extend(SERVICE_ACCOUNT.map(|name| (name.into(), "".into())));
+    }
+    for (name, value) in fields {
+        clear_service_account(value, &live[name], field(dropped, name));
+    }
+}

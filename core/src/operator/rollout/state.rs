@@ -1,0 +1,127 @@
+//! [`RolloutState`]: the condition on a parent. It is a stored format; see `docs/stored-formats.md`.
+
+use crate::operator::json::{items, text};
+use crate::wire::{rfc3339, rfc3339_seconds};
+use alloc::format;
+use alloc::string::String;
+use serde_json::{Value, json};
+
+/// The completed revision of a parent that is older than its controller's first rollout.
+pub(super) const UNKNOWN_REVISION: &str = "none";
+
+const ARROW: &str = " -> ";
+
+/// The reason of the condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// The parent's children are those of the completed revision.
+    Complete,
+    /// No slot is free.
+    Waiting,
+    /// An administrator holds it.
+    Held,
+    /// The parent was ready when it was admitted, and holds a slot until it is ready again.
+    Progressing,
+    /// The parent was not ready when it was admitted, and holds a slot for a limited time.
+    Repairing,
+    /// An administrator has admitted it, and it holds no slot.
+    Released,
+}
+
+impl Phase {
+    /// In the order in which they are shown.
+    pub const ALL: [Phase; 6] =
+        [Phase::Complete, Phase::Progressing, Phase::Repairing, Phase::Released, Phase::Waiting, Phase::Held];
+
+    /// The reason in the condition.
+    pub fn name(self) -> &'static str {
+        match self {
+            Phase::Complete => "Complete",
+            Phase::Waiting => "Waiting",
+            Phase::Held => "Held",
+            Phase::Progressing => "Progressing",
+            Phase::Repairing => "Repairing",
+            Phase::Released => "Released",
+        }
+    }
+
+    /// True if the parent's children may be of any revision.
+    pub fn is_changing(self) -> bool {
+        matches!(self, Phase::Progressing | Phase::Repairing | Phase::Released)
+    }
+
+    /// An admission changes the status, and so `lastTransitionTime` is its time.
+    fn status(self) -> &'static str {
+        match self {
+            Phase::Complete => "True",
+            Phase::Waiting | Phase::Held => "False",
+            Phase::Progressing | Phase::Repairing | Phase::Released => "Unknown",
+        }
+    }
+}
+
+/// The rollout state of one parent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RolloutState {
+    /// The condition's reason.
+    pub phase: Phase,
+    /// The last revision that it has completed.
+    pub completed: String,
+    /// The revision of the operator that wrote this.
+    pub target: String,
+    /// The generation that last passed the gate.
+    pub generation: Option<i64>,
+    /// The Unix time of the last change of the condition's status.
+    pub since: u64,
+}
+
+impl RolloutState {
+    pub(super) fn read(parent: &Value, condition_type: &str) -> Option<Self> {
+        let condition = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == condition_type)?;
+        // A reason from a later release may mean that the children have changed.
+        let phase =
+            Phase::ALL.into_iter().find(|phase| condition["reason"] == phase.name()).unwrap_or(Phase::Progressing);
+        let message = text(&condition["message"]);
+        let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
+        Some(RolloutState {
+            phase,
+            completed: completed.into(),
+            target: target.into(),
+            generation: condition["observedGeneration"].as_i64(),
+            since: rfc3339_seconds(text(&condition["lastTransitionTime"])).unwrap_or(0),
+        })
+    }
+
+    /// The condition's message.
+    pub fn message(&self) -> String {
+        match self.phase {
+            Phase::Complete => self.completed.clone(),
+            Phase::Waiting | Phase::Held | Phase::Progressing | Phase::Repairing | Phase::Released => {
+                format!("{}{ARROW}{}", self.completed, self.target)
+            }
+        }
+    }
+
+    /// The merge patch of the status that gives `parent` this state at the Unix time `now`. It has a version precondition.
+    pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
+        let mut conditions = items(&parent["status"]["conditions"]).to_vec();
+        let index = conditions.iter().position(|one| one["type"] == condition_type).unwrap_or(conditions.len());
+        // An admission to another revision restarts the timer.
+        let is_same_target =
+            RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
+        let continues = is_same_target || !self.phase.is_changing();
+        let earlier = conditions.get(index).filter(|earlier| continues && earlier["status"] == self.phase.status());
+        let time = earlier.and_then(|earlier| earlier["lastTransitionTime"].as_str());
+        let condition = json!({
+            "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
+            "observedGeneration": self.generation, "lastTransitionTime": time.map_or_else(|| rfc3339(now), String::from),
+        });
+        conditions.splice(index..conditions.len().min(index + 1), [condition]);
+        json!({"metadata": {"resourceVersion": parent["metadata"]["resourceVersion"]}, "status": {"conditions": conditions}})
+    }
+
+    /// True if `stored` has all of this state, and a time. A CRD or a cached type may drop parts of a condition.
+    pub fn is_kept_in(&self, stored: Option<&RolloutState>) -> bool {
+        stored.is_some_and(|stored| stored.since > 0 && *stored == RolloutState { since: stored.since, ..self.clone() })
+    }
+}

@@ -1,0 +1,76 @@
+//! [`ConditionChanges`]: edits a stored list of conditions, and keeps the members that [`Condition`] does not have.
+
+use super::fields::Ownership;
+use crate::object::Condition;
+use crate::operator::json::{hash, items, members, text};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::{Value, json};
+
+/// The conditions to set, and the types of those to remove.
+pub(super) struct ConditionChanges {
+    wanted: Vec<Value>,
+    removed_types: Vec<String>,
+}
+
+impl ConditionChanges {
+    /// Of two conditions of one type, the later one counts.
+    pub(super) fn new(conditions: Vec<Condition>, generation: Option<i64>) -> Self {
+        let mut wanted = Vec::<Value>::new();
+        let mut removed_types = Vec::new();
+        for mut condition in conditions {
+            wanted.retain(|earlier| earlier["type"] != condition.type_);
+            removed_types.retain(|earlier| *earlier != condition.type_);
+            if condition.is_absent {
+                removed_types.push(condition.type_);
+            } else {
+                condition.last_transition_time = None;
+                wanted.push(json!(condition.observed_generation(generation)));
+            }
+        }
+        ConditionChanges { wanted, removed_types }
+    }
+
+    pub(super) fn fingerprint(&self) -> u64 {
+        hash(&json!([self.wanted, self.removed_types]))
+    }
+
+    /// True if the server may have a condition to remove although the cached object shows no conditions.
+    pub(super) fn may_hide_removal(&self, cached: &Value, ownership: &Ownership) -> bool {
+        // The server sets some conditions, such as `PodScheduled`, without an owner.
+        let may_exist = !ownership.is_tracked
+            || ownership.owners().below("conditions").has_any()
+            || cached["kind"] == "PartialObjectMetadata";
+        !self.removed_types.is_empty() && items(&cached["status"]["conditions"]).is_empty() && may_exist
+    }
+
+    /// The new list if it differs, or null if none is left.
+    pub(super) fn apply(&self, stored: &Value, now: &str) -> Option<Value> {
+        let mut conditions = items(stored).to_vec();
+        conditions.retain(|condition| !self.removed_types.iter().any(|removed| condition["type"] == *removed));
+        for wanted in &self.wanted {
+            set_condition(&mut conditions, wanted, now);
+        }
+        if conditions == items(stored) {
+            return None;
+        }
+        Some(if conditions.is_empty() { Value::Null } else { conditions.into() })
+    }
+}
+
+fn set_condition(conditions: &mut Vec<Value>, wanted: &Value, now: &str) {
+    let index = conditions.iter().position(|condition| condition["type"] == wanted["type"]).unwrap_or_else(|| {
+        conditions.push(json!({}));
+        conditions.len() - 1
+    });
+    let stored = &mut conditions[index];
+    if members(wanted).all(|(name, value)| stored[name] == *value || (*value == "" && stored[name].is_null())) {
+        return;
+    }
+    if stored["status"] != wanted["status"] || text(&stored["lastTransitionTime"]).is_empty() {
+        stored["lastTransitionTime"] = now.into();
+    }
+    for (name, value) in members(wanted) {
+        stored[name] = value.clone();
+    }
+}

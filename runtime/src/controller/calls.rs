@@ -1,0 +1,132 @@
+//! The calls of a reconciler about its children and status. They are thin generic shells around [`crate::operator`].
+
+use super::context::Context;
+use crate::error::Error;
+use crate::observe::ChildChange;
+use crate::operator::host::Reconcile;
+use crate::operator::session::Session;
+use crate::operator::{AppliedChild, Pending, SendRequest, apply, gate, prune, readiness};
+use crate::sync::Arc;
+use informer_core::__private::RECONCILE_FAILED;
+use informer_core::object::{Condition, Meta};
+use informer_core::operator::{Child, Readiness};
+use informer_core::{Key, Obj, Object, Resource};
+use serde::Serialize;
+use std::fmt::Display;
+
+/// Implements `ContextExt::apply_child`. Nothing can be pruned until it succeeds, or finds its kind not installed.
+pub fn apply_child<T: Object>(
+    cx: &Context<T>,
+    parent: &Obj<T>,
+    child: Child,
+    client: Box<dyn SendRequest>,
+) -> Pending<'static, AppliedChild> {
+    cx.block_pruning();
+    let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
+    apply::start(session(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
+}
+
+/// Implements `ContextExt::may_roll_out`. Nothing can be pruned until it succeeds.
+pub fn may_roll_out<T: Object + Serialize>(
+    cx: &Context<T>,
+    parent: &Obj<T>,
+    client: Box<dyn SendRequest>,
+) -> Pending<'static, bool> {
+    cx.block_pruning();
+    gate::start(session(cx, parent, client), Box::new(parent.clone()))
+}
+
+/// Implements `ContextExt::prune_children`.
+pub fn prune_children<T: Object>(
+    cx: &Context<T>,
+    parent: &Obj<T>,
+    client: Box<dyn SendRequest>,
+) -> Pending<'static, ()> {
+    prune::start_pruning(session(cx, parent, client))
+}
+
+/// Implements `ContextExt::delete_children`.
+pub fn delete_children<T: Object>(
+    cx: &Context<T>,
+    parent: &Obj<T>,
+    client: Box<dyn SendRequest>,
+) -> Pending<'static, ()> {
+    prune::start_deleting(session(cx, parent, client))
+}
+
+/// Implements `ContextExt::set_status`.
+pub fn set_status<T: Object + Serialize>(
+    cx: &Context<T>,
+    parent: &Obj<T>,
+    fields: impl Serialize,
+    conditions: Vec<Condition>,
+    client: Box<dyn SendRequest>,
+) -> Pending<'static, bool> {
+    let newer = cx
+        .get(&parent.key())
+        .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
+    let cached = Box::new(newer.unwrap_or_else(|| parent.clone()));
+    crate::operator::set_status::start(session(cx, parent, client), &fields, conditions, cached)
+}
+
+fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Box<dyn SendRequest>) -> Result<Session, Error> {
+    Session::new(cx.scope.clone().map(|scope| scope as Arc<dyn Reconcile>), parent, client)
+}
+
+impl<T> Context<T> {
+    /// Leaves a child as it is for this reconcile: `prune_children` does not delete it. It sends no request.
+    ///
+    /// Use it when one child cannot be computed, for example because its input is missing, and the others should go ahead.
+    ///
+    /// # Errors
+    ///
+    /// If no informer of `resource` was passed to `Controller::manages`, the key has no namespace although the resource does,
+    /// or `prune_children` was already called.
+    pub fn skip_child(&self, resource: &Resource, child: &Key) -> Result<(), Error> {
+        prune::skip_child(self.reconcile(), resource, child)
+    }
+
+    /// The children that this reconcile has deleted, recreated, adopted or repaired so far, also in calls that then failed.
+    ///
+    /// Each is also logged at `info` and counted in the metrics. Use them to record Events.
+    pub fn child_changes(&self) -> Vec<ChildChange> {
+        self.scope.as_ref().map(|scope| scope.progress.lock().changes.clone()).unwrap_or_default()
+    }
+
+    /// Counts a call that has to succeed before anything is pruned, even if its future is dropped.
+    fn block_pruning(&self) {
+        if let Some(scope) = &self.scope {
+            scope.progress.lock().unapplied += 1;
+        }
+    }
+
+    fn reconcile(&self) -> Option<&dyn Reconcile> {
+        self.scope.as_deref().map(|scope| scope as &dyn Reconcile)
+    }
+}
+
+impl<T: Object> Context<T> {
+    /// Combines the readiness of the children that this reconcile has applied or skipped so far. The message names the first one
+    /// that has failed, or else the first one in progress.
+    ///
+    /// While the parent waits for a rollout, its other children count too, as they are in the cache. A reconcile that has
+    /// applied no child and has not pruned is in progress.
+    ///
+    /// # Errors
+    ///
+    /// If a child's informer caches only metadata and its kind has a status, or the context has no controller.
+    pub fn readiness(&self) -> Result<Readiness, Error> {
+        let parent = self.scope.as_ref().and_then(|scope| self.get(&scope.key));
+        readiness::readiness(self.reconcile(), &parent.map(|parent| parent.uid().to_string()).unwrap_or_default())
+    }
+
+    /// Returns the condition `Ready` for `set_status`: false with the message of an error, and otherwise as
+    /// [`readiness`](Self::readiness) says. `result` is that of the code which has applied the children.
+    pub fn ready_condition<R, E: Display>(&self, result: &Result<R, E>) -> Condition {
+        let readiness = match result {
+            Ok(_) => self.readiness().map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        readiness.unwrap_or_else(|message| Readiness::failed(RECONCILE_FAILED, message)).into()
+    }
+}

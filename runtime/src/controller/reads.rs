@@ -1,0 +1,147 @@
+//! Tracked reads: a key is reconciled again when the result of one of its reads changes.
+
+use crate::cache::lister::{Index, Lister};
+use crate::cache::store::SharedStore;
+use crate::controller::Context;
+use crate::controller::source::{self, Attached, Sink};
+use crate::error::Error;
+use crate::informer::{ForAdapters, InformerHandle};
+use crate::operator::read_source::ReadSource;
+use crate::sync::Arc;
+use informer_core::__private::{Query, index_values};
+use informer_core::listener::{Cause, Notification};
+use informer_core::lister::Objects;
+use informer_core::queue::Priority;
+use informer_core::selector::LabelSelector;
+use informer_core::store::{IndexValue, Lookup, Store, Undecodable};
+use informer_core::{Key, Obj, Object};
+
+impl<T> Context<T> {
+    /// Returns a related object, and reconciles this key again when that object is created, changed or deleted.
+    ///
+    /// Declare the lister's informer with `Controller::reads`. Each successful reconcile replaces the key's tracked reads.
+    ///
+    /// # Errors
+    ///
+    /// If the informer was not declared, or cannot tell whether the object exists: its namespace is not watched or is
+    /// forbidden, the object does not decode, or the resource [is not installed](Error::is_not_installed).
+    #[doc(alias = "Fetch", alias = "Track")]
+    pub fn read<K>(&self, lister: &Lister<K>, key: &Key) -> Result<Option<Obj<K>>, Error> {
+        let key = lister.store.key(key.clone());
+        match self.tracked(&lister.store, key.namespace(), Query::Key(key.clone()), || lister.lookup(&key))? {
+            Lookup::Present(object) => Ok(Some(object)),
+            Lookup::Gone => Ok(None),
+            Lookup::Undecodable(object) => Err(undecodable(&object)),
+        }
+    }
+
+    /// Like [`read`](Self::read), for the objects that match `selector`, sorted by key. Use [`Lister::namespace`] for one
+    /// namespace.
+    ///
+    /// # Errors
+    ///
+    /// As [`read`](Self::read), for any object that matches.
+    pub fn read_matching<K: Object>(&self, lister: &Lister<K>, selector: &LabelSelector) -> Result<Vec<Obj<K>>, Error> {
+        let query = Query::Selector(lister.scope().into(), selector.clone());
+        let (bad, objects) =
+            self.tracked(&lister.store, lister.scope(), query, || (lister.undecodable(), lister.matching(selector)))?;
+        match bad.iter().find(|object| selector.matches(object.metadata())) {
+            Some(object) => Err(undecodable(object)),
+            None => sorted(&objects, &bad),
+        }
+    }
+
+    /// Like [`read`](Self::read), for the objects that have `value` in `index`, sorted by key. An object that has never decoded
+    /// is in no index.
+    ///
+    /// # Errors
+    ///
+    /// As [`read`](Self::read), for any object in the result, and if the index does not exist.
+    pub fn read_indexed<K, V: IndexValue>(&self, index: &Index<K, V>, value: &V::Query) -> Result<Vec<Obj<K>>, Error> {
+        let query = Query::Index(index.name().into(), V::to_text(value).into());
+        let (bad, objects) =
+            self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)))?;
+        sorted(&objects?, &bad)
+    }
+
+    /// Registers `query`, and then reads while the namespace cannot leave the cache. An empty `namespace` means all.
+    fn tracked<K, R>(
+        &self,
+        store: &Arc<SharedStore<K>>,
+        namespace: &str,
+        query: Query,
+        read: impl FnOnce() -> R,
+    ) -> Result<R, Error> {
+        let Some(scope) = &self.scope else { return Ok(read()) };
+        let (state, address) = (scope.shared.operator.upgrade(), Arc::as_ptr(store).addr());
+        let refused =
+            |query: &Query, why: &str| Error::Context(format!("cannot read {query} of {}: {why}", store.name()));
+        let Some(source) = state.iter().flat_map(|state| &state.reads).find(|source| source.store == address) else {
+            return Err(refused(&query, "pass the informer to Controller::reads"));
+        };
+        let guard = source.cache.namespaces().map(|set| set.guard(namespace));
+        let problem = if source.cache.shard().is_some() {
+            Some("the informer has only one shard")
+        } else if matches!(guard, Some(None)) || !(namespace.is_empty() || source.cache.covers(namespace)) {
+            Some("a namespace is forbidden, not synced or not watched")
+        } else {
+            None
+        };
+        let error = problem.map(|why| refused(&query, why));
+        if !scope.progress.lock().has_ended {
+            source.dependencies.lock().register(&scope.key, query);
+        }
+        let (was_absent, result) = (source.cache.status().is_absent(), error.map_or_else(|| Ok(read()), Err)?);
+        if was_absent || source.cache.status().is_absent() {
+            return Err(Error::NotInstalled(source.cache.scope().resource.to_string()));
+        }
+        Ok(result)
+    }
+}
+
+/// The order of a cache differs between processes, and would change a child that is computed from the result.
+fn sorted<K>(objects: &Objects<K>, bad: &[Undecodable<K>]) -> Result<Vec<Obj<K>>, Error> {
+    let mut objects: Vec<Obj<K>> = objects.iter().cloned().collect();
+    objects.sort_unstable_by(|one, other| one.key().cmp(&other.key()));
+    match bad.iter().find(|bad| objects.binary_search_by(|object| object.key().cmp(&bad.key().borrowed())).is_ok()) {
+        Some(object) => Err(undecodable(object)),
+        None => Ok(objects),
+    }
+}
+
+/// The decode error is left out, because it may quote the object.
+fn undecodable<K>(object: &Undecodable<K>) -> Error {
+    Error::Context(format!("cannot read {}: it does not decode; the log names the field", object.key()))
+}
+
+impl ReadSource {
+    pub(super) fn attach<K: Object>(self: Arc<Self>, informer: &InformerHandle<K>, sink: Sink) -> Attached {
+        let (mut options, source, store) =
+            (source::options(informer, &sink), Arc::downgrade(&self), Arc::clone(&informer.0.store));
+        options.on_quarantine = source::on_quarantine(&sink, move |sink, change| {
+            let (Some(source), mut keys) = (source.upgrade(), Vec::new()) else { return };
+            let states = change.before().into_iter().chain(change.after());
+            source.dependencies.lock().affected(change.key().borrowed(), states, |_, _| {}, &mut keys);
+            if let Some(last_good) = store.get(change.key()) {
+                keys.extend(source.affected(&store, None, &last_good));
+            }
+            sink.enqueue(keys, Priority::Normal);
+        });
+        let store = Arc::clone(&informer.0.store);
+        informer.handler(options, move |event: &Notification<K>| {
+            if event.cause() != Cause::Resync {
+                sink.enqueue(self.affected(&store, event.old(), event.object()), Priority::Normal);
+            }
+        })
+    }
+
+    fn affected<K: Object>(&self, store: &SharedStore<K>, old: Option<&Obj<K>>, new: &Obj<K>) -> Vec<Key> {
+        let (states, mut keys) = (old.into_iter().chain([new]), Vec::new());
+        let values = |name: &str, found: &mut dyn FnMut(&str)| {
+            let indexers = store.inspect(Store::indexers);
+            states.clone().for_each(|state| index_values(&indexers, name, state, found));
+        };
+        self.dependencies.lock().affected(new.key(), states.clone().map(|state| state.metadata()), values, &mut keys);
+        keys
+    }
+}

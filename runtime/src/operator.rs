@@ -1,0 +1,29 @@
+//! Children, status, readiness and rollouts: the state that a controller keeps for them, and the requests that the core asks for.
+//!
+//! `state`, `staging`, `progress`, `kinds`, `records` and `read_source` hold the state. The other files implement the calls of a
+//! reconciler, and reach the controller only through the traits in `host`.
+//!
+//! The request sequences are written once, as futures. On threads every request blocks, so they finish in their first poll.
+
+mod applied;
+pub(crate) mod apply;
+pub(crate) mod details;
+pub(crate) mod gate;
+pub(crate) mod host;
+pub(crate) mod kinds;
+mod once;
+pub(crate) mod progress;
+pub(crate) mod prune;
+pub(crate) mod read_source;
+pub(crate) mod readiness;
+mod records;
+mod rehearse;
+mod rejection;
+pub(crate) mod response;
+pub(crate) mod session;
+pub(crate) mod set_status;
+pub(crate) mod staging;
+pub(crate) mod state;
+
+pub use applied::AppliedChild;
+pub use session::{Pending, SendRequest, finish_blocking};

@@ -1,0 +1,81 @@
+//! [`KeyDetails`]: a key's records as text, for the status page.
+#![cfg_attr(not(feature = "http-server"), allow(dead_code))]
+
+use super::kinds::ChildKind;
+use super::records::{ChildRecord, KeyRecord};
+use super::state::OperatorState;
+use informer_core::Key;
+use informer_core::time::Time;
+
+/// The rows of one key's status page.
+#[derive(Default)]
+pub(crate) struct KeyDetails {
+    /// Age, trigger, duration and result, newest first.
+    pub(crate) runs: Vec<[String; 4]>,
+    /// Informer and query.
+    pub(crate) reads: Vec<[String; 2]>,
+    /// Kind, key, last write and self.
+    pub(crate) children: Vec<[String; 4]>,
+}
+
+impl OperatorState {
+    /// `trigger` names the source that has a given number.
+    pub(crate) fn key_details<'a>(&self, key: &Key, now: Time, trigger: impl Fn(u16) -> &'a str) -> KeyDetails {
+        let (mut details, ago) = (KeyDetails::default(), |at| format!("{:.1} s ago", now.since(at).as_secs_f64()));
+        for source in &self.reads {
+            let subject = &source.cache.status().subject;
+            details
+                .reads
+                .extend(source.dependencies.lock().of(key).map(|query| [subject.to_string(), query.to_string()]));
+        }
+        if let Some(record) = self.records.lock().get(key) {
+            details.runs.extend(record.runs.iter().map(|run| {
+                let result = run.error.as_deref().unwrap_or("succeeded");
+                [ago(run.at), trigger(run.trigger).into(), format!("{:.1?}", run.duration), result.into()]
+            }));
+            details.children.extend(record.children.iter().map(|child| {
+                [
+                    self.kinds[child.kind].resource().kind.to_string(),
+                    child.key.to_string(),
+                    child.writes.as_ref().map_or("not by this replica".into(), |writes| ago(writes.last())),
+                    child.warning(now, &self.kinds).unwrap_or_else(|| child.state().into()),
+                ]
+            }));
+        }
+        details
+    }
+
+    /// Up to `limit` keys that keep rewriting a child, with a message.
+    pub(crate) fn rewriting_keys(&self, limit: usize, now: Time) -> Vec<(Key, String)> {
+        let warning = |record: &KeyRecord| record.children.iter().find_map(|child| child.warning(now, &self.kinds));
+        self.records
+            .lock()
+            .iter()
+            .filter_map(|(key, record)| warning(record).map(|text| (key.clone(), text)))
+            .take(limit)
+            .collect()
+    }
+}
+
+impl ChildRecord {
+    fn state(&self) -> &'static str {
+        match &self.spared {
+            Some(spared) if spared.is_copy => "a copy of a child, which is not pruned",
+            Some(_) => "not a child",
+            None if self.success.is_some() => "has run",
+            None if self.last.is_some() && !self.is_unsettled => "applied",
+            None => "not applied",
+        }
+    }
+
+    fn warning(&self, now: Time, kinds: &[Box<dyn ChildKind>]) -> Option<String> {
+        let writes = self.writes.as_ref()?;
+        let count = writes.flagged(now)?;
+        let rival = writes.rival().map(|rival| format!("; {rival}")).unwrap_or_default();
+        Some(format!(
+            "keeps rewriting {} {}: {count} writes in a row{rival}",
+            kinds[self.kind].resource().kind,
+            self.key
+        ))
+    }
+}

@@ -1,0 +1,264 @@
+//! Implements `cx.prune_children`, `cx.delete_children` and `cx.skip_child`.
+
+use super::gate::finish_rollout;
+use super::host::Reconcile;
+use super::kinds::{Target, Unwanted};
+use super::progress::Progress;
+use super::records::{ChildRecord, Spared};
+use super::session::{Deleted, MAX_CONFLICTS, Pending, Session};
+use crate::api::PatchType;
+use crate::error::Error;
+use crate::observe::ChildAction;
+use informer_core::__private::{Dependents, Leftover, Note, Stored};
+use informer_core::{Key, Resource};
+use std::collections::BTreeSet;
+
+// A future is compiled in the crate that boxes it. These are not generic, so that this is not the user's crate.
+pub(crate) fn start_pruning(session: Result<Session, Error>) -> Pending<'static, ()> {
+    Box::pin(prune(session))
+}
+
+pub(crate) fn start_deleting(session: Result<Session, Error>) -> Pending<'static, ()> {
+    Box::pin(delete_all(session))
+}
+
+/// Implements `cx.skip_child`.
+pub(crate) fn skip_child(scope: Option<&dyn Reconcile>, resource: &Resource, child: &Key) -> Result<(), Error> {
+    let refused = |why: &str| Error::Context(format!("cannot skip {resource} {child}: {why}"));
+    let scope = scope.ok_or_else(|| refused("the context has no controller; use informer-testkit"))?;
+    let state = scope.state();
+    let mut kinds = state.iter().flat_map(|state| &state.kinds).map(|kind| kind.resource()).enumerate();
+    let mut progress = scope.progress().lock();
+    let problem = match kinds.find(|(_, managed)| is_same_resource(managed, resource)) {
+        None => "pass an informer of this resource to Controller::manages",
+        Some(_) if progress.has_pruned => "call prune_children after the last child",
+        Some((_, managed)) if managed.namespaced && child.namespace().is_empty() => "its key needs a namespace",
+        Some((index, managed)) => {
+            let namespace = if managed.namespaced { child.namespace() } else { "" };
+            progress.skipped.insert((index, Key::new(namespace, child.name())));
+            return Ok(());
+        }
+    };
+    // As after a failed apply, nothing is pruned even if the caller ignores the error.
+    progress.unapplied += 1;
+    Err(refused(problem))
+}
+
+async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
+    let session = session?;
+    // A parent that waits has not applied the children after the gate.
+    let is_waiting = session.scope.progress().lock().awaits_rollout();
+    if session.parent.is_terminating || is_waiting {
+        return Ok(());
+    }
+    let mut pruning = Pruning { session: &session, is_parent_confirmed: false };
+    pruning.delete_unwanted().await?;
+    pruning.remove_unwanted_notes().await?;
+    session.scope.progress().lock().has_finished_pruning = true;
+    finish_rollout(&session).await
+}
+
+async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
+    let session = session?;
+    if !session.parent.is_terminating {
+        return Err(Error::Context(format!("{} is not being deleted; use prune_children", session.parent.key)));
+    }
+    session.scope.progress().lock().stated.clear();
+    // A deletion cannot be taken back, so the cached parent is proof enough.
+    let mut pruning = Pruning { session: &session, is_parent_confirmed: true };
+    match pruning.delete_unwanted().await? {
+        Some(child) => Err(Error::TryAgain(format!("waiting for {child}, which is being deleted"))),
+        None => Ok(()),
+    }
+}
+
+/// Several informers, perhaps of different API versions, can hold the same object.
+fn is_same_resource(one: &Resource, other: &Resource) -> bool {
+    one.group == other.group && one.plural == other.plural
+}
+
+impl Progress {
+    fn wanted(&self) -> impl Iterator<Item = &(usize, Key)> {
+        self.stated.keys().chain(&self.skipped)
+    }
+
+    fn is_wanted(&self, child: &(usize, Key)) -> bool {
+        self.stated.contains_key(child) || self.skipped.contains(child)
+    }
+}
+
+/// One call of `prune_children` or `delete_children`.
+struct Pruning<'a> {
+    session: &'a Session,
+    is_parent_confirmed: bool,
+}
+
+/// An unwanted object and the first decision about it.
+struct Candidate {
+    /// The index of its kind.
+    kind: usize,
+    key: Key,
+    uid: String,
+    stored: Stored,
+    decision: Leftover,
+}
+
+impl Pruning<'_> {
+    /// Names a child that is not gone yet, if there is one. One that cannot be deleted does not keep the others.
+    async fn delete_unwanted(&mut self) -> Result<Option<String>, Error> {
+        let mut candidates = Vec::new();
+        for (kind, unwanted) in self.unwanted()? {
+            candidates.extend(self.examine(kind, unwanted).await?);
+        }
+        if candidates.iter().any(|candidate| candidate.decision == Leftover::Delete) {
+            self.confirm().await?;
+        }
+        let mut result = Ok(());
+        let mut remaining = None;
+        for candidate in candidates {
+            let name = format!("{} {}", self.resource(candidate.kind).kind, candidate.key);
+            match self.settle(candidate).await {
+                Ok(Deleted::Gone | Deleted::AlreadyGone) => {}
+                Ok(Deleted::Terminating) => remaining = Some(name),
+                Err(error) => result = result.and(Err(error)),
+            }
+        }
+        result.map(|()| remaining)
+    }
+
+    fn unwanted(&self) -> Result<Vec<(usize, Unwanted)>, Error> {
+        let Session { scope, state, parent, .. } = self.session;
+        let mut progress = scope.progress().lock();
+        if progress.unapplied > 0 {
+            let why = "because another one was not applied";
+            return Err(Error::Context(format!("no child of {} was deleted, {why}", parent.key)));
+        }
+        progress.has_pruned = true;
+        let mut unwanted = Vec::new();
+        for (index, kind) in state.kinds.iter().enumerate().filter(|(_, kind)| !kind.cache().status().is_absent()) {
+            let is_wanted = |key: &Key| {
+                (0..state.kinds.len()).any(|other| {
+                    is_same_resource(self.resource(other), kind.resource()) && progress.is_wanted(&(other, key.clone()))
+                })
+            };
+            unwanted.extend(kind.unwanted(parent, &is_wanted)?.into_iter().map(|child| (index, child)));
+        }
+        Ok(unwanted)
+    }
+
+    /// Returns `None` for an object that needs nothing.
+    async fn examine(&self, kind: usize, unwanted: Unwanted) -> Result<Option<Candidate>, Error> {
+        let Unwanted { key, uid, cached } = unwanted;
+        let is_spared =
+            self.record(kind, &key, |record| record.spared.as_ref().is_some_and(|spared| spared.uid == uid));
+        if is_spared && !self.session.parent.is_terminating {
+            return Ok(None);
+        }
+        let mut candidate = Candidate { kind, key, uid, stored: Stored::Missing, decision: Leftover::Read };
+        if let Some(cached) = cached {
+            self.decide(&mut candidate, Stored::Cached(cached.to_json()?));
+        }
+        if candidate.decision == Leftover::Read {
+            self.read(&mut candidate).await?;
+        }
+        if matches!(candidate.decision, Leftover::Leave | Leftover::Copy) {
+            let spared = Spared { uid: candidate.uid, is_copy: candidate.decision == Leftover::Copy };
+            self.record(kind, &candidate.key, |record| record.spared = Some(Box::new(spared)));
+            return Ok(None);
+        }
+        Ok(Some(candidate))
+    }
+
+    fn decide(&self, candidate: &mut Candidate, stored: Stored) {
+        let was_applied = self.record(candidate.kind, &candidate.key, |record| record.was_applied(&candidate.uid));
+        candidate.decision = self.session.parent.leftover(&stored, was_applied);
+        candidate.stored = stored;
+    }
+
+    async fn read(&self, candidate: &mut Candidate) -> Result<(), Error> {
+        let live = self.session.get::<serde_json::Value>(self.resource(candidate.kind), &candidate.key).await?;
+        let live = live.filter(|live| live["metadata"]["uid"] == candidate.uid);
+        self.decide(candidate, live.map_or(Stored::Missing, Stored::Read));
+        Ok(())
+    }
+
+    /// Checks that the reconciler has worked on current inputs.
+    async fn confirm(&mut self) -> Result<(), Error> {
+        let Session { scope, state, parent, .. } = self.session;
+        // The reconciler may have left out children of a kind that was not installed when it checked.
+        if state.install_changes() != scope.install_changes() {
+            let why = "because a kind of children was installed or removed during the reconcile";
+            return Err(Error::TryAgain(format!("no child of {} was deleted, {why}", parent.key)));
+        }
+        if !self.is_parent_confirmed {
+            self.session.confirm_parent().await?;
+            self.is_parent_confirmed = true;
+        }
+        Ok(())
+    }
+
+    /// An object that is no longer ours counts as gone.
+    async fn settle(&mut self, mut candidate: Candidate) -> Result<Deleted, Error> {
+        let mut conflicts = 0;
+        loop {
+            let result = match &candidate.decision {
+                Leftover::Leave | Leftover::Copy | Leftover::Read => return Ok(Deleted::AlreadyGone),
+                Leftover::AwaitDeletion => return Ok(Deleted::Terminating),
+                Leftover::Patch(patch) => {
+                    let resource = self.resource(candidate.kind);
+                    let response = self.session.patch(resource, &candidate.key, PatchType::Merge, patch).await;
+                    response.map(|_| Deleted::AlreadyGone)
+                }
+                Leftover::Delete => self.delete(&candidate).await,
+            };
+            match result {
+                Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
+                result => return result,
+            }
+            self.read(&mut candidate).await?;
+        }
+    }
+
+    async fn delete(&mut self, candidate: &Candidate) -> Result<Deleted, Error> {
+        self.confirm().await?;
+        let resource = self.resource(candidate.kind);
+        let target = Target::new(&candidate.key, candidate.stored.object());
+        let deleted = self.session.delete(resource, &target, Dependents::Delete).await?;
+        self.record(candidate.kind, &candidate.key, |record| {
+            record.last = None;
+            record.carried = None;
+        });
+        if deleted != Deleted::AlreadyGone {
+            let is_cleanup = self.session.parent.is_terminating;
+            let reason = if is_cleanup { "its parent is being deleted" } else { "the reconciler no longer applies it" };
+            self.session.report(ChildAction::Deleted, resource, &candidate.key, reason.into());
+        }
+        Ok(deleted)
+    }
+
+    async fn remove_unwanted_notes(&mut self) -> Result<(), Error> {
+        let Session { scope, parent, .. } = self.session;
+        if parent.notes.prunable().next().is_none() {
+            return Ok(());
+        }
+        let name = |(kind, key): &(usize, Key)| Note::name(parent, self.resource(*kind), key);
+        let wanted: BTreeSet<_> = scope.progress().lock().wanted().map(name).collect();
+        let unwanted: Vec<_> = parent.notes.prunable().filter(|name| !wanted.contains(*name)).collect();
+        if unwanted.is_empty() {
+            return Ok(());
+        }
+        self.confirm().await?;
+        let children: BTreeSet<_> = scope.progress().lock().wanted().cloned().collect();
+        let is_wanted = |kind, key: &Key| children.contains(&(kind, key.clone()));
+        self.session.state.record(&parent.key, |record| record.retain_successes(is_wanted));
+        self.session.patch_parent(&Note::removal(parent, unwanted)).await
+    }
+
+    fn resource(&self, kind: usize) -> &Resource {
+        self.session.state.kinds[kind].resource()
+    }
+
+    fn record<R>(&self, kind: usize, key: &Key, access: impl FnOnce(&mut ChildRecord) -> R) -> R {
+        self.session.state.record(&self.session.parent.key, |record| access(record.child(kind, key)))
+    }
+}

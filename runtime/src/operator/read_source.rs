@@ -1,0 +1,99 @@
+//! [`ReadSource`]: an informer whose reads are tracked, and the objects that were fetched for it.
+
+use crate::cache::lister::Lister;
+use crate::clock::random_seed;
+use crate::informer::{AnyCache, InformerHandle};
+use crate::sync::{Arc, Mutex};
+use informer_core::__private::{Dependencies, Query};
+use informer_core::object::DecodeError;
+use informer_core::{Key, LossyObjectMeta, Object, Resource, Version};
+use serde::Deserialize;
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+/// An informer that was passed to `Controller::reads`, or created by `Controller::fetches`.
+pub(crate) struct ReadSource {
+    pub(crate) cache: Arc<dyn AnyCache>,
+    /// The address of its store, which `cache` keeps alive.
+    pub(crate) store: usize,
+    pub(crate) dependencies: Mutex<Dependencies>,
+    /// Set if it was declared with `Controller::fetches`.
+    pub(crate) fetched: Option<Fetched>,
+}
+
+impl ReadSource {
+    pub(crate) fn new<K: Object>(informer: &InformerHandle<K>) -> Arc<Self> {
+        ReadSource::with(informer, None)
+    }
+
+    pub(crate) fn fetching(informer: &InformerHandle<Stamp>) -> Arc<Self> {
+        ReadSource::with(informer, Some(Fetched { stamps: informer.lister(), copies: Mutex::default() }))
+    }
+
+    fn with<K: Object>(informer: &InformerHandle<K>, fetched: Option<Fetched>) -> Arc<Self> {
+        Arc::new(ReadSource {
+            cache: informer.0.clone(),
+            store: Arc::as_ptr(&informer.0.store).addr(),
+            dependencies: Mutex::new(Dependencies::new(random_seed())),
+            fetched,
+        })
+    }
+
+    /// Lets `remove` drop reads of `reader`, and then frees the fetched objects that no key reads any more.
+    pub(crate) fn remove_reads(&self, reader: &Key, remove: impl FnOnce(&mut Dependencies)) {
+        let mut dependencies = self.dependencies.lock();
+        let Some(fetched) = &self.fetched else { return remove(&mut dependencies) };
+        let reads: Vec<Query> = dependencies.of(reader).cloned().collect();
+        remove(&mut dependencies);
+        for query in reads.iter().filter(|query| !dependencies.is_read(query)) {
+            if let Query::Key(key) = query {
+                fetched.copies.lock().remove(key);
+            }
+        }
+    }
+}
+
+/// An object of which nothing is cached but the key, uid and version in its handle. Even its annotations are dropped, because
+/// kubectl's `last-applied-configuration` repeats the data.
+#[derive(Deserialize)]
+pub(crate) struct Stamp {}
+
+impl Object for Stamp {
+    type Meta = LossyObjectMeta;
+    const DYNAMIC: bool = true;
+
+    fn resource() -> Resource {
+        unreachable!("its informer is created for a given resource")
+    }
+
+    fn metadata(&self) -> &LossyObjectMeta {
+        static EMPTY: LazyLock<LossyObjectMeta> = LazyLock::new(LossyObjectMeta::default);
+        &EMPTY
+    }
+
+    fn is_metadata_only() -> bool {
+        true
+    }
+
+    fn decode(_: &[u8], _: &Resource) -> Result<Self, DecodeError> {
+        Ok(Stamp {})
+    }
+}
+
+/// The objects of one kind that a controller has fetched.
+pub(crate) struct Fetched {
+    pub(crate) stamps: Lister<Stamp>,
+    /// Locked after the source's dependencies.
+    pub(crate) copies: Mutex<HashMap<Key, FetchedCopy>>,
+}
+
+/// The response to a GET of `cx.fetch`.
+pub(crate) struct FetchedCopy {
+    pub(crate) json: Json,
+    pub(crate) version: Version,
+    /// How many lists the informer had completed before the request. A restored server reuses versions, and makes the
+    /// informer list again.
+    pub(crate) lists: u64,
+}
+
+pub(crate) type Json = std::sync::Arc<[u8]>;

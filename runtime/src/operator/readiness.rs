@@ -1,0 +1,101 @@
+//! Implements `cx.readiness`.
+
+use super::applied::{ChildState, State};
+use super::host::Reconcile;
+use super::progress::Gate;
+use super::state::OperatorState;
+use crate::error::Error;
+use informer_core::__private::{CombinedReadiness, NOT_APPLIED};
+use informer_core::Key;
+use informer_core::controller::Readiness;
+use std::collections::BTreeSet;
+
+pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Result<Readiness, Error> {
+    let no_controller =
+        || Error::Context("cannot tell what is ready: the context has no controller with children".into());
+    let scope = scope.ok_or_else(no_controller)?;
+    let state = scope.state().ok_or_else(no_controller)?;
+    // The lock is not held while the user's rules run.
+    let progress = scope.progress().lock();
+    let applied = progress.applied.clone();
+    let skipped = progress.skipped.clone();
+    let stated = progress.stated.keys().cloned().collect();
+    let is_waiting = matches!(progress.gate, Some(Gate::Closed { .. }));
+    let unfinished = match progress.gate {
+        Some(Gate::Closed { setback: Some(setback), .. }) => Some(setback.readiness()),
+        Some(Gate::Closed { has_pending_edit: true, .. }) => {
+            Some(Readiness::in_progress("Held", "the latest spec is not applied while it is held"))
+        }
+        _ if progress.unapplied > 0 => Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied")),
+        _ if applied.is_empty() && !progress.has_pruned && !is_waiting => {
+            Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"))
+        }
+        _ => None,
+    };
+    drop(progress);
+
+    let mut all = CombinedReadiness::default();
+    for child in &applied {
+        all.add(&child.resource, &child.key, &child.readiness()?);
+    }
+    for (kind, key) in skipped.difference(&stated) {
+        let cached = state.kinds[*kind].get(key).map(|cached| state.child_state(*kind, key, State::Cached(cached)));
+        let readiness =
+            cached.map_or(Ok(Readiness::in_progress("Missing", "it does not exist")), |child| child.readiness());
+        all.add(state.kinds[*kind].resource(), key, &readiness?);
+    }
+    if is_waiting {
+        let children = state.other_children(parent_uid, &stated)?;
+        for child in if children.is_empty() { state.orphans(scope.key())? } else { children } {
+            all.add(&child.resource, &child.key, &child.readiness()?);
+        }
+    }
+    let all = all.finish();
+    Ok(unfinished.filter(|_| is_waiting || !all.is_failed()).unwrap_or(all))
+}
+
+impl OperatorState {
+    pub(super) fn child_state(&self, kind: usize, key: &Key, state: State) -> ChildState {
+        let kind = &self.kinds[kind];
+        let resource = kind.resource().clone();
+        let rule = self.rules.iter().rfind(|(of, _)| of.group == resource.group && of.plural == resource.plural);
+        // A response has the whole object, but using it would hide that later reconciles get only the metadata.
+        let state = if kind.is_metadata_only() { State::MetadataOnly } else { state };
+        ChildState {
+            rule: rule.map(|(_, rule)| rule.clone()),
+            resource,
+            key: key.clone(),
+            state,
+            is_contested: false,
+            is_planned: false,
+        }
+    }
+
+    /// The restored children that `parent` will probably adopt.
+    pub(super) fn orphans(&self, parent: &Key) -> Result<Vec<ChildState>, Error> {
+        let manager = self.field_manager.as_deref().unwrap_or_default();
+        let mut children = Vec::new();
+        for (index, kind) in self.kinds.iter().enumerate() {
+            let orphans = kind.orphans(parent, manager)?.into_iter();
+            children.extend(orphans.map(|(key, child)| self.child_state(index, &key, State::Cached(child))));
+        }
+        Ok(children)
+    }
+
+    /// The cached children of a parent, sorted by kind and key, except those in `stated`.
+    pub(super) fn other_children(
+        &self,
+        parent_uid: &str,
+        stated: &BTreeSet<(usize, Key)>,
+    ) -> Result<Vec<ChildState>, Error> {
+        let manager = self.field_manager.as_deref().unwrap_or_default();
+        let mut children = Vec::new();
+        for (index, kind) in self.kinds.iter().enumerate() {
+            let mut cached = kind.children(parent_uid, manager)?;
+            cached.retain(|(key, _)| !stated.contains(&(index, key.clone())));
+            cached.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+            children.extend(cached.into_iter().map(|(key, child)| self.child_state(index, &key, State::Cached(child))));
+        }
+        Ok(children)
+    }
+}

@@ -1,0 +1,156 @@
+//! Implements `cx.set_status`.
+
+use super::kinds::Cached;
+use super::progress::Gate;
+use super::records::{Seen, StatusRecord};
+use super::response::decode;
+use super::session::{MAX_CONFLICTS, Pending, Session};
+use crate::api::PatchType;
+use crate::api::adapter::Verbs;
+use crate::clock::system_wall_clock;
+use crate::error::{Error, ErrorKind};
+use informer_core::__private::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
+use informer_core::DynamicObject;
+use informer_core::object::Condition;
+use informer_core::wire::rfc3339;
+use serde_json::Value;
+
+/// Starts a call. It is not generic, so that the future is not compiled in the user's crate.
+pub(crate) fn start(
+    session: Result<Session, Error>,
+    fields: &dyn erased_serde::Serialize,
+    conditions: Vec<Condition>,
+    cached: Box<dyn Cached>,
+) -> Pending<'static, bool> {
+    let call = session.and_then(|session| {
+        let update = StatusUpdate::new(&fields, conditions, session.parent.generation, &session.parent.manager);
+        let mut update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
+        // `observedGeneration` would say that an edit was acted on.
+        let is_held = matches!(session.scope.progress().lock().gate, Some(Gate::Closed { has_pending_edit: true, .. }));
+        update.writes_generation = session.state.writes_generation && !is_held;
+        Ok((update, session))
+    });
+    Box::pin(write(call, cached))
+}
+
+async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cached>) -> Result<bool, Error> {
+    let (update, session) = call?;
+    let uid = &session.parent.reference.uid;
+    let fingerprint = Some(update.fingerprint());
+    let last = session.state.record(&session.parent.key, |record| record.status.clone());
+    let last = last.filter(|last| last.seen.has_uid(uid));
+    let is_behind_own_write =
+        session.scope.progress().lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own));
+    // The cache may still show the status from before the last write.
+    let may_be_stale = is_behind_own_write
+        || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(&*cached));
+    let is_unchanged = last.as_ref().is_some_and(|last| last.seen.is(&*cached, &*session.primary));
+    if !may_be_stale && is_unchanged {
+        return Ok(false);
+    }
+
+    let mut verbs = Verbs::new(session.primary.scope().resource.clone(), &update.manager);
+    verbs.force = true;
+    let cached = cached.to_json()?;
+    let digest = last.as_ref().and_then(|last| last.digest).filter(|_| is_unchanged && !is_behind_own_write);
+    let fields = last.and_then(|last| last.fields);
+    let write = StatusWrite::new(update, fields.as_ref(), &cached, rfc3339(system_wall_clock().as_secs()));
+    let mut call = Call { session, verbs, write, fields, has_changed: false };
+    if !may_be_stale && call.write.is_settled(&cached) {
+        call.finish(&cached, fingerprint, None);
+        return Ok(false);
+    }
+    let confirmed = digest.and_then(|digest| digest.confirm(cached, &call.session.primary.scope().resource));
+    if let Some(stored) = call.converge(confirmed).await? {
+        call.finish(&stored, fingerprint, Some(StatusDigest::of(&stored)));
+    }
+    Ok(call.has_changed)
+}
+
+/// Sends the requests that a [`StatusWrite`] asks for.
+struct Call {
+    session: Session,
+    verbs: Verbs,
+    write: StatusWrite,
+    /// Those of the last successful call.
+    fields: Option<StatedFields>,
+    has_changed: bool,
+}
+
+impl Call {
+    /// Returns the object with the wanted status, or `None` if it is gone. `known` replaces the first read.
+    async fn converge(&mut self, mut known: Option<Value>) -> Result<Option<Value>, Error> {
+        let mut conflicts = 0;
+        loop {
+            if known.is_none() {
+                known = self.session.read_parent().await?;
+            }
+            let Some(live) = known.take() else { return Ok(None) };
+            match self.send_steps(live).await {
+                Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
+                Err(error) if error.has_status(404) => {
+                    let Some(_) = self.session.read_parent().await? else { return Ok(None) };
+                    let resource = &self.session.primary.scope().resource;
+                    return Err(Error::Context(format!("{resource} has no status subresource; enable it in the CRD")));
+                }
+                result => return result.map(Some),
+            }
+        }
+    }
+
+    /// Sends at most one patch, and one claim before and after it.
+    async fn send_steps(&mut self, mut live: Value) -> Result<Value, Error> {
+        let mut source = StatusSource::Read;
+        let mut is_patched = false;
+        loop {
+            match self.write.next(&live, source) {
+                StatusStep::Done => return Ok(live),
+                StatusStep::Patch(patch) => {
+                    live = self.send(&live, PatchType::Merge, &patch).await?;
+                    source = StatusSource::Patch;
+                    is_patched = true;
+                }
+                StatusStep::Claim(claim) => {
+                    match self.send(&live, PatchType::Apply, &claim).await {
+                        // A server or an object that does not allow an apply must not block the status.
+                        Err(error) if is_rejection(&error) => {
+                            tracing::debug!("cannot take ownership of status fields: {error}");
+                        }
+                        response => live = response?,
+                    }
+                    if is_patched {
+                        return Ok(live);
+                    }
+                    source = StatusSource::Claim;
+                }
+            }
+        }
+    }
+
+    async fn send(&mut self, live: &Value, kind: PatchType, body: &Value) -> Result<Value, Error> {
+        self.remember(live, None, None);
+        let operation =
+            self.verbs.patch::<DynamicObject>(self.session.parent.key.borrowed(), Some("status"), kind, body)?;
+        let response: Value = decode(&self.session.send(operation).await?)?;
+        self.has_changed |= response["status"] != live["status"];
+        Ok(response)
+    }
+
+    /// Records that `object` has the wanted status.
+    fn finish(&mut self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {
+        self.fields = self.write.stated_fields().or(self.fields.take());
+        self.remember(object, fingerprint, digest);
+    }
+
+    fn remember(&self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {
+        let Session { parent, primary, state, .. } = &self.session;
+        let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
+        let seen = Seen::new(&parent.reference.uid, version, &**primary);
+        let status = StatusRecord { seen, fingerprint, digest, fields: self.fields.clone() };
+        state.record(&parent.key, |record| record.status = Some(status));
+    }
+}
+
+fn is_rejection(error: &Error) -> bool {
+    matches!(error.kind(), ErrorKind::Invalid | ErrorKind::Forbidden | ErrorKind::Rejected) && !error.has_status(404)
+}

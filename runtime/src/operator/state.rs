@@ -1,0 +1,109 @@
+//! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
+
+use super::kinds::ChildKind;
+use super::progress::Progress;
+use super::read_source::ReadSource;
+use super::records::KeyRecord;
+use super::staging::Staging;
+use crate::informer::AnyCache;
+use crate::observe::trace::StatedChild;
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Mutex, Weak};
+use informer_core::__private::{Dependencies, ReadinessRule};
+use informer_core::controller::{Finished, Verdict};
+use informer_core::{Key, Resource};
+use std::collections::HashMap;
+
+/// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
+pub(crate) struct OperatorState {
+    pub(crate) primary: Weak<dyn AnyCache>,
+    pub(crate) field_manager: Option<Arc<str>>,
+    /// An earlier controller of the same informer has the same field manager.
+    pub(crate) is_duplicate: bool,
+    /// `set_status` writes `status.observedGeneration`.
+    pub(crate) writes_generation: bool,
+    pub(crate) kinds: Vec<Box<dyn ChildKind>>,
+    /// A later rule for a resource replaces an earlier one.
+    pub(crate) rules: Vec<(Resource, ReadinessRule)>,
+    pub(crate) staging: Option<Staging>,
+    pub(crate) reads: Vec<Arc<ReadSource>>,
+    pub(crate) records_runs: bool,
+    pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
+}
+
+impl OperatorState {
+    /// Grows whenever a kind of children is installed or removed.
+    pub(crate) fn install_changes(&self) -> u64 {
+        self.kinds.iter().map(|kind| kind.cache().status().install_changes.load(Ordering::SeqCst)).sum()
+    }
+
+    /// Call it before the key can run again.
+    pub(crate) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
+        let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
+    }
+
+    /// Calls `remove` with the dependencies on each source, under their lock.
+    fn remove_reads(&self, key: &Key, remove: impl Fn(&mut Dependencies)) {
+        for source in &self.reads {
+            source.remove_reads(key, &remove);
+        }
+        for kind in &self.kinds {
+            remove(&mut kind.waiting().lock());
+        }
+    }
+
+    /// Lets every delayed repair go ahead. For the test kit.
+    pub(crate) fn skip_repair_delays(&self) {
+        self.records.lock().values_mut().for_each(KeyRecord::skip_repair_delays);
+    }
+
+    /// The children of one reconcile. For the test kit.
+    pub(crate) fn stated_children(&self, progress: &Progress) -> Vec<StatedChild> {
+        let describe = |child @ (kind, key): &(usize, Key)| StatedChild {
+            resource: self.kinds[*kind].resource().to_string(),
+            key: key.clone(),
+            keeps_values: progress.skipped.contains(child) || progress.keeping_values.contains(child),
+        };
+        progress.stated.keys().chain(&progress.skipped).map(describe).collect()
+    }
+
+    /// How many informers of `resource` were passed to `Controller::reads`. For the test kit.
+    pub(crate) fn read_sources(&self, resource: &str) -> usize {
+        self.reads.iter().filter(|source| source.cache.scope().resource.to_string() == resource).count()
+    }
+
+    pub(crate) fn finished(&self, finished: &Finished, trigger: u16) {
+        if self.records_runs {
+            self.record(&finished.key, |record| record.add_run(finished, trigger));
+        }
+        if let Some(record) = self.records.lock().get_mut(&finished.key) {
+            record.drop_deleted_children(&self.kinds);
+        }
+        self.forget_if_deleted(&finished.key);
+    }
+
+    pub(crate) fn forget_if_deleted(&self, key: &Key) {
+        let primary = self.primary.upgrade();
+        let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));
+        if !is_deleted() {
+            return;
+        }
+        self.records.lock().remove(key);
+        self.remove_reads(key, |dependencies| {
+            // Checked again under the lock, because a new object of this name may be registering its reads.
+            if is_deleted() {
+                dependencies.forget(key);
+            }
+        });
+    }
+
+    /// False for a parent that the predicates have never let through.
+    pub(crate) fn has_reached_gate(&self, key: &Key) -> bool {
+        self.records.lock().get(key).is_some_and(|record| record.has_reached_gate)
+    }
+
+    pub(super) fn record<R>(&self, key: &Key, access: impl FnOnce(&mut KeyRecord) -> R) -> R {
+        access(self.records.lock().entry(key.clone()).or_default())
+    }
+}

@@ -8,11 +8,16 @@ pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_u
 pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
 pub use crate::object::json::decode_json;
+pub use crate::operator::children::{Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse};
+pub use crate::operator::children::{ApplyStep, CacheEntry, ChildObject, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use crate::operator::children::{
-    Carried, Note, Notes, Rehearsal, Rewrites, Rival, is_child_of, is_prunable_child_of,
+    ChildMemory, ConfirmedParent, Deletion, Dependents, Desired, Leftover, Note, Notes,
 };
-pub use crate::operator::children::{Cause, Diagnosis, DryRun, DryRunVerdict, Repair};
-pub use crate::operator::children::{ChildStep, Dependents, Desired, Known, Leftover, Parent, Stored, Verified};
+pub use crate::operator::children::{ImmutableField, built_in_immutable_fields, immutable_fields_in_schema};
+pub use crate::operator::children::{
+    Parent, Proof, Refusal, Stored, is_child_of, is_prunable_child_of, unlocated_parent,
+};
+pub use crate::operator::children::{Rewrites, Rival};
 pub use crate::operator::field_mask::FieldMask;
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner};
 pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};

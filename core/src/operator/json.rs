@@ -121,3 +121,15 @@ pub(super) fn union<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Value {
     entries.into_iter().for_each(|entry| merge(&mut all, &entry["fieldsV1"]));
     all
 }
+
+/// True for a value that the server omits in a built-in kind.
+pub(super) fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(flag) => !flag,
+        Value::Number(_) => *value == 0,
+        Value::String(text) => text.is_empty(),
+        Value::Array(list) => list.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+    }
+}

@@ -41,6 +41,9 @@ const EXPIRED_MESSAGES: [&str; 5] = [
     "required revision has been compacted",
 ];
 
+/// Precedes an API version that the server could not convert a custom resource to or from. That too precedes storage.
+pub(crate) const UNKNOWN_VERSION: &str = " an invalid group/version: ";
+
 /// kube-apiserver responds with 500 and one of these if it cannot merge an apply, or cannot reach an admission webhook. Both
 /// precede storage.
 const REJECTED_WITH_500: [&str; 6] = [
@@ -146,7 +149,11 @@ impl Status {
 
 /// True if a write with this response may have been applied, or may still be.
 pub fn may_be_applied(status: &Status) -> bool {
-    status.code > 500 || (status.code == 500 && !REJECTED_WITH_500.iter().any(|text| status.message.starts_with(text)))
+    let is_rejected = || {
+        REJECTED_WITH_500.iter().any(|text| status.message.starts_with(text))
+            || status.message.contains(UNKNOWN_VERSION)
+    };
+    status.code > 500 || (status.code == 500 && !is_rejected())
 }
 
 fn mentions_expiry(message: &str) -> bool {

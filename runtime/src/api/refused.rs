@@ -18,7 +18,7 @@
 
 use super::ApiRequest;
 use crate::error::ApiError;
-use informer_core::__private::{Cause, MessageOrigin, redact};
+use informer_core::__private::{MessageOrigin, Refusal, redact};
 use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
 use serde_json::Value;
@@ -26,19 +26,20 @@ use serde_json::Value;
 impl ApiError {
     /// The error for a `status` received in response to `request`. A Secret's values are removed from its message.
     pub fn new(request: &ApiRequest, mut status: Status) -> Self {
+        let refusal = Refusal::of(&status, &request.name, &[]);
         status.message = if is_about_secrets(request) {
             redact(&status.message, MessageOrigin::Secret(&secret_contents(request)))
         } else {
             redact(&status.message, MessageOrigin::Server)
         };
         let advice = not_found_advice(request, &status);
-        ApiError { request: request.describe(), status, name: request.name.clone(), advice, causes: Vec::new() }
+        ApiError { request: request.describe(), status, name: request.name.clone(), advice, refusal }
     }
 
     /// The error for a response to `request`. The body need not be a Status.
     pub fn from_response(request: &ApiRequest, code: u16, body: &[u8]) -> Self {
-        let causes = if code == 422 { Cause::all(body) } else { Vec::new() };
-        ApiError { causes, ..ApiError::new(request, Status::from_response(code, body)) }
+        let status = Status::from_response(code, body);
+        ApiError { refusal: Refusal::of(&status, &request.name, body), ..ApiError::new(request, status) }
     }
 }
 

@@ -405,6 +405,7 @@ impl<T: Object> ControllerBuilder<T> {
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,
             records: Mutex::default(),
+            former_parents: Mutex::default(),
         }))
     }
 }

@@ -12,9 +12,10 @@ use crate::sync::{Arc, Mutex, Signal};
 use informer_core::__private::Dependencies;
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
+use informer_core::object::Meta;
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
-use informer_core::{Key, LossyObjectMeta, Object};
+use informer_core::{Key, LossyObjectMeta, Object, Resource};
 
 /// Notifications that may wait for a source of a manually populated informer. Backpressure is an error for a feeder, so this
 /// limit only guards against running out of memory.
@@ -42,10 +43,21 @@ impl Sink {
         self.core.enqueue_from(keys, priority, self.trigger);
     }
 
-    fn enqueue_waiting<T: Object>(&self, event: &Notification<T>) {
+    /// For a kind of children: keeps the last state of a deleted one, and enqueues the keys that wait for the object.
+    fn child_changed<T: Object>(&self, resource: &Resource, event: &Notification<T>) {
         let Some(waiting) = &self.waiting else { return };
+        let metadata = event.object().metadata();
         let mut keys = Vec::new();
-        waiting.lock().affected(event.key(), [event.object().metadata()].into_iter(), |_, _| {}, &mut keys);
+        waiting.lock().affected(event.key(), [metadata].into_iter(), |_, _| {}, &mut keys);
+        if matches!(event, Notification::Deleted { .. })
+            && let Some(state) = self.core.scope.operator.upgrade()
+        {
+            let namespace = if self.core.cluster_scoped { "" } else { event.key().namespace() };
+            let owner = metadata.owners().find(|owner| owner.controller).map(|owner| Key::new(namespace, owner.name));
+            for parent in owner.iter().chain(&keys) {
+                state.child_deleted(parent, resource, &event.key().to_key(), event.object());
+            }
+        }
         if !keys.is_empty() {
             self.enqueue(keys, Priority::Normal);
         }
@@ -181,6 +193,7 @@ fn attach<T: Object>(
     may_block: bool,
 ) -> Attached {
     let mapper = Quiet::new(mapper);
+    let resource = informer.resource().clone();
     let (registration, handler) = informer.handler(options, move |event: &Notification<T>| {
         // A predicate may drop the event, so no reconcile need follow.
         if sink.trigger == PRIMARY
@@ -193,7 +206,7 @@ fn attach<T: Object>(
                 staging.parent_changed(&sink.core, event);
             }
         }
-        sink.enqueue_waiting(event);
+        sink.child_changed(&resource, event);
         if predicates.iter().all(|predicate| predicate.passes(event)) {
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);

@@ -16,8 +16,7 @@ pub struct ApiError {
     /// The name of the requested object; empty for a create.
     pub(crate) name: String,
     pub(crate) advice: Option<String>,
-    /// The validation errors of a 422.
-    pub(crate) causes: Vec<informer_core::__private::Cause>,
+    pub(crate) refusal: informer_core::__private::Refusal,
 }
 
 impl ApiError {

@@ -37,7 +37,7 @@ impl OperatorState {
                 [
                     self.kinds[child.kind].resource().kind.to_string(),
                     child.key.to_string(),
-                    child.writes.as_ref().map_or("not by this replica".into(), |writes| ago(writes.last())),
+                    child.memory.writes.as_ref().map_or("not by this replica".into(), |writes| ago(writes.last())),
                     child.warning(now, &self.kinds).unwrap_or_else(|| child.state().into()),
                 ]
             }));
@@ -62,14 +62,14 @@ impl ChildRecord {
         match &self.spared {
             Some(spared) if spared.is_copy => "a copy of a child, which is not pruned",
             Some(_) => "not a child",
-            None if self.success.is_some() => "has run",
-            None if self.last.is_some() && !self.is_unsettled => "applied",
+            None if self.memory.has_run() => "has run",
+            None if self.memory.is_up_to_date() => "applied",
             None => "not applied",
         }
     }
 
     fn warning(&self, now: Time, kinds: &[Box<dyn ChildKind>]) -> Option<String> {
-        let writes = self.writes.as_ref()?;
+        let writes = self.memory.writes.as_ref()?;
         let count = writes.flagged(now)?;
         let rival = writes.rival().map(|rival| format!("; {rival}")).unwrap_or_default();
         Some(format!(

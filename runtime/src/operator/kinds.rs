@@ -5,8 +5,11 @@ use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Dependencies, FieldMask, Parent, is_child_of, is_prunable_child_of};
+use informer_core::__private::{
+    Dependencies, FieldMask, ImmutableField, Parent, is_child_of, is_prunable_child_of, unlocated_parent,
+};
 use informer_core::object::{DecodeError, Meta};
+use informer_core::time::Time;
 use informer_core::{DynamicObject, Key, KeyRef, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
 use serde_json::Value;
@@ -17,6 +20,11 @@ const OWNER_INDEX: &str = "informer:controller-uid";
 
 /// The value in that index of a child that has lost its owner reference.
 const NO_OWNER: &str = "none";
+
+/// The value in that index of a kept child in this namespace that has no owner, and does not say where its parent is.
+fn unlocated(namespace: &str) -> String {
+    format!("unlocated/{namespace}")
+}
 
 /// A cached object of any type.
 pub(crate) trait Cached: Send + Sync {
@@ -69,19 +77,11 @@ fn cached_to_json(
 
 pub(crate) type KeyAndObject = (Key, Box<dyn Cached>);
 
-/// An object, and the preconditions for deleting it.
-pub(crate) struct Target {
-    pub(super) key: Key,
-    pub(super) uid: String,
-    pub(super) version: String,
-}
-
-impl Target {
-    /// Has an empty uid and version if `object` is null.
-    pub(super) fn new(key: &Key, object: &Value) -> Self {
-        let text = |name: &str| object["metadata"][name].as_str().unwrap_or_default().to_string();
-        Target { key: key.clone(), uid: text("uid"), version: text("resourceVersion") }
-    }
+/// What the OpenAPI document has said about a kind.
+#[derive(Clone)]
+pub(crate) struct Schema {
+    pub(super) requested: Time,
+    pub(super) fields: Vec<ImmutableField>,
 }
 
 /// An object that a parent controls, and that its reconciler has not applied.
@@ -100,7 +100,12 @@ pub(crate) trait ChildKind: Send + Sync {
     fn waiting(&self) -> &Arc<Mutex<Dependencies>>;
     /// Set once it was reported that the cache has no owner references.
     fn lacks_owners(&self) -> &AtomicBool;
+    fn schema(&self) -> &Mutex<Option<Schema>>;
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
+    /// Takes an object of this kind, as `Obj<K>`, out of `object`.
+    fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>>;
+    /// The uids that the kept children in this namespace name without saying where to find them.
+    fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error>;
     /// The objects that this parent controls, except those of other field managers.
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     /// The children of this field manager that have no owner and look like those of `parent`, as after a restore.
@@ -113,12 +118,17 @@ struct Managed<K> {
     informer: InformerHandle<K>,
     waiting: Arc<Mutex<Dependencies>>,
     lacks_owners: AtomicBool,
+    schema: Mutex<Option<Schema>>,
 }
 
 pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) -> Box<dyn ChildKind> {
     let owner = |child: &Obj<K>| {
         let uid = child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid);
-        uid.or_else(|| is_prunable_child_of(child.metadata(), None).then_some(NO_OWNER)).map(str::to_string)
+        match uid {
+            Some(uid) => Some(uid.to_string()),
+            None if is_prunable_child_of(child.metadata(), None) => Some(NO_OWNER.into()),
+            None => unlocated_parent(child.metadata()).map(|_| unlocated(child.key().namespace())),
+        }
     };
     // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
     _ = informer.try_index(OWNER_INDEX, owner);
@@ -126,6 +136,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         informer: informer.clone(),
         waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
         lacks_owners: AtomicBool::new(false),
+        schema: Mutex::default(),
     })
 }
 
@@ -152,6 +163,19 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
 
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
         Some(Box::new(self.informer.0.store.get(key)?))
+    }
+
+    fn schema(&self) -> &Mutex<Option<Schema>> {
+        &self.schema
+    }
+
+    fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>> {
+        Some(Box::new(object.downcast_ref::<Obj<K>>()?.clone()))
+    }
+
+    fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error> {
+        let children = self.informer.by_index(OWNER_INDEX).try_get(&unlocated(namespace))?;
+        Ok(children.iter().filter_map(|child| unlocated_parent(child.metadata()).map(String::from)).collect())
     }
 
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error> {

@@ -2,14 +2,14 @@
 
 use super::gate::finish_rollout;
 use super::host::Reconcile;
-use super::kinds::{Target, Unwanted};
+use super::kinds::Unwanted;
 use super::progress::Progress;
 use super::records::{ChildRecord, Spared};
 use super::session::{Deleted, MAX_CONFLICTS, Pending, Session};
 use crate::api::PatchType;
 use crate::error::Error;
 use crate::observe::ChildAction;
-use informer_core::__private::{Dependents, Leftover, Note, Stored};
+use informer_core::__private::{ConfirmedParent, Deletion, Leftover, Note, Proof, Stored};
 use informer_core::{Key, Resource};
 use std::collections::BTreeSet;
 
@@ -51,21 +51,21 @@ async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
     if session.parent.is_terminating || is_waiting {
         return Ok(());
     }
-    let mut pruning = Pruning { session: &session, is_parent_confirmed: false };
+    let mut pruning = Pruning { session: &session, parent: None };
     pruning.delete_unwanted().await?;
     pruning.remove_unwanted_notes().await?;
+    pruning.forget_deleted();
     session.scope.progress().lock().has_finished_pruning = true;
     finish_rollout(&session).await
 }
 
 async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
     let session = session?;
-    if !session.parent.is_terminating {
+    let Some(parent) = session.parent.confirm_deletion() else {
         return Err(Error::Context(format!("{} is not being deleted; use prune_children", session.parent.key)));
-    }
+    };
     session.scope.progress().lock().stated.clear();
-    // A deletion cannot be taken back, so the cached parent is proof enough.
-    let mut pruning = Pruning { session: &session, is_parent_confirmed: true };
+    let mut pruning = Pruning { session: &session, parent: Some(parent) };
     match pruning.delete_unwanted().await? {
         Some(child) => Err(Error::TryAgain(format!("waiting for {child}, which is being deleted"))),
         None => Ok(()),
@@ -90,7 +90,8 @@ impl Progress {
 /// One call of `prune_children` or `delete_children`.
 struct Pruning<'a> {
     session: &'a Session,
-    is_parent_confirmed: bool,
+    /// Set once the parent is confirmed.
+    parent: Option<ConfirmedParent>,
 }
 
 /// An unwanted object and the first decision about it.
@@ -110,7 +111,7 @@ impl Pruning<'_> {
         for (kind, unwanted) in self.unwanted()? {
             candidates.extend(self.examine(kind, unwanted).await?);
         }
-        if candidates.iter().any(|candidate| candidate.decision == Leftover::Delete) {
+        if candidates.iter().any(|candidate| matches!(candidate.decision, Leftover::Delete(_))) {
             self.confirm().await?;
         }
         let mut result = Ok(());
@@ -118,7 +119,7 @@ impl Pruning<'_> {
         for candidate in candidates {
             let name = format!("{} {}", self.resource(candidate.kind).kind, candidate.key);
             match self.settle(candidate).await {
-                Ok(Deleted::Gone | Deleted::AlreadyGone) => {}
+                Ok(Deleted::Gone) => {}
                 Ok(Deleted::Terminating) => remaining = Some(name),
                 Err(error) => result = result.and(Err(error)),
             }
@@ -170,31 +171,31 @@ impl Pruning<'_> {
     }
 
     fn decide(&self, candidate: &mut Candidate, stored: Stored) {
-        let was_applied = self.record(candidate.kind, &candidate.key, |record| record.was_applied(&candidate.uid));
+        let was_applied =
+            self.record(candidate.kind, &candidate.key, |record| record.memory.was_applied(&candidate.uid));
         candidate.decision = self.session.parent.leftover(&stored, was_applied);
         candidate.stored = stored;
     }
 
     async fn read(&self, candidate: &mut Candidate) -> Result<(), Error> {
-        let live = self.session.get::<serde_json::Value>(self.resource(candidate.kind), &candidate.key).await?;
+        let live = self.session.get(self.resource(candidate.kind), &candidate.key).await?;
         let live = live.filter(|live| live["metadata"]["uid"] == candidate.uid);
         self.decide(candidate, live.map_or(Stored::Missing, Stored::Read));
         Ok(())
     }
 
     /// Checks that the reconciler has worked on current inputs.
-    async fn confirm(&mut self) -> Result<(), Error> {
+    async fn confirm(&mut self) -> Result<ConfirmedParent, Error> {
         let Session { scope, state, parent, .. } = self.session;
         // The reconciler may have left out children of a kind that was not installed when it checked.
         if state.install_changes() != scope.install_changes() {
             let why = "because a kind of children was installed or removed during the reconcile";
             return Err(Error::TryAgain(format!("no child of {} was deleted, {why}", parent.key)));
         }
-        if !self.is_parent_confirmed {
-            self.session.confirm_parent().await?;
-            self.is_parent_confirmed = true;
+        match self.parent {
+            Some(confirmed) => Ok(confirmed),
+            None => Ok(*self.parent.insert(self.session.confirm_parent().await?)),
         }
-        Ok(())
     }
 
     /// An object that is no longer ours counts as gone.
@@ -202,14 +203,14 @@ impl Pruning<'_> {
         let mut conflicts = 0;
         loop {
             let result = match &candidate.decision {
-                Leftover::Leave | Leftover::Copy | Leftover::Read => return Ok(Deleted::AlreadyGone),
+                Leftover::Leave | Leftover::Copy | Leftover::Read => return Ok(Deleted::Gone),
                 Leftover::AwaitDeletion => return Ok(Deleted::Terminating),
                 Leftover::Patch(patch) => {
                     let resource = self.resource(candidate.kind);
                     let response = self.session.patch(resource, &candidate.key, PatchType::Merge, patch).await;
-                    response.map(|_| Deleted::AlreadyGone)
+                    response.map(|_| Deleted::Gone)
                 }
-                Leftover::Delete => self.delete(&candidate).await,
+                Leftover::Delete(prunable) => self.delete(&candidate, Proof::Unwanted(*prunable)).await,
             };
             match result {
                 Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
@@ -219,20 +220,19 @@ impl Pruning<'_> {
         }
     }
 
-    async fn delete(&mut self, candidate: &Candidate) -> Result<Deleted, Error> {
-        self.confirm().await?;
+    async fn delete(&mut self, candidate: &Candidate, proof: Proof) -> Result<Deleted, Error> {
+        let deletion = Deletion::new(candidate.stored.object(), proof, self.confirm().await?);
         let resource = self.resource(candidate.kind);
-        let target = Target::new(&candidate.key, candidate.stored.object());
-        let deleted = self.session.delete(resource, &target, Dependents::Delete).await?;
-        self.record(candidate.kind, &candidate.key, |record| {
-            record.last = None;
-            record.carried = None;
-        });
-        if deleted != Deleted::AlreadyGone {
-            let is_cleanup = self.session.parent.is_terminating;
-            let reason = if is_cleanup { "its parent is being deleted" } else { "the reconciler no longer applies it" };
-            self.session.report(ChildAction::Deleted, resource, &candidate.key, reason.into());
-        }
+        let deleted = match self.session.delete(&self.session.verbs(resource), &candidate.key, &deletion).await {
+            // Another client was faster.
+            Err(error) if error.is_not_found() => Deleted::Gone,
+            result => {
+                let (_, deleted) = result?;
+                self.session.report(ChildAction::Deleted, resource, &candidate.key, deletion.reason);
+                deleted
+            }
+        };
+        self.record(candidate.kind, &candidate.key, |record| record.memory.forget_object());
         Ok(deleted)
     }
 
@@ -252,6 +252,12 @@ impl Pruning<'_> {
         let is_wanted = |kind, key: &Key| children.contains(&(kind, key.clone()));
         self.session.state.record(&parent.key, |record| record.retain_successes(is_wanted));
         self.session.patch_parent(&Note::removal(parent, unwanted)).await
+    }
+
+    fn forget_deleted(&self) {
+        let progress = self.session.scope.progress().lock();
+        let is_wanted = |kind, key: &Key| progress.is_wanted(&(kind, key.clone()));
+        self.session.state.record(&self.session.parent.key, |record| record.retain_deleted(is_wanted));
     }
 
     fn resource(&self, kind: usize) -> &Resource {

@@ -1,10 +1,10 @@
-//! [`KeyRecord`]: what a controller remembers about one key. Losing it costs requests, not correctness.
+//! [`KeyRecord`]: what a controller remembers about one key. It is lost in a restart.
 #![cfg_attr(not(feature = "http-server"), allow(dead_code))]
 
 use super::kinds::{Cached, ChildKind};
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Carried, Cause, Diagnosis, Note, Rewrites, StatedFields, StatusDigest, Verified};
+use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -12,6 +12,9 @@ use std::collections::VecDeque;
 
 const MAX_RUNS: usize = 8;
 const MAX_ERROR_CHARS: usize = 300;
+
+/// Bounds the deleted children that are kept for a parent whose reconciler does not prune.
+const MAX_DELETED: usize = 32;
 
 #[derive(Default)]
 pub(crate) struct KeyRecord {
@@ -40,50 +43,12 @@ pub(super) struct StatusRecord {
 pub(super) struct ChildRecord {
     pub(super) kind: usize,
     pub(super) key: Key,
-    /// The latest state that was up to date.
-    pub(super) last: Option<UpToDate>,
-    /// A write was sent since then, so the cache may still show that state wrongly.
-    pub(super) is_unsettled: bool,
+    pub(super) memory: ChildMemory,
     /// The current reconcile has stated it.
     is_stated: bool,
-    pub(super) writes: Option<Rewrites>,
-    pub(super) rejection: Option<Box<Rejection>>,
-    pub(super) success: Option<Box<Success>>,
     pub(super) spared: Option<Box<Spared>>,
-    /// The values of its released fields when it was last seen.
-    pub(super) carried: Option<Carried>,
-}
-
-#[derive(Clone)]
-pub(super) struct UpToDate {
-    pub(super) seen: Seen,
-    pub(super) verified: Verified,
-}
-
-/// A rejected apply that could not be repaired.
-#[derive(Clone)]
-pub(super) struct Rejection {
-    pub(super) circumstances: Circumstances,
-    pub(super) diagnosis: Diagnosis,
-    pub(super) at: Time,
-}
-
-/// What a diagnosis depends on.
-#[derive(Clone, PartialEq, Eq)]
-pub(super) struct Circumstances {
-    pub(super) fingerprint: u64,
-    pub(super) uid: String,
-    /// The object's generation, or its version if it has none.
-    pub(super) state: String,
-    pub(super) causes: Vec<Cause>,
-}
-
-/// The note of a Job that runs once, and the state of the parent when that was last known to have it.
-#[derive(Clone)]
-pub(super) struct Success {
-    pub(super) note: Note,
-    pub(super) parent_uid: String,
-    pub(super) parent_version: Version,
+    /// The last state of the object, from its deletion until the child is applied or pruned.
+    pub(super) deleted: Option<Box<dyn Cached>>,
 }
 
 /// An object that the parent controls, but that pruning has found not to be a child.
@@ -141,21 +106,35 @@ impl KeyRecord {
 
     /// Forgets the success of the Jobs that are no longer wanted.
     pub(super) fn retain_successes(&mut self, is_wanted: impl Fn(usize, &Key) -> bool) {
+        for child in self.children.iter_mut().filter(|child| !is_wanted(child.kind, &child.key)) {
+            child.memory.forget_success();
+        }
+    }
+
+    /// Keeps the last state of a deleted child, so that a new one gets its released values.
+    pub(super) fn child_deleted(&mut self, kind: usize, key: &Key, object: Box<dyn Cached>) {
+        if self.children.iter().filter(|child| child.deleted.is_some()).count() < MAX_DELETED {
+            self.child(kind, key).deleted = Some(object);
+        }
+    }
+
+    /// Call it after pruning: the reconciler does not want the deleted children that it has not applied or skipped.
+    pub(super) fn retain_deleted(&mut self, is_wanted: impl Fn(usize, &Key) -> bool) {
         for child in &mut self.children {
-            child.success.take_if(|_| !is_wanted(child.kind, &child.key));
+            child.deleted.take_if(|_| !is_wanted(child.kind, &child.key));
         }
     }
 
     pub(super) fn skip_repair_delays(&mut self) {
-        self.children.iter_mut().filter_map(|child| child.writes.as_mut()).for_each(Rewrites::skip_delay);
+        self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()).for_each(Rewrites::skip_delay);
     }
 
     /// Call it after each reconcile.
     pub(super) fn drop_deleted_children(&mut self, kinds: &[Box<dyn ChildKind>]) {
         self.children.retain_mut(|child| {
             std::mem::take(&mut child.is_stated)
-                || child.success.is_some()
-                || child.carried.is_some()
+                || child.memory.outlasts_object()
+                || child.deleted.is_some()
                 || kinds[child.kind].cache().has_object(&child.key, None)
         });
     }
@@ -173,19 +152,10 @@ impl ChildRecord {
         ChildRecord {
             kind,
             key: key.clone(),
-            last: None,
-            is_unsettled: false,
+            memory: ChildMemory::default(),
             is_stated: true,
-            writes: None,
-            rejection: None,
-            success: None,
             spared: None,
-            carried: None,
+            deleted: None,
         }
-    }
-
-    /// True if this process has applied the object with this uid.
-    pub(super) fn was_applied(&self, uid: &str) -> bool {
-        self.last.as_ref().is_some_and(|last| last.seen.has_uid(uid))
     }
 }

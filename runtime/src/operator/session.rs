@@ -1,8 +1,7 @@
 //! [`Session`]: one call of a reconciler about its children or status.
 
 use super::host::{Host, Reconcile};
-use super::kinds::Target;
-use super::response::{Header, decode};
+use super::response::decode;
 use super::state::OperatorState;
 use crate::api::adapter::Verbs;
 use crate::api::{DeleteOptions, Operation, PatchType, PropagationPolicy};
@@ -10,9 +9,8 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::observe::{ChildAction, ChildChange, Observed};
 use crate::sync::Arc;
-use informer_core::__private::{Dependents, Parent};
+use informer_core::__private::{ConfirmedParent, Deletion, Dependents, Parent};
 use informer_core::{DynamicObject, Key, Obj, Object, Resource};
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::pin::Pin;
 use std::task::{Poll, Waker};
@@ -51,8 +49,6 @@ pub(super) enum Deleted {
     Gone,
     /// A finalizer or grace period holds the object.
     Terminating,
-    /// Another client was faster.
-    AlreadyGone,
 }
 
 impl Session {
@@ -91,8 +87,12 @@ impl Session {
         self.client.send_request(operation.undecoded())
     }
 
-    pub(super) async fn get<R: DeserializeOwned>(&self, resource: &Resource, key: &Key) -> Result<Option<R>, Error> {
-        match self.send(self.verbs(resource).get::<DynamicObject>(key.borrowed(), None)?).await {
+    pub(super) async fn get_json(&self, resource: &Resource, key: &Key) -> Result<Vec<u8>, Error> {
+        self.send(self.verbs(resource).get::<DynamicObject>(key.borrowed(), None)?).await
+    }
+
+    pub(super) async fn get(&self, resource: &Resource, key: &Key) -> Result<Option<Value>, Error> {
+        match self.get_json(resource, key).await {
             Err(error) if error.is_not_found() => Ok(None),
             response => decode(&response?).map(Some),
         }
@@ -130,27 +130,24 @@ impl Session {
         self.patch(&self.primary.scope().resource, &self.parent.key, PatchType::Merge, patch).await.map(drop)
     }
 
+    /// Sends the only kind of delete that the library makes. Returns the response, and what it says about the object.
     pub(super) async fn delete(
         &self,
-        resource: &Resource,
-        target: &Target,
-        dependents: Dependents,
-    ) -> Result<Deleted, Error> {
+        verbs: &Verbs,
+        key: &Key,
+        deletion: &Deletion,
+    ) -> Result<(Vec<u8>, Deleted), Error> {
         // Some kinds, such as Jobs, orphan their dependents by default.
-        let policy = match dependents {
+        let policy = match deletion.dependents {
             Dependents::Delete => PropagationPolicy::Background,
             Dependents::Orphan => PropagationPolicy::Orphan,
         };
-        let options = DeleteOptions::from(policy).with_uid(&target.uid).with_resource_version(&target.version);
-        let operation = self.verbs(resource).delete::<DynamicObject>(target.key.borrowed(), &options)?;
+        let options = DeleteOptions::from(policy).with_uid(&deletion.uid).with_resource_version(&deletion.version);
+        let operation = verbs.delete::<DynamicObject>(key.borrowed(), &options)?;
         let request = operation.request().clone();
-        match self.send(operation).await {
-            Err(error) if error.is_not_found() => Ok(Deleted::AlreadyGone),
-            response => {
-                let is_gone = request.read_deletion::<DynamicObject>(200, &response?)?.is_gone();
-                Ok(if is_gone { Deleted::Gone } else { Deleted::Terminating })
-            }
-        }
+        let response = self.send(operation).await?;
+        let is_gone = request.read_deletion::<DynamicObject>(200, &response)?.is_gone();
+        Ok((response, if is_gone { Deleted::Gone } else { Deleted::Terminating }))
     }
 
     pub(super) fn controller(&self) -> Result<Arc<dyn Host>, Error> {
@@ -172,13 +169,12 @@ impl Session {
         progress.is_untouched = false;
     }
 
-    pub(super) async fn confirm_parent(&self) -> Result<(), Error> {
-        match self.get::<Header>(&self.primary.scope().resource, &self.parent.key).await? {
-            Some(live) if self.parent.is_current(&live.metadata) => Ok(()),
-            Some(_) | None => Err(Error::TryAgain(format!(
-                "{} has changed on the server, so no child was deleted or adopted",
-                self.parent.key
-            ))),
-        }
+    pub(super) async fn confirm_parent(&self) -> Result<ConfirmedParent, Error> {
+        let live = self.get(&self.primary.scope().resource, &self.parent.key).await?;
+        live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed())
+    }
+
+    pub(super) fn parent_changed(&self) -> Error {
+        Error::TryAgain(format!("{} has changed on the server, so no child was deleted or adopted", self.parent.key))
     }
 }

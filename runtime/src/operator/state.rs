@@ -1,5 +1,6 @@
 //! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
 
+use super::former_parents::FormerParents;
 use super::kinds::ChildKind;
 use super::progress::Progress;
 use super::read_source::ReadSource;
@@ -12,6 +13,7 @@ use crate::sync::{Arc, Mutex, Weak};
 use informer_core::__private::{Dependencies, ReadinessRule};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::{Key, Resource};
+use std::any::Any;
 use std::collections::HashMap;
 
 /// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
@@ -29,6 +31,7 @@ pub(crate) struct OperatorState {
     pub(crate) reads: Vec<Arc<ReadSource>>,
     pub(crate) records_runs: bool,
     pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
+    pub(crate) former_parents: Mutex<FormerParents>,
 }
 
 impl OperatorState {
@@ -80,7 +83,23 @@ impl OperatorState {
         if let Some(record) = self.records.lock().get_mut(&finished.key) {
             record.drop_deleted_children(&self.kinds);
         }
+        self.former_parents.lock().expire(finished.at);
         self.forget_if_deleted(&finished.key);
+    }
+
+    /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind `resource`.
+    pub(crate) fn child_deleted(&self, parent: &Key, resource: &Resource, child: &Key, object: &dyn Any) {
+        let kinds = self
+            .kinds
+            .iter()
+            .enumerate()
+            .filter(|(_, kind)| kind.resource() == resource && kind.cache().covers(child.namespace()));
+        for (index, kind) in kinds {
+            if let Some(object) = kind.as_cached(object) {
+                self.record(parent, |record| record.child_deleted(index, child, object));
+            }
+        }
+        self.forget_if_deleted(parent);
     }
 
     pub(crate) fn forget_if_deleted(&self, key: &Key) {

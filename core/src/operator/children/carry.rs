@@ -4,8 +4,6 @@
 
 use super::desired::Desired;
 use super::note::Note;
-use super::parent::Parent;
-use super::relation::Relation;
 use crate::operator::json::items;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -16,8 +14,8 @@ use serde_json::{Value, json};
 pub struct Carried(pub(super) String);
 
 impl Desired {
-    /// The values of `live` that a new object would not get. `None` if there are none, or `live` is not this parent's child.
-    pub fn carried(&self, parent: &Parent, live: &Value) -> Option<Carried> {
+    /// The values of `live` that a new object would not get, if there are any.
+    pub(super) fn carried(&self, live: &Value) -> Option<Carried> {
         let is_default = |stored: &Value| {
             *stored == json!({"spec": {"replicas": 1}}) && self.initial()["spec"]["replicas"].is_null()
         };
@@ -26,24 +24,24 @@ impl Desired {
             field.extract(live).filter(|stored| Some(stored) != field.extract(self.initial()).as_ref())
         });
         let values: Vec<_> = stored.filter(|stored| !is_default(stored)).collect();
-        let is_ours = || matches!(Relation::of(live, parent, false), Relation::Marked | Relation::Unmarked);
-        (!values.is_empty() && is_ours()).then(|| Carried(Value::from(values).to_string()))
+        (!values.is_empty()).then(|| Carried(Value::from(values).to_string()))
     }
 
-    /// Creates the child with these values, in the fields that are still released.
-    pub fn start_with(&mut self, carried: &Carried) {
-        let values: Value = serde_json::from_str(&carried.0).unwrap_or_default();
-        let mut initial = self.initial().clone();
+    /// The object as it is created, with the `carried` values in the fields that are still released.
+    pub(super) fn new_object(&self, carried: Option<&Carried>) -> Value {
+        let mut object = self.initial().clone();
+        let values: Value = carried.and_then(|carried| serde_json::from_str(&carried.0).ok()).unwrap_or_default();
         for stored in items(&values) {
             for field in self.released.iter().filter(|field| field.is_carried) {
-                field.copy(&mut initial, stored);
+                field.copy(&mut object, stored);
             }
         }
-        self.initial = Some(initial);
+        self.add_records(&mut object);
+        object
     }
 
     /// The note that keeps the values over a restart during a recreation. A Secret's values are not written to its parent.
-    pub fn carrying_note(&self, carried: &Carried) -> Option<Note> {
+    pub(super) fn carrying_note(&self, carried: &Carried) -> Option<Note> {
         (self.recreation().is_some() && !self.is_secret()).then(|| Note::Released(carried.clone()))
     }
 }

@@ -31,6 +31,7 @@ pub(super) struct Options {
     pub(super) run_once: bool,
     pub(super) keep_nulls: bool,
     pub(super) released: Vec<String>,
+    pub(super) immutable: Vec<String>,
 }
 
 /// What happens to the objects that a deleted child owns.
@@ -80,7 +81,10 @@ impl Child {
     }
 
     /// Deletes and creates the child when your desired object changes an immutable field, such as a Job's template. Another
-    /// client's edit, an admission policy or an adoption never causes that.
+    /// client's edit, admission or an adoption never causes that.
+    ///
+    /// The field must be known to be immutable: it is one of a built-in kind, a rule in its CRD requires it to equal its
+    /// `oldSelf`, or [`immutable`](Self::immutable) names it. Any other refusal is returned as an error.
     ///
     /// The old object's contents and dependents are lost, so it cannot be combined with [`keep`](Self::keep) or
     /// [`outlive_parent`](Self::outlive_parent).
@@ -93,6 +97,15 @@ impl Child {
     /// StatefulSet adopts the running Pods and their claims, so this is how to change its `volumeClaimTemplates`.
     pub fn recreate_orphaning(mut self) -> Self {
         self.options.recreate = Some(Dependents::Orphan);
+        self
+    }
+
+    /// Names a field that only a new object can change, for [`recreate`](Self::recreate). Use it where a webhook or a policy
+    /// enforces that. The child is still only deleted after you have changed the field, and the update was refused for it.
+    ///
+    /// `pointer` is a JSON pointer as in [`release`](Self::release), such as `/spec/storageClass`.
+    pub fn immutable(mut self, pointer: &str) -> Self {
+        self.options.immutable.push(pointer.into());
         self
     }
 

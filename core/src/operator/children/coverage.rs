@@ -4,7 +4,7 @@
 //! the order of a keyed list, or about an empty one.
 
 use super::fieldset::{ListKeys, is_apply_of, pair};
-use crate::operator::json::{field, is_leaf, items, managed_fields, members, text, union};
+use crate::operator::json::{field, is_empty, is_leaf, items, managed_fields, members, text, union};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -152,16 +152,5 @@ impl Node<'_> {
             previous = position;
         }
         worst
-    }
-}
-
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(flag) => !flag,
-        Value::Number(_) => *value == 0,
-        Value::String(text) => text.is_empty(),
-        Value::Array(list) => list.is_empty(),
-        Value::Object(fields) => fields.is_empty(),
     }
 }

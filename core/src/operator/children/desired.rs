@@ -2,7 +2,9 @@
 
 use super::child::{Child, Dependents, Options};
 use super::coverage::is_built_in;
-use super::marker::{ANNOTATION, Marker};
+use super::former_parent::PARENT_ANNOTATION;
+use super::immutable::{FIELDS_ANNOTATION, ImmutableField, Pointer};
+use super::marker::{ANNOTATION, Marker, OWN_ANNOTATIONS};
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;
 use super::release::Released;
@@ -42,13 +44,25 @@ pub struct Desired {
     pub selector: Option<LabelSelector>,
     /// The fields that are kept up to date.
     pub(super) body: Value,
+    /// The body as the reconciler has stated it, once a repair has given `body` the values that admission has stored.
+    original: Option<Value>,
     /// The body with the values of released fields, if it has any.
     pub(super) initial: Option<Value>,
     /// The fields that are left to other managers: those that the options release, and those that always are.
     pub(super) released: Vec<Released>,
     /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
     pub(super) ttl: Option<Value>,
+    /// The fields that the options name as immutable.
+    pub(super) named_fields: Vec<ImmutableField>,
+    pub(super) records: Records,
     pub(super) options: Options,
+}
+
+/// The annotations that are written with a child, but are neither hashed nor compared.
+#[derive(Default)]
+pub(super) struct Records {
+    pub(super) fields: Option<String>,
+    pub(super) parent: Option<String>,
 }
 
 impl Desired {
@@ -78,7 +92,20 @@ impl Desired {
         for field in &released {
             field.remove_from(&mut body)?;
         }
-        let mut desired = Desired { key, fingerprint: 0, selector: None, body, initial, released, ttl, options };
+        let named_fields = named_fields(&body, &options)?;
+        let mut desired = Desired {
+            key,
+            fingerprint: 0,
+            selector: None,
+            body,
+            original: None,
+            initial,
+            released,
+            ttl,
+            named_fields,
+            records: Records::default(),
+            options,
+        };
         desired.add_marker(parent);
         Ok((desired, resource))
     }
@@ -105,7 +132,35 @@ impl Desired {
 
     /// The object as it is created.
     pub fn initial(&self) -> &Value {
-        self.initial.as_ref().unwrap_or(&self.body)
+        self.initial.as_ref().unwrap_or(self.stated())
+    }
+
+    /// The fields that are kept up to date, as the reconciler has stated them.
+    pub(super) fn stated(&self) -> &Value {
+        self.original.as_ref().unwrap_or(&self.body)
+    }
+
+    /// Applies `body` to the stored object from now on. A new object still gets what was stated.
+    pub(super) fn continue_with(&mut self, body: Value) {
+        let stated = core::mem::replace(&mut self.body, body);
+        self.original.get_or_insert(stated);
+    }
+
+    pub(super) fn add_records(&self, object: &mut Value) {
+        for (name, record) in [(FIELDS_ANNOTATION, &self.records.fields), (PARENT_ANNOTATION, &self.records.parent)] {
+            if let Some(record) = record {
+                object["metadata"]["annotations"][name] = record.as_str().into();
+            }
+        }
+    }
+
+    /// True for a Job with `run_once`.
+    pub fn runs_once(&self) -> bool {
+        self.options.run_once
+    }
+
+    pub(super) fn is_built_in(&self) -> bool {
+        is_built_in(&self.body)
     }
 
     /// Whether the child gets an owner reference. It does not if it outlives its parent.
@@ -119,22 +174,16 @@ impl Desired {
     }
 
     /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
-    pub fn recreation(&self) -> Option<Dependents> {
+    pub(super) fn recreation(&self) -> Option<Dependents> {
         self.options.recreate.filter(|_| !self.options.create_only)
     }
 
     /// True if the body states a null, which a merge patch would take for a removal.
-    pub fn has_nulls(&self) -> bool {
+    pub(super) fn has_nulls(&self) -> bool {
         fn has_null_member(value: &Value) -> bool {
             members(value).any(|(_, member)| member.is_null() || has_null_member(member))
         }
         self.options.keep_nulls && has_null_member(&self.body)
-    }
-
-    /// Whether a new object would select the Pods of `live`. If not, they would keep running without an owner.
-    pub fn selects_pods_of(&self, live: &Value) -> bool {
-        let labels = &live["spec"]["template"]["metadata"]["labels"];
-        members(&self.body["spec"]["selector"]["matchLabels"]).all(|(name, value)| labels[name] == *value)
     }
 
     pub(super) fn marker(&self) -> &Value {
@@ -190,9 +239,7 @@ fn normalize_child(body: &mut Value, options: &Options) {
 fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
     let mut released = Vec::new();
     for pointer in &options.released {
-        // A Secret's `stringData` has been moved to `data`.
-        let key = pointer.strip_prefix("/stringData").filter(|_| is_secret(body));
-        released.push(Released::parse(&key.map_or(pointer.clone(), |key| format!("/data{key}")))?);
+        released.push(Released::parse(&stored_pointer(pointer, body))?);
     }
     let omits = |pointer: &str| !body["spec"].is_array() && body.pointer(pointer).is_none();
     if omits(REPLICAS) {
@@ -208,6 +255,27 @@ fn released(body: &Value, options: &Options) -> Result<Vec<Released>, String> {
         released.push(Released::parse("/spec/ttlSecondsAfterFinished")?.not_carried());
     }
     Ok(released)
+}
+
+fn named_fields(body: &Value, options: &Options) -> Result<Vec<ImmutableField>, String> {
+    let parse = |text: &String| {
+        let pointer = Pointer::new(&stored_pointer(text, body));
+        if !pointer.is_well_formed()
+            || matches!(pointer.0[0].as_str(), "apiVersion" | "kind" | "metadata" | "status" | "*")
+        {
+            return Err(format!(
+                "cannot name {text:?} as immutable: write a JSON pointer into the contents, such as \"/spec/class\""
+            ));
+        }
+        Ok(ImmutableField::named(pointer))
+    };
+    options.immutable.iter().map(parse).collect()
+}
+
+/// A Secret's `stringData` has been moved to `data`.
+fn stored_pointer(pointer: &str, body: &Value) -> String {
+    let key = pointer.strip_prefix("/stringData").filter(|_| is_secret(body));
+    key.map_or(pointer.into(), |key| format!("/data{key}"))
 }
 
 fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> Result<&'a Resource, String> {
@@ -264,7 +332,7 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: 
     }
     match metadata.get_mut("annotations") {
         Some(Value::Object(annotations)) => {
-            annotations.remove(ANNOTATION);
+            annotations.retain(|name, _| !OWN_ANNOTATIONS.contains(&name.as_str()));
         }
         Some(_) => return Err(format!("metadata.annotations of {key} is not an object")),
         None => {}

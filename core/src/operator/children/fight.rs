@@ -74,7 +74,7 @@ impl Desired {
 }
 
 /// The latest writes in a row to one child.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Rewrites {
     count: u32,
     last: Time,

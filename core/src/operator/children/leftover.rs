@@ -22,8 +22,12 @@ pub enum Leftover {
     /// The object is kept. Send this merge patch, without which the garbage collector may not find its owner.
     Patch(Value),
     /// Delete it.
-    Delete,
+    Delete(Prunable),
 }
+
+/// The proof that an object is a child of this parent and this controller, and may be pruned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Prunable(());
 
 impl Parent {
     /// True if the metadata alone shows that [`leftover`](Self::leftover) would leave the object.
@@ -84,5 +88,9 @@ impl Parent {
 }
 
 fn deletion(live: &Value) -> Leftover {
-    if live["metadata"]["deletionTimestamp"].is_null() { Leftover::Delete } else { Leftover::AwaitDeletion }
+    if live["metadata"]["deletionTimestamp"].is_null() {
+        Leftover::Delete(Prunable(()))
+    } else {
+        Leftover::AwaitDeletion
+    }
 }

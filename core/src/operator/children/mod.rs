@@ -1,47 +1,59 @@
-//! Decides which request, if any, brings a child to its desired state.
+//! Applies and prunes children.
+//!
+//! [`Apply`] is the state machine of one call. It asks [`step`] which write, if any, the stored object needs:
 //!
 //! ```text
 //! missing ─────────────────────────────────► Apply, which fails if it exists after all
 //! ours ── same marker, no drift ───────────► Done
 //!   └── the apply removes no field ────────► Apply
 //! anything else ── Read ──┬─ may be ours ──► Patch its field ownership if needed, then Apply
-//!                         └─ otherwise ────► error
-//! Apply is rejected with 422 ── dry runs ──► repair, recreate or error
+//!                         └─ otherwise ────► NameTaken
 //! ```
 //!
-//! Every write has the version that it was decided on as a precondition. After a conflict, read the object and decide again.
+//! Every write has the version that it was decided on as a precondition. Every delete is a [`Deletion`], which takes a proof.
 
+mod apply;
 mod carry;
 mod child;
 mod coverage;
+mod deletion;
 mod desired;
 mod fieldset;
 mod fight;
+mod former_parent;
+mod immutable;
 mod leftover;
 mod marker;
+mod memory;
 mod note;
-mod once;
 mod ownership;
 mod parent;
+mod refusal;
 mod rehearsal;
 mod relation;
 mod release;
 mod repair;
+mod selector;
 mod step;
 #[cfg(test)]
 mod tests;
 
-pub use carry::Carried;
+pub use apply::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildObject};
+pub use apply::{Apply, ApplyMode, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use child::{Child, Dependents, IntoChild};
 pub(super) use coverage::is_built_in_group;
+pub use deletion::{Deletion, Proof};
 pub use desired::Desired;
 pub use fight::{Rewrites, Rival};
+pub use former_parent::unlocated_parent;
+pub use immutable::table::built_in_immutable_fields;
+pub use immutable::{ImmutableField, immutable_fields_in_schema};
 pub use leftover::Leftover;
-pub(super) use marker::ANNOTATION;
+pub(super) use marker::OWN_ANNOTATIONS;
 pub use marker::{is_child_of, is_prunable_child_of};
+pub use memory::ChildMemory;
 pub(super) use note::NOTE_PREFIX;
 pub use note::{Note, Notes};
-pub use parent::Parent;
-pub use rehearsal::Rehearsal;
-pub use repair::{Cause, Diagnosis, DryRun, Repair, Verdict as DryRunVerdict};
-pub use step::{ChildStep, Known, Stored, Verified};
+pub use parent::{ConfirmedParent, Parent};
+pub use refusal::Refusal;
+pub use step::Stored;

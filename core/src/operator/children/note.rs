@@ -5,7 +5,7 @@
 use super::carry::Carried;
 use super::parent::Parent;
 use crate::object::{Key, Meta, Resource};
-use crate::operator::json::hash;
+use crate::operator::json::{hash, members, text};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -83,6 +83,12 @@ impl Notes {
     /// Ignores notes of an unknown format.
     pub fn of(parent: &impl Meta, manager: &str) -> Self {
         Notes::parse(&mut parent.annotations(), manager)
+    }
+
+    /// The notes of a parent that is given as JSON.
+    pub(super) fn of_json(parent: &Value, manager: &str) -> Self {
+        let annotations = members(&parent["metadata"]["annotations"]);
+        Notes::parse(&mut annotations.map(|(name, value)| (name.as_str(), text(value))), manager)
     }
 
     fn parse(annotations: &mut dyn Iterator<Item = (&str, &str)>, manager: &str) -> Self {

@@ -6,9 +6,10 @@ use super::fieldset::{ListKeys, is_apply_of, subtract, unstated};
 use super::parent::Parent;
 use super::relation::Relation;
 use super::release::Released;
-use crate::operator::json::{field, is_leaf, managed_fields, members, remove, text, union};
+use crate::operator::json::{field, is_empty, is_leaf, managed_fields, members, remove, text, union};
 use alloc::format;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use serde_json::{Value, json};
 
 /// The entries of one object.
@@ -29,10 +30,12 @@ impl Ownership {
     /// Merges the entries of the object's previous authors into ours, and that of an earlier repair.
     pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
         let repairer = parent.repair_manager();
+        let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { Value::Null };
         let is_ours = |entry: &Value| {
-            text(&entry["subresource"]).is_empty()
-                && entry["apiVersion"] == body["apiVersion"]
-                && (entry["manager"] == repairer || is_author(entry, body, parent, relation))
+            is_comparable(entry, body)
+                && (entry["manager"] == repairer
+                    || entry["manager"] == main_author
+                    || is_author(entry, parent, relation))
         };
         let (authors, others): (Vec<_>, Vec<_>) = core::mem::take(&mut self.others).into_iter().partition(is_ours);
         self.others = others;
@@ -56,6 +59,22 @@ impl Ownership {
             "fieldsType": "FieldsV1", "fieldsV1": set,
         });
         self.is_changed = true;
+    }
+
+    /// The field manager that owns most of what `body` states; null if none owns any. Others have only edited the object.
+    fn main_author(&self, body: &Value) -> Value {
+        let all = union(&self.others);
+        let overlap = |entry: &Value| {
+            let contents = members(body).filter(|(name, _)| *name != "metadata");
+            contents.map(|(name, value)| shared_values(value, field(&entry["fieldsV1"], name), field(&all, name))).sum()
+        };
+        let entries =
+            self.others.iter().filter(|entry| is_comparable(entry, body)).map(|entry| (overlap(entry), entry));
+        // Of two that own as much, the earlier writer.
+        let most = entries
+            .filter(|(count, _)| *count > 0)
+            .max_by_key(|(count, entry): &(usize, _)| (*count, Reverse(text(&entry["time"]))));
+        most.map_or(Value::Null, |(_, entry)| entry["manager"].clone())
     }
 
     pub(super) fn release(&mut self, released: &Released, live: &Value) {
@@ -102,8 +121,13 @@ impl Ownership {
     }
 }
 
+/// True if the paths of `entry` are those of `body`.
+fn is_comparable(entry: &Value, body: &Value) -> bool {
+    text(&entry["subresource"]).is_empty() && entry["apiVersion"] == body["apiVersion"]
+}
+
 /// True if the fields of `entry` should go unless we state them.
-fn is_author(entry: &Value, body: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
+fn is_author(entry: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
     let set = &entry["fieldsV1"];
     let has_our_name = entry["manager"] == *parent.manager;
     match relation {
@@ -114,20 +138,25 @@ fn is_author(entry: &Value, body: &Value, parent: &Parent, relation: &Relation<'
             let reference = format!("k:{}", json!({"uid": parent.reference.uid}));
             has_our_name || !set["f:metadata"]["f:ownerReferences"][&reference].is_null()
         }
-        Relation::Unowned => {
-            has_our_name || members(body).any(|(name, value)| name != "metadata" && overlaps(value, field(set, name)))
-        }
+        Relation::Unowned => has_our_name,
     }
 }
 
-fn overlaps(body: &Value, set: &Value) -> bool {
-    match body {
-        _ if is_leaf(set) => true,
-        Value::Array(list) => {
-            let steps = ListKeys::of(set).steps_of(list);
-            list.iter().zip(steps).any(|(item, step)| step.is_some_and(|step| overlaps(item, &set[step])))
-        }
-        Value::Object(fields) => fields.iter().any(|(name, value)| overlaps(value, field(set, name))),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+/// Counts the values in `body` that `set` has. `all` is the union of all sets.
+///
+/// A client that applies anything inside a list item or a map also owns the item's key, or the map. Those do not count.
+fn shared_values(body: &Value, set: &Value, all: &Value) -> usize {
+    if is_leaf(set) {
+        return usize::from(is_leaf(all) && !is_empty(body));
     }
+    let Some(list) = body.as_array() else {
+        return members(body).map(|(name, value)| shared_values(value, field(set, name), field(all, name))).sum();
+    };
+    let keys = ListKeys::of(set);
+    let in_item = |(item, step): (&Value, Option<&str>)| {
+        let Some(step) = step else { return 0 };
+        let values = members(item).filter(|(name, _)| !keys.names.contains(name));
+        values.map(|(name, value)| shared_values(value, field(&set[step], name), field(&all[step], name))).sum()
+    };
+    list.iter().zip(keys.steps_of(list)).map(in_item).sum()
 }

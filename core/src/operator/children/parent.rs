@@ -6,10 +6,11 @@ use crate::object::{
     Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Version, controller_reference,
 };
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
+use serde_json::Value;
 
 /// The object that is being reconciled, as the reconciler saw it.
 pub struct Parent {
@@ -31,6 +32,18 @@ pub struct Parent {
     labels_and_annotations: u64,
 }
 
+/// The proof that what the reconciler wants follows from the parent that the server has.
+#[derive(Clone, Copy, Debug)]
+pub struct ConfirmedParent {
+    is_terminating: bool,
+}
+
+impl ConfirmedParent {
+    pub(super) fn is_terminating(self) -> bool {
+        self.is_terminating
+    }
+}
+
 impl Parent {
     /// Describes the parent `object` of a reconcile. Fails if the object was not read from a server.
     pub fn new<T: Object>(object: &Obj<T>, manager: Arc<str>) -> Result<Self, OwnerError> {
@@ -48,8 +61,20 @@ impl Parent {
         })
     }
 
-    /// True if `live` is not being deleted, and differs at most in its status, finalizers and notes.
-    pub fn is_current(&self, live: &LossyObjectMeta) -> bool {
+    /// Checks the parent against `live`, the object on the server. `None` if that is being deleted, or differs in more than its
+    /// status, finalizers and notes.
+    pub fn confirm(&self, live: &Value) -> Option<ConfirmedParent> {
+        // Only text keeps the fields that are stored as raw JSON.
+        let metadata = serde_json::from_str(&live["metadata"].to_string()).ok()?;
+        self.is_current(&metadata).then_some(ConfirmedParent { is_terminating: false })
+    }
+
+    /// Confirms a parent that is being deleted. That cannot be taken back, so it needs no request.
+    pub fn confirm_deletion(&self) -> Option<ConfirmedParent> {
+        self.is_terminating.then_some(ConfirmedParent { is_terminating: true })
+    }
+
+    pub(super) fn is_current(&self, live: &LossyObjectMeta) -> bool {
         let has_same_inputs = self.generation.is_some()
             && self.generation == live.generation
             && self.labels_and_annotations == labels_and_annotations(live);

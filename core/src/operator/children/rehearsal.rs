@@ -7,34 +7,34 @@ use crate::operator::json::{items, members, remove, text};
 use serde_json::{Map, Value};
 
 /// A stored object, and what the writes so far would have made of it.
-pub struct Rehearsal {
+pub(super) struct Rehearsal {
     stored: Value,
     current: Value,
 }
 
 impl Rehearsal {
     /// Starts from `stored`, the object as the server has it.
-    pub fn new(stored: Value) -> Self {
+    pub(super) fn new(stored: Value) -> Self {
         Rehearsal { current: stored.clone(), stored }
     }
 
     /// The object on the server.
-    pub fn stored(&self) -> &Value {
+    pub(super) fn stored(&self) -> &Value {
         &self.stored
     }
 
     /// The object after the patches, on which the next step is decided.
-    pub fn current(&self) -> &Value {
+    pub(super) fn current(&self) -> &Value {
         &self.current
     }
 
     /// Applies a merge patch to the current object.
-    pub fn merge(&mut self, patch: &Value) {
+    pub(super) fn merge(&mut self, patch: &Value) {
         merge(&mut self.current, patch);
     }
 
     /// Applies a JSON patch, all of whose operations are `replace`.
-    pub fn replace(&mut self, patch: &Value) {
+    pub(super) fn replace(&mut self, patch: &Value) {
         for operation in items(patch) {
             if let Some(value) = self.current.pointer_mut(text(&operation["path"])) {
                 value.clone_from(&operation["value"]);
@@ -43,7 +43,7 @@ impl Rehearsal {
     }
 
     /// The merge patch of the stored object that has the effect of all patches, followed by an apply of `body` if there is one.
-    pub fn as_patch(&self, parent: &Parent, body: Option<&Value>) -> Value {
+    pub(super) fn as_patch(&self, parent: &Parent, body: Option<&Value>) -> Value {
         let wanted = match body {
             Some(body) => applied(body, &self.current, &parent.manager),
             None => editable(&self.current),
@@ -53,7 +53,7 @@ impl Rehearsal {
 }
 
 /// Applies a JSON merge patch (RFC 7386).
-fn merge(target: &mut Value, patch: &Value) {
+pub(super) fn merge(target: &mut Value, patch: &Value) {
     if !patch.is_object() {
         return target.clone_from(patch);
     }

@@ -48,8 +48,8 @@ impl<'a> Relation<'a> {
         }
     }
 
-    /// Why the object may not be written, if it may not. `is_parent` tells whether a uid is that of an existing parent.
-    pub(super) fn conflict(&self, may_adopt: bool, is_parent: &dyn Fn(&str) -> bool) -> Option<String> {
+    /// Why the object may not be written, if it may not.
+    pub(super) fn conflict(&self, may_adopt: bool) -> Option<String> {
         match self {
             Relation::Controlled(owner) => Some(format!(
                 "it is controlled by the {} {} with uid {}",
@@ -57,10 +57,6 @@ impl<'a> Relation<'a> {
                 owner["name"],
                 owner["uid"]
             )),
-            // A child that outlives its parent has no owner reference to say so.
-            Relation::Inherited(marker) if marker.keep && is_parent(marker.parent_uid) => {
-                Some(format!("it belongs to the parent with uid {}", marker.parent_uid))
-            }
             Relation::OtherManager(manager) if !may_adopt => {
                 Some(format!("it is managed by {manager:?}; use Child::adopt to take it over"))
             }

@@ -1,6 +1,7 @@
 //! [`Released`]: a field that is left to other clients, and keeps its stored value.
 
 use super::fieldset::{ListKeys, select, subtract};
+use super::immutable::Pointer;
 use crate::operator::json::{field, is_leaf, items, remove, text};
 use alloc::format;
 use alloc::string::String;
@@ -22,22 +23,21 @@ const RESERVED: [&str; 8] = [
 /// The path of a field that is left to other clients.
 #[derive(Clone, Debug)]
 pub(super) struct Released {
-    /// The segments of a JSON pointer. In a list, a segment is the `name` of an item, or `*` for all items that have one.
-    path: Vec<String>,
+    /// In a list, a segment is the `name` of an item, or `*` for all items that have one.
+    path: Pointer,
     /// A child that is created again gets the value that it had.
     pub(super) is_carried: bool,
 }
 
 impl Released {
     pub(super) fn parse(pointer: &str) -> Result<Self, String> {
-        let segments = pointer.strip_prefix('/').unwrap_or_default().split('/');
-        let segments: Vec<_> = segments.map(|segment| segment.replace("~1", "/").replace("~0", "~")).collect();
-        if segments.iter().any(String::is_empty) {
+        let path = Pointer::new(pointer);
+        if !path.is_well_formed() {
             Err(format!("cannot release {pointer:?}: write a JSON pointer such as \"/spec/replicas\""))
         } else if RESERVED.contains(&pointer) || pointer.starts_with("/metadata/ownerReferences/") {
             Err(format!("cannot release {pointer:?}, because it identifies the child"))
         } else {
-            Ok(Released { path: segments, is_carried: true })
+            Ok(Released { path, is_carried: true })
         }
     }
 
@@ -47,32 +47,32 @@ impl Released {
 
     /// A partial object with only this field of `object`, and the names of the items around it.
     pub(super) fn extract(&self, object: &Value) -> Option<Value> {
-        extract(object, &self.path)
+        extract(object, &self.path.0)
     }
 
     /// Sets the field to its value in `source`, if it has one there.
     pub(super) fn copy(&self, body: &mut Value, source: &Value) {
-        preserve(body, source, &json!({}), &self.path);
+        preserve(body, source, &json!({}), &self.path.0);
     }
 
     /// Gives the list items that `live` does not have yet their initial values.
     pub(super) fn initialize_new_items(&self, body: &mut Value, initial: &Value, live: &Value) {
-        initialize_new_items(body, initial, live, &self.path);
+        initialize_new_items(body, initial, live, &self.path.0);
     }
 
     /// True if `path` is this field or lies in it. A list item is given by its name.
-    pub(super) fn contains<'a>(&self, mut path: impl Iterator<Item = &'a str>) -> bool {
-        self.path.iter().all(|segment| path.next().is_some_and(|name| segment == "*" || segment == name))
+    pub(super) fn contains(&self, path: &[&str]) -> bool {
+        self.path.strip_from(path).is_some()
     }
 
     pub(super) fn remove_from(&self, body: &mut Value) -> Result<(), String> {
-        remove_from(body, &self.path).map_err(|why| format!("cannot release \"/{}\": {why}", self.path.join("/")))
+        remove_from(body, &self.path.0).map_err(|why| format!("cannot release \"{}\": {why}", self.path))
     }
 
     /// Takes the field out of our set. An apply removes what is in the set and is no longer stated.
     pub(super) fn disown(&self, set: &mut Value, live: &Value) {
         let mut paths = Vec::new();
-        find(set, live, &self.path, &mut Vec::new(), &mut paths);
+        find(set, live, &self.path.0, &mut Vec::new(), &mut paths);
         for path in paths {
             let part = select(set, &path);
             subtract(set, &part);
@@ -81,7 +81,7 @@ impl Released {
 
     /// Completes `body` where leaving the field out is not enough to keep it. `owned` is the union of all sets.
     pub(super) fn preserve(&self, body: &mut Value, live: &Value, owned: &Value) {
-        preserve(body, live, owned, &self.path);
+        preserve(body, live, owned, &self.path.0);
     }
 }
 

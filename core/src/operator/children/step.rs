@@ -1,9 +1,10 @@
 //! [`ChildStep`]: the next request that brings a child to its desired state.
 
+use super::carry::Carried;
 use super::child::Options;
 use super::coverage::{Coverage, coverage, is_built_in};
 use super::desired::{Desired, controller, owners_with, owners_without};
-use super::marker::ANNOTATION;
+use super::marker::{ANNOTATION, Marker};
 use super::ownership::Ownership;
 use super::parent::Parent;
 use super::relation::Relation;
@@ -26,11 +27,11 @@ const SERVICE_ACCOUNT: [&str; 2] = ["serviceAccountName", "serviceAccount"];
 
 /// A state of a child that is known to match a desired body.
 #[derive(Clone, Copy, Debug)]
-pub struct Verified {
+pub(super) struct Verified {
     /// The [`Desired::fingerprint`].
-    pub fingerprint: u64,
+    pub(super) fingerprint: u64,
     /// The child's generation then.
-    pub generation: Option<i64>,
+    pub(super) generation: Option<i64>,
 }
 
 /// What is known about the stored object.
@@ -63,27 +64,33 @@ impl Stored {
 }
 
 /// What the controller knows besides the object.
-#[derive(Clone, Copy)]
-pub struct Known<'a> {
+#[derive(Default)]
+pub(super) struct Known {
     /// An earlier state of the object with the same uid.
-    pub verified: Option<Verified>,
+    pub(super) verified: Option<Verified>,
     /// This process has applied the object with the same uid for this parent.
-    pub was_applied: bool,
+    pub(super) was_applied: bool,
     /// [`ChildStep::ConfirmParent`] is done.
-    pub is_parent_confirmed: bool,
-    /// Tells whether a uid is that of an existing parent.
-    pub is_parent: &'a dyn Fn(&str) -> bool,
+    pub(super) is_parent_confirmed: bool,
+    /// The uid that [`ChildStep::CheckFormerParent`] has shown to be gone.
+    pub(super) deleted_parent: Option<String>,
+    /// The values that a new object gets.
+    pub(super) carried: Option<Carried>,
 }
 
 /// The next request for a child.
 #[derive(Debug, PartialEq, Eq)]
-pub enum ChildStep {
+pub(super) enum ChildStep {
     /// None is needed.
     Done,
     /// Read the object from the server.
     Read,
-    /// Check that the parent [is current](Parent::is_current) on the server, and decide again.
+    /// Check that the parent [is current](Parent::confirm) on the server, and decide again.
     ConfirmParent,
+    /// Check that the server no longer has the parent with this uid, and decide again.
+    CheckFormerParent(String),
+    /// The object may not be written, for this reason.
+    NameTaken(String),
     /// An object of this name is being deleted. The child can be created once it is gone.
     AwaitDeletion,
     /// Send this merge patch, and decide again with the response.
@@ -116,30 +123,29 @@ enum Need {
 }
 
 impl Desired {
-    /// Returns the next request, or why the name is taken.
-    pub fn next_step(&self, parent: &Parent, stored: &Stored, known: Known<'_>) -> Result<ChildStep, String> {
+    pub(super) fn next_step(&self, parent: &Parent, stored: &Stored, known: &Known) -> ChildStep {
         match stored {
-            Stored::Missing => Ok(self.step_to_create()),
-            Stored::Cached(live) => Ok(self.step_from_cache(parent, live, known)),
+            Stored::Missing => self.step_to_create(known.carried.as_ref()),
+            Stored::Cached(live) => self.step_from_cache(parent, live, known),
             Stored::Read(live) => self.step_from_server(parent, live, known),
         }
     }
 
     /// Why writing `live` adopts it, if it does.
-    pub fn adoption(&self, parent: &Parent, live: &Value, was_applied: bool) -> Option<String> {
+    pub(super) fn adoption(&self, parent: &Parent, live: &Value, was_applied: bool) -> Option<String> {
         let lacks_owner = self.has_owner() && controller(&live["metadata"]).is_none();
         Relation::of(live, parent, was_applied).adoption(lacks_owner)
     }
 
-    fn step_to_create(&self) -> ChildStep {
-        let mut body = self.initial().clone();
+    fn step_to_create(&self, carried: Option<&Carried>) -> ChildStep {
+        let mut body = self.new_object(carried);
         add_anchor(&mut body);
         body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
         ChildStep::Apply(body)
     }
 
     /// The cache decides only the two common cases: nothing to do, and an apply that removes nothing.
-    fn step_from_cache(&self, parent: &Parent, live: &Value, known: Known<'_>) -> ChildStep {
+    fn step_from_cache(&self, parent: &Parent, live: &Value, known: &Known) -> ChildStep {
         if Relation::of(live, parent, false) != Relation::Marked
             || !self.has_right_owner(parent, live)
             || is_terminating(live)
@@ -165,23 +171,29 @@ impl Desired {
         (ownership.dropped(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
     }
 
-    fn step_from_server(&self, parent: &Parent, live: &Value, known: Known<'_>) -> Result<ChildStep, String> {
+    fn step_from_server(&self, parent: &Parent, live: &Value, known: &Known) -> ChildStep {
         if is_terminating(live) {
-            return Ok(ChildStep::AwaitDeletion);
+            return ChildStep::AwaitDeletion;
         }
         let relation = Relation::of(live, parent, known.was_applied);
-        if let Some(conflict) = relation.conflict(self.options.adopt, known.is_parent) {
-            return Err(conflict);
+        if let Some(conflict) = relation.conflict(self.options.adopt) {
+            return ChildStep::NameTaken(conflict);
         }
-        Ok(match self.need(parent, live, &relation, known) {
+        // A child that outlives its parent has no owner reference to show that it still has one.
+        if let Relation::Inherited(Marker { keep: true, parent_uid, .. }) = relation {
+            if controller(&live["metadata"]).is_none() && known.deleted_parent.as_deref() != Some(parent_uid) {
+                return ChildStep::CheckFormerParent(parent_uid.into());
+            }
+        }
+        match self.need(parent, live, &relation, known) {
             Need::ConfirmedParent => ChildStep::ConfirmParent,
             Need::Nothing => ChildStep::Done,
             Need::Metadata { labels } => self.patch_metadata(parent, live, labels),
             Need::Contents => self.step_to_update(parent, live, &relation),
-        })
+        }
     }
 
-    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, known: Known<'_>) -> Need {
+    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, known: &Known) -> Need {
         // The garbage collector removes the reference when the parent is deleted with the orphan policy.
         let is_controlled = controller(&live["metadata"]).is_some();
         if !is_controlled && (self.has_owner() || *relation != Relation::Marked) && !known.is_parent_confirmed {
@@ -288,7 +300,9 @@ impl Desired {
         if !labels.is_null() {
             metadata["labels"] = labels;
         }
-        ChildStep::Patch(guarded(json!({"metadata": metadata}), live))
+        let mut patch = json!({"metadata": metadata});
+        self.add_records(&mut patch);
+        ChildStep::Patch(guarded(patch, live))
     }
 
     /// The body of an apply to `live`.
@@ -299,6 +313,7 @@ impl Desired {
             released.initialize_new_items(&mut body, self.initial(), live);
             released.preserve(&mut body, live, &owned);
         }
+        self.add_records(&mut body);
         if text(&live["metadata"][ANCHOR]).is_empty() {
             add_anchor(&mut body);
         }

@@ -1,6 +1,6 @@
 //! Finds the paths of the fields in which two states of an object differ.
 
-use crate::operator::children::{ANNOTATION, NOTE_PREFIX};
+use crate::operator::children::{NOTE_PREFIX, OWN_ANNOTATIONS};
 use crate::operator::json::{members, remove, text};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -11,8 +11,8 @@ use serde_json::Value;
 /// The server changes these with any write, or gives a dry run placeholders for them.
 const SERVER_METADATA: [&str; 5] = ["uid", "resourceVersion", "generation", "creationTimestamp", "managedFields"];
 
-/// Both repeat the rest of the object: ours as a hash, and kubectl's as text.
-const DERIVED_ANNOTATIONS: [&str; 2] = [ANNOTATION, "kubectl.kubernetes.io/last-applied-configuration"];
+/// Like our own annotations, it only repeats the rest of the object.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The server derives these labels of a Job from its name and uid, so they differ in the dry run of a recreation.
 const JOB_LABELS: [&str; 2] = ["controller-uid", "job-name"];
@@ -50,7 +50,9 @@ fn content(object: &Value) -> Value {
         remove(metadata, name);
     }
     if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
-        annotations.retain(|name, _| !DERIVED_ANNOTATIONS.contains(&name.as_str()) && !name.starts_with(NOTE_PREFIX));
+        annotations.retain(|name, _| {
+            !OWN_ANNOTATIONS.contains(&name.as_str()) && name != LAST_APPLIED && !name.starts_with(NOTE_PREFIX)
+        });
     }
     object
 }

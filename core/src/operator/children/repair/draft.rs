@@ -1,5 +1,6 @@
 //! [`Draft`]: the object that an apply would produce, with the parts that could be removed from it.
 
+use super::compare::includes;
 use crate::operator::children::fieldset::{ListKeys, describe, is_apply_of, pair};
 use crate::operator::json::{field, is_leaf, items, managed_fields, members, remove, text, union};
 use alloc::collections::BTreeSet;
@@ -27,7 +28,19 @@ pub(super) enum Step {
     },
 }
 
+impl Step {
+    /// The name of the member or the item.
+    pub(super) fn name(&self) -> &str {
+        let (Step::Member(name) | Step::Item { name, .. }) = self;
+        name
+    }
+}
+
 pub(super) type Path = Vec<Step>;
+
+pub(super) fn names(path: &[Step]) -> Vec<&str> {
+    path.iter().map(Step::name).collect()
+}
 
 /// The steps of a path as `managedFields` has them.
 pub(super) fn set_steps(path: &[Step]) -> Vec<String> {
@@ -43,6 +56,7 @@ pub(super) fn describe_path(path: &[Step]) -> String {
 }
 
 /// A member or item that we do not state, and that may be incompatible with what we do state.
+#[derive(Clone)]
 pub(super) struct Suspect {
     pub(super) path: Path,
     /// The length of the path to the outermost part around it that we do not state.
@@ -52,14 +66,16 @@ pub(super) struct Suspect {
 }
 
 /// Which stated values a draft has.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Changes {
+    #[default]
     All,
     /// Fields that another client has changed keep its values.
     OnlyOurs,
 }
 
 /// The predicted result of an apply, and the parts of it that a repair may remove.
+#[derive(Default)]
 pub(super) struct Draft {
     /// The merged object, which still has the dropped fields.
     object: Value,
@@ -80,38 +96,29 @@ impl Draft {
     }
 
     fn of_parts(body: &Value, live: &Value, sets: &Sets, changes: Changes) -> Self {
-        let mut draft = Draft {
-            object: Value::Null,
-            dropped: BTreeSet::new(),
-            suspects: Vec::new(),
-            reverted: Vec::new(),
-            changes,
-            path: Vec::new(),
-        };
+        let mut draft = Draft { changes, ..Draft::default() };
         draft.object = draft.merge_members(body, sets.node(live));
         draft
     }
 
+    /// The object after the apply, without its metadata and status.
+    pub(super) fn result(&self) -> Value {
+        self.without(&self.dropped)
+    }
+
     /// The object without its metadata and status, and without the parts at these paths.
     pub(super) fn without(&self, paths: &BTreeSet<Path>) -> Value {
+        remove_paths(self.object.clone(), paths)
+    }
+
+    /// Like [`without`](Self::without), but keeps the member at `renamed`, which is one of `paths`, under another name.
+    pub(super) fn with_renamed(&self, renamed: &Path, paths: &BTreeSet<Path>) -> Value {
         let mut object = self.object.clone();
-        // From the end, so that no removal moves an item that is still to be removed.
-        for (last, above) in paths.iter().rev().filter_map(|path| path.split_last()) {
-            let holder = above.iter().fold(&mut object, |value, step| match step {
-                Step::Member(name) => &mut value[name],
-                Step::Item { index, .. } => &mut value[index],
-            });
-            match (last, holder) {
-                (Step::Member(name), holder) => {
-                    remove(holder, name);
-                }
-                (Step::Item { index, .. }, Value::Array(list)) => {
-                    list.remove(*index);
-                }
-                (Step::Item { .. }, _) => {}
-            }
+        if let Some((Step::Member(name), above)) = renamed.split_last() {
+            let holder = descend(&mut object, above);
+            holder[format!("{name}x")] = holder[name].clone();
         }
-        object
+        remove_paths(object, paths)
     }
 
     fn at<R>(&mut self, step: Step, work: impl FnOnce(&mut Self) -> R) -> R {
@@ -225,36 +232,80 @@ impl Draft {
     }
 }
 
-/// Returns `body` with the stored value wherever a new object, `created`, gets that value too.
-///
-/// Those are not changes: the server has normalised or defaulted ours, or admission has replaced it at creation.
-pub(super) fn with_stored_values(body: &Value, live: &Value, created: &Value, manager: &str) -> Value {
-    fn replace(body: &mut Value, node: Node<'_>, created: &Value) {
-        if body.is_object() && node.live.is_object() && !is_leaf(node.all) {
-            for (name, value) in body.as_object_mut().into_iter().flatten() {
-                replace(value, node.member(name), &created[name]);
+fn descend<'a>(object: &'a mut Value, path: &[Step]) -> &'a mut Value {
+    path.iter().fold(object, |value, step| match step {
+        Step::Member(name) => &mut value[name],
+        Step::Item { index, .. } => &mut value[index],
+    })
+}
+
+fn remove_paths(mut object: Value, paths: &BTreeSet<Path>) -> Value {
+    // From the end, so that no removal moves an item that is still to be removed.
+    for (last, above) in paths.iter().rev().filter_map(|path| path.split_last()) {
+        match (last, descend(&mut object, above)) {
+            (Step::Member(name), holder) => {
+                remove(holder, name);
             }
-        } else if let Some(names) = node.key_names(body) {
+            (Step::Item { index, .. }, Value::Array(list)) => {
+                list.remove(*index);
+            }
+            (Step::Item { .. }, _) => {}
+        }
+    }
+    object
+}
+
+/// Returns `body` with the stored value wherever ours differs from that without being a change.
+///
+/// That is so where a new object, `created`, gets the stored value too, because the server normalises, defaults or mutates ours.
+/// It is also so in an immutable field that we have not changed, which `is_settled` recognises, even if admission would now
+/// store something else there. A value that another client has put in place of ours is not kept.
+pub(super) fn with_stored_values(
+    body: &Value,
+    live: &Value,
+    created: &Value,
+    manager: &str,
+    is_settled: &dyn Fn(&[&str]) -> bool,
+) -> Value {
+    fn keep<'a>(
+        body: &'a Value,
+        node: Node<'_>,
+        created: &Value,
+        path: &mut Vec<&'a str>,
+        is_settled: &dyn Fn(&[&str]) -> bool,
+    ) -> Value {
+        let mut below = |name: &'a str, value: &'a Value, node: Node<'_>, created: &Value| {
+            path.push(name);
+            let is_untouched = path.len() == 1 && UNTOUCHED.contains(&name);
+            let value = if is_untouched { value.clone() } else { keep(value, node, created, path, is_settled) };
+            path.pop();
+            value
+        };
+        if body.is_object() && node.live.is_object() && !is_leaf(node.all) {
+            return members(body)
+                .map(|(name, value)| (name.clone(), below(name, value, node.member(name), &created[name])))
+                .collect();
+        }
+        if let Some(names) = node.key_names(body) {
             let nodes = node.items();
             let stored = pair(items(body), items(node.live), &names);
             let new = pair(items(body), items(created), &names);
-            for (item, positions) in body.as_array_mut().into_iter().flatten().zip(stored.into_iter().zip(new)) {
-                if let (Some(stored), Some(new)) = positions {
-                    replace(item, nodes[stored].1, &created[new]);
+            let item = |(item, (stored, new)): (&'a Value, (Option<usize>, Option<usize>))| match stored {
+                Some(stored) => {
+                    below(text(&item["name"]), item, nodes[stored].1, new.map_or(&Value::Null, |new| &created[new]))
                 }
-            }
-        } else if !created.is_null() && created == node.live {
-            body.clone_from(created);
+                None => item.clone(),
+            };
+            return items(body).iter().zip(stored.into_iter().zip(new)).map(item).collect();
         }
+        let is_from_admission = !node.ours.is_null() || (!created.is_null() && !includes(created, body));
+        let is_no_change = created == node.live || (is_from_admission && is_settled(path));
+        if is_no_change && !node.live.is_null() { node.live.clone() } else { body.clone() }
     }
     let sets = Sets::of(live, manager);
-    let mut body = body.clone();
-    for (name, value) in body.as_object_mut().into_iter().flatten() {
-        if !UNTOUCHED.contains(&name.as_str()) {
-            replace(value, sets.node(live).member(name), &created[name]);
-        }
-    }
-    body
+    // An object whose fields nobody owns has an empty set, which does not make it atomic.
+    let root = Node { all: if is_leaf(&sets.all) { &Value::Null } else { &sets.all }, ..sets.node(live) };
+    keep(body, root, created, &mut Vec::new(), is_settled)
 }
 
 /// The merge patch that turns the contents of `live` into `wanted`.
@@ -276,7 +327,7 @@ pub(in crate::operator::children) fn difference(old: &Value, new: &Value) -> Val
 /// The [editable] part of `live` after an apply of `body`, before the server adds its defaults.
 pub(in crate::operator::children) fn applied(body: &Value, live: &Value, manager: &str) -> Value {
     let draft = Draft::of_parts(&editable(body), &editable(live), &Sets::of(live, manager), Changes::All);
-    draft.without(&draft.dropped)
+    draft.result()
 }
 
 /// The contents, and the metadata that clients write.
@@ -285,6 +336,11 @@ pub(in crate::operator::children) fn editable(object: &Value) -> Value {
     let mut editable = contents(object);
     editable["metadata"] = metadata.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into();
     editable
+}
+
+/// False for an object of which only the metadata is cached.
+pub(in crate::operator::children) fn has_contents(object: &Value) -> bool {
+    members(object).any(|(name, _)| !UNTOUCHED.contains(&name.as_str()))
 }
 
 pub(super) fn contents(object: &Value) -> Value {

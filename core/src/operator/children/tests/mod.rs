@@ -1,13 +1,18 @@
 //! The rules for children. `conformance/tests/real_apiserver/children` checks them against a real server.
 
+mod adoption;
 mod fights;
 mod ownership;
+mod recreation;
 mod released;
 mod repair;
+mod server;
 
+use super::carry::Carried;
 use super::coverage::{Coverage, coverage};
 use super::marker::ANNOTATION;
-use super::step::Drift;
+use super::rehearsal::merge;
+use super::step::{ChildStep, Drift, Known, Verified};
 use super::*;
 use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
 use crate::operator::json::{members, text};
@@ -67,11 +72,12 @@ fn applied(desired: &Desired, set: Value) -> Value {
     merged(desired.body.clone(), &json!({"metadata": merged(desired.body["metadata"].clone(), &server)}))
 }
 
-const UNKNOWN: Known<'static> =
-    Known { verified: None, was_applied: false, is_parent_confirmed: true, is_parent: &|uid| uid == "alive" };
+fn known(is_parent_confirmed: bool) -> Known {
+    Known { is_parent_confirmed, deleted_parent: Some("gone".into()), ..Known::default() }
+}
 
 fn step(desired: &Desired, live: &Value) -> ChildStep {
-    desired.next_step(&parent(), &Stored::Read(live.clone()), UNKNOWN).unwrap()
+    desired.next_step(&parent(), &Stored::Read(live.clone()), &known(true))
 }
 
 fn add_entry(live: &mut Value, entry: Value) {
@@ -270,6 +276,8 @@ fn wrong_options_are_refused_with_the_cause() {
     for (child, cause) in [
         (plain().outlive_parent().recreate_orphaning(), "outlive_parent and recreate exclude each other"),
         (plain().run_once(), "only for a Job"),
+        (plain().immutable("spec.class"), "JSON pointer"),
+        (plain().immutable("/metadata/labels"), "into the contents"),
         (plain().release("spec.replicas"), "JSON pointer"),
         (plain().release("/spec/"), "JSON pointer"),
         (plain().release("/metadata/ownerReferences"), "identifies the child"),

@@ -38,7 +38,10 @@ fn only_our_own_or_an_adopted_object_is_written() {
         (unowned(Value::Null), ["Read", "without an owner", "ConfirmParent", "Apply"]),
         (unowned(marked("1 gone 1 keep my operator")), ["Read", "ConfirmParent", "ConfirmParent", "Apply"]),
         (unowned(marked("1 gone 1 keep other")), ["Read", "is managed by", "ConfirmParent", "Apply"]),
-        (unowned(marked("1 alive 1 keep my operator")), ["Read", "belongs to", "belongs to", "belongs to"]),
+        (
+            unowned(marked("1 alive 1 keep my operator")),
+            ["Read", "CheckFormerParent", "CheckFormerParent", "CheckFormerParent"],
+        ),
         (
             json!({"ownerReferences": [{"uid": "x", "controller": true}]}),
             ["Read", "controlled", "controlled", "controlled"],
@@ -51,9 +54,9 @@ fn only_our_own_or_an_adopted_object_is_written() {
         let cases =
             [(&plain, &cached, false), (&plain, &read, false), (&adopting, &read, false), (&adopting, &read, true)];
         for ((desired, stored, is_parent_confirmed), expected) in cases.into_iter().zip(expected) {
-            let step = desired.next_step(&parent(), stored, Known { is_parent_confirmed, ..UNKNOWN });
+            let step = desired.next_step(&parent(), stored, &known(is_parent_confirmed));
             assert!(format!("{step:?}").contains(expected), "{changes}: {step:?}");
-            if let Ok(ChildStep::Apply(body)) = step {
+            if let ChildStep::Apply(body) = step {
                 assert_eq!(["uid", "resourceVersion"].map(|name| text(&body["metadata"][name])), ["c", "9"]);
             }
         }
@@ -62,9 +65,12 @@ fn only_our_own_or_an_adopted_object_is_written() {
 
 #[test]
 fn adoption_takes_the_fields_of_previous_authors_and_a_restore_takes_none() {
-    let desired =
-        desired(child(json!({"spec": [{"name": "app"}], "metadata": {"name": "c", "labels": {"a": "b"}}})).adopt());
-    let item = |name: &str| json!({"f:spec": {format!("k:{}", json!({"name": name})): {"f:name": {}}}});
+    let desired = desired(
+        child(json!({"spec": [{"name": "app", "image": "a"}], "metadata": {"name": "c", "labels": {"a": "b"}}}))
+            .adopt(),
+    );
+    let item = |name: &str| json!({"f:spec": {format!("k:{}", json!({"name": name})): {"f:name": {}, "f:image": {}}}});
+    let env = json!({"f:spec": {r#"k:{"name":"app"}"#: {".": {}, "f:name": {}, "f:env": {}}}});
     let sets_owner =
         json!({"f:old": {}, "f:metadata": {"f:finalizers": {}, "f:ownerReferences": {r#"k:{"uid":"u"}"#: {}}}});
     let live = json!({"metadata": {"managedFields": [
@@ -74,14 +80,16 @@ fn adoption_takes_the_fields_of_previous_authors_and_a_restore_takes_none() {
         merged(entry("scaler", "Update", item("app")), &json!({"subresource": "scale"})),
         entry("old", "Update", sets_owner),
         entry("my operator", "Update", json!({"f:created": {}})),
+        entry("bystander", "Apply", env),
+        entry("empty struct", "Apply", json!({"f:spec": {}})),
     ]}});
     let adopted = sets_before_apply(&desired, &live);
     assert_eq!(adopted["my operator Apply"], merged(item("app"), &json!({"f:created": {}})));
-    assert_eq!(members(&adopted).count(), 5);
+    assert_eq!(members(&adopted).count(), 7);
 
     let legacy = with_metadata(&live, &json!({"ownerReferences": [parent().reference]}));
     let ChildStep::Patch(patch) = step(&desired, &legacy) else { panic!() };
-    assert_eq!(patch["metadata"]["managedFields"][4]["fieldsV1"], json!({"f:old": {}, "f:created": {}}));
+    assert_eq!(patch["metadata"]["managedFields"][6]["fieldsV1"], json!({"f:old": {}, "f:created": {}}));
 
     let restored = with_metadata(&live, &json!({"annotations": marked("1 gone 1 prune my operator")}));
     assert!(matches!(step(&desired, &restored), ChildStep::Apply(_)));
@@ -105,7 +113,7 @@ fn dropped_field_is_taken_from_earlier_writers_but_not_from_other_controllers() 
         "my operator Apply": set,
     });
     assert_eq!(sets_before_apply(&desired, &live), expected);
-    assert_eq!(desired.next_step(&parent(), &Stored::Cached(live), UNKNOWN), Ok(ChildStep::Read));
+    assert_eq!(desired.next_step(&parent(), &Stored::Cached(live), &known(true)), ChildStep::Read);
 }
 
 #[test]
@@ -124,10 +132,7 @@ fn released_fields_leave_our_entry_and_are_stated_only_at_creation() {
 
     let mut live = live;
     live["spec"]["list"][1]["size"] = json!(7);
-    let carried = desired.carried(&parent(), &live).unwrap();
-    let mut desired = desired;
-    desired.start_with(&carried);
-    assert_eq!((&desired.initial()["spec"], desired.carried(&parent(), &live)), (&live["spec"], None));
+    assert_eq!(desired.new_object(desired.carried(&live).as_ref())["spec"], live["spec"]);
 }
 
 #[test]
@@ -146,12 +151,14 @@ fn released_key_of_a_secret_may_be_named_as_string_data_and_is_never_noted() {
     let desired = desired(secret.release("/stringData/p").recreate());
     assert_eq!([&desired.body["data"], &desired.initial()["data"]["p"]], [&json!({"user": "YQ=="}), &json!("YQ==")]);
     let live = merged(applied(&desired, json!({})), &json!({"data": {"p": "Yg=="}}));
-    assert_eq!(desired.carrying_note(&desired.carried(&parent(), &live).unwrap()), None);
+    assert_eq!(desired.carrying_note(&desired.carried(&live).unwrap()), None);
 }
 
 #[test]
 fn deletion_needs_the_owner_and_the_marker() {
-    use Leftover::{AwaitDeletion, Copy, Delete, Leave};
+    use Leftover::{AwaitDeletion, Copy, Leave};
+    let delete = || parent().leftover(&Stored::Read(applied(&desired(child(json!({}))), json!({}))), false);
+    assert!(matches!(delete(), Leftover::Delete(_)));
     let terminating = json!({"deletionTimestamp": "now"});
     let parents = [json!({}), terminating.clone(), merged(terminating.clone(), &json!({"finalizers": ["orphan"]}))]
         .map(parent_with);
@@ -160,10 +167,10 @@ fn deletion_needs_the_owner_and_the_marker() {
     let anchor = entry("my operator", "Apply", json!({"f:metadata": {"f:generateName": {}}}));
     let left = |text: &str| (json!({"annotations": marked(text)}), [Leave, Leave, Leave]);
     for (changes, expected) in [
-        (json!({}), [Delete, Delete, Leave]),
-        (json!({"managedFields": null}), [Delete, Delete, Leave]),
-        (json!({"managedFields": [copied, anchor]}), [Copy, Delete, Leave]),
-        (json!({"annotations": null}), [Leave, Delete, Leave]),
+        (json!({}), [delete(), delete(), Leave]),
+        (json!({"managedFields": null}), [delete(), delete(), Leave]),
+        (json!({"managedFields": [copied, anchor]}), [Copy, delete(), Leave]),
+        (json!({"annotations": null}), [Leave, delete(), Leave]),
         (terminating, [AwaitDeletion, AwaitDeletion, Leave]),
         (json!({"ownerReferences": [{"uid": "x", "controller": true}, {"uid": "u"}]}), [Leave, Leave, Leave]),
         left("1 u 1 keep my operator"),

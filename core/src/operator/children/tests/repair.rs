@@ -1,93 +1,118 @@
-//! The diagnosis, against a server with made-up rules. `conformance/tests/real_apiserver/children/live` has the real ones.
+//! Repairs, against a server with made-up rules. `conformance/tests/real_apiserver/children/live` has the real ones.
 
+use super::server::{Server, denied, invalid, refusal};
 use super::*;
-use core::sync::atomic::{AtomicUsize, Ordering};
-use core::task::{Context, Poll, Waker};
 
-/// `spec.a` excludes `spec.b` and `spec.c`, `spec.fixed` is immutable, and `spec.bad` is invalid.
-struct Server {
-    live: Value,
-    dry_runs: AtomicUsize,
+const CUSTOM: Resource = Resource::namespaced("example.com", "v1", "things", "Thing");
+
+/// Applies `before`, lets another client set `theirs`, and then applies `wanted`.
+fn after_edit(
+    mut server: Server,
+    before: Value,
+    theirs: Value,
+    wanted: Value,
+) -> (Server, Result<Applied, ApplyFailure>) {
+    server.apply(server.child(json!({"spec": before}))).unwrap();
+    server.edit(json!({"spec": theirs}));
+    let result = server.apply(server.child(json!({"spec": wanted})));
+    (server, result)
 }
 
-fn causes(new: &Value, old: Option<&Value>) -> Vec<Cause> {
+/// `spec.a` excludes `spec.b` and `spec.c`.
+fn exclusion(new: &Value, _: &Value) -> Option<Refusal> {
     let has = |name: &str| !new["spec"][name].is_null();
-    let rules = [
-        ("spec.a", has("a") && (has("b") || has("c"))),
-        ("spec.bad", has("bad")),
-        ("spec.fixed", old.is_some_and(|old| old["spec"]["fixed"] != new["spec"]["fixed"])),
-    ];
-    let broken = rules.iter().filter(|(_, is_broken)| *is_broken);
-    let causes: Value = broken.map(|(field, _)| json!({"reason": "FieldValueInvalid", "field": field})).collect();
-    Cause::all(json!({"details": {"causes": causes}}).to_string().as_bytes())
-}
-
-fn patched(old: &Value, patch: &Value) -> Value {
-    merged(old.clone(), &json!({"spec": merged(old["spec"].clone(), &patch["spec"])}))
-}
-
-impl Server {
-    fn judge(&self, new: Value, old: Option<&Value>) -> Result<DryRunVerdict, ()> {
-        self.dry_runs.fetch_add(1, Ordering::Relaxed);
-        let causes = causes(&new, old);
-        Ok(if causes.is_empty() { DryRunVerdict::Accepted(new) } else { DryRunVerdict::Invalid(causes) })
-    }
-}
-
-impl DryRun for Server {
-    type Error = ();
-
-    async fn create(&self, object: Value) -> Result<DryRunVerdict, ()> {
-        self.judge(object, None)
-    }
-
-    async fn patch(&self, patch: Value) -> Result<DryRunVerdict, ()> {
-        self.judge(patched(&self.live, &patch), Some(&self.live))
-    }
-}
-
-/// We applied `before`, another client has set `theirs`, and we now want `wanted`. Also returns the number of dry runs.
-fn diagnose(before: Value, theirs: Value, wanted: Value) -> (Diagnosis, usize) {
-    let set = |spec: &Value, except: &Value| {
-        let names = members(spec).filter(|(name, _)| except.get(name).is_none());
-        json!({"f:spec": Value::from_iter(names.map(|(name, _)| (format!("f:{name}"), json!({}))))})
-    };
-    let mut live = applied(&desired(child(json!({"spec": before}))), set(&before, &theirs));
-    live["spec"] = merged(before, &theirs);
-    live["spec"].as_object_mut().unwrap().retain(|_, value| !value.is_null());
-    add_entry(&mut live, entry("admin", "Update", set(&theirs, &Value::Null)));
-    let desired = desired(child(json!({"spec": wanted})));
-    let causes = causes(&patched(&live, &desired.body), Some(&live));
-    let server = Server { live, dry_runs: AtomicUsize::new(0) };
-    let parent = parent();
-    let diagnosis = core::pin::pin!(desired.diagnose(&parent, &server.live, &desired.body, &causes, &server));
-    let Poll::Ready(Ok(diagnosis)) = diagnosis.poll(&mut Context::from_waker(Waker::noop())) else { panic!() };
-    (diagnosis, server.dry_runs.load(Ordering::Relaxed))
+    (has("a") && (has("b") || has("c"))).then(|| invalid("spec.a", "excludes b and c"))
 }
 
 #[test]
 fn repair_removes_every_conflicting_field_and_nothing_else() {
-    let theirs = json!({"a": null, "also": 1, "fixed": 1, "b": 1, "bystander": 1, "c": 1});
-    let (Diagnosis::Repair(repair), _) = diagnose(json!({"a": 1}), theirs, json!({"a": 1})) else { panic!() };
-    assert_eq!(repair.removed, ["spec.b", "spec.c"]);
-    let metadata = json!({"resourceVersion": "9", "uid": "c"});
-    assert_eq!(repair.patch, Some(json!({"spec": {"a": 1, "b": null, "c": null}, "metadata": metadata})));
+    for resource in [KINDS[1].clone(), CUSTOM] {
+        let theirs = json!({"a": null, "also": 1, "b": 1, "bystander": 1, "c": 1});
+        let (server, result) = after_edit(Server::new(resource, exclusion), json!({"a": 1}), theirs, json!({"a": 1}));
+        assert!(result.unwrap().was_changed);
+        assert_eq!(server.child["spec"], json!({"a": 1, "also": 1, "bystander": 1}));
+        assert!(
+            server
+                .events
+                .contains(&ApplyEvent::Repaired("removed spec.b, spec.c, which the desired fields exclude".into()))
+        );
+    }
 }
 
 #[test]
-fn only_our_own_change_of_an_immutable_field_allows_recreation() {
-    let own = diagnose(json!({"fixed": 1, "a": 1}), json!({"a": 2}), json!({"fixed": 2, "a": 1})).0;
-    assert_eq!(own, Diagnosis::Immutable("spec.fixed".into()));
-    let theirs = diagnose(json!({"fixed": 1}), json!({"fixed": 2}), json!({"fixed": 1, "new": 1})).0;
-    assert!(matches!(&theirs, Diagnosis::Blocked(why) if why.contains("spec.fixed cannot be changed")), "{theirs:?}");
-    assert_eq!(diagnose(json!({"fixed": 1}), json!({}), json!({"fixed": 2, "bad": 1})), (Diagnosis::Invalid, 1));
+fn repair_removes_nothing_for_a_limit_a_quota_or_a_denial() {
+    let too_long = refusal(422, r#"Secret "c" is invalid: no"#, &[("spec", "TooLong", "may not be more than 1 MiB")]);
+    let quota = refusal(403, r#"things "c" is forbidden: exceeded quota"#, &[]);
+    for (resource, refused) in [
+        (KINDS[1].clone(), too_long),
+        (CUSTOM, invalid("spec", "at most two keys")),
+        (KINDS[1].clone(), quota),
+        (KINDS[1].clone(), denied("spec.theirs")),
+    ] {
+        let error = refused.clone();
+        let server = Server::new(resource, move |new, _| (members(&new["spec"]).count() > 2).then(|| error.clone()));
+        let (server, result) = after_edit(server, json!({"a": 1}), json!({"theirs": 1}), json!({"a": 1, "b": 1}));
+        assert!(matches!(result, Err(ApplyFailure::Refused(_))), "{refused:?}: {result:?}");
+        assert_eq!(server.child["spec"], json!({"a": 1, "theirs": 1}), "{refused:?}");
+    }
 }
 
 #[test]
-fn search_is_bounded_and_then_removes_nothing() {
+fn repair_does_not_remove_a_bystander_that_only_admission_objects_to() {
+    let rules = |new: &Value, old: &Value| {
+        exclusion(new, old).or_else(|| (new["spec"]["a"] == 2 && new["spec"]["also"] == 1).then(|| denied("spec.also")))
+    };
+    let theirs = json!({"a": null, "also": 1, "b": 1});
+    let (server, result) = after_edit(Server::new(KINDS[1].clone(), rules), json!({"a": 1}), theirs, json!({"a": 2}));
+    assert!(result.is_err());
+    assert_eq!(server.child["spec"], json!({"also": 1, "b": 1}));
+}
+
+#[test]
+fn search_is_bounded_and_is_not_repeated_for_a_message_that_varies() {
+    let address = core::cell::Cell::new(0);
+    let rules = move |new: &Value, old: &Value| {
+        address.set(address.get() + 8);
+        exclusion(new, old)
+            .map(|_| invalid("spec.a", &format!("Invalid value: (*int)({:#x}): excludes b", address.get())))
+    };
     let mut theirs: Value = (0..100).map(|number| (format!("another{number}"), json!(1))).collect();
     theirs["b"] = json!(1);
-    let (diagnosis, dry_runs) = diagnose(json!({"x": 1}), theirs, json!({"a": 1}));
-    assert!(matches!(diagnosis, Diagnosis::Blocked(_)), "{diagnosis:?}");
-    assert_eq!(dry_runs, 3 + 32);
+    let (mut server, result) =
+        after_edit(Server::new(KINDS[1].clone(), rules), json!({"x": 1}), theirs, json!({"a": 1}));
+    assert!(matches!(result, Err(ApplyFailure::Refused(Some(_)))), "{result:?}");
+    assert_eq!((server.count("dry run"), members(&server.child["spec"]).count()), (3 + 32, 102));
+
+    assert!(server.apply(server.child(json!({"spec": {"a": 1}}))).is_err());
+    assert_eq!(server.count("dry run"), 0);
+}
+
+#[test]
+fn entries_of_a_dropped_api_version_are_rewritten() {
+    let rules = |new: &Value, _: &Value| {
+        let is_outdated =
+            new["metadata"]["managedFields"].as_array()?.iter().any(|entry| entry["apiVersion"] == "example.com/v0");
+        is_outdated.then(|| refusal(500, "request to convert CR to an invalid group/version: example.com/v0", &[]))
+    };
+    let mut server = Server::new(CUSTOM, rules);
+    server.apply(server.child(json!({"spec": {"a": 1}}))).unwrap();
+    server.edit(json!({"spec": {"theirs": 1}}));
+    server.child["metadata"]["managedFields"][1]["apiVersion"] = "example.com/v0".into();
+    server.apply(server.child(json!({"spec": {"a": 2}}))).unwrap();
+    assert_eq!(server.child["spec"], json!({"a": 2, "theirs": 1}));
+}
+
+#[test]
+fn refusal_is_the_servers_own_only_in_the_servers_words() {
+    let cause = [("spec", "Invalid", "no")];
+    assert!(matches!(refusal(422, r#"Job.batch "c" is invalid: spec: no"#, &cause), Refusal::Invalid(_)));
+    for code in [400, 404, 409, 422, 500] {
+        let message = r#"admission webhook "w" denied the request: Job.batch "c" is invalid: spec: no"#;
+        assert!(matches!(refusal(code, message, &cause), Refusal::Denied { .. }), "{code}");
+    }
+    let policy =
+        r#"jobs.batch "c" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: "c" is invalid"#;
+    assert!(matches!(refusal(422, policy, &[]), Refusal::Denied { .. }));
+    assert_eq!(refusal(422, "a proxy says no", &cause), Refusal::Rejected(422));
+    assert_eq!(refusal(500, r#"Internal error occurred: failed calling webhook "w""#, &[]), Refusal::Failed);
 }

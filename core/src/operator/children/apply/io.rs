@@ -1,0 +1,176 @@
+//! The inputs and outputs of [`Apply`](super::Apply).
+
+use crate::object::{UidRef, VersionRef};
+use crate::operator::children::child::Dependents;
+use crate::operator::children::deletion::Deletion;
+use crate::operator::children::former_parent::FormerParent;
+use crate::operator::children::immutable::ImmutableField;
+use crate::operator::children::refusal::Refusal;
+use crate::time::Duration;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// What the cache has under the child's key.
+pub enum CacheEntry<'a> {
+    /// Nothing.
+    Missing,
+    /// Nothing, but it has reported the deletion of this object since the last call.
+    Deleted(Value),
+    /// An object that does not decode.
+    Undecodable,
+    /// An object.
+    #[allow(missing_docs)]
+    Present { uid: UidRef<'a>, version: VersionRef<'a> },
+}
+
+/// What comes next.
+#[derive(Debug, PartialEq)]
+pub enum ApplyStep {
+    /// Send this request.
+    Send(ApplyRequest),
+    /// The call has succeeded.
+    Done(Applied),
+    /// The call has failed.
+    Fail(ApplyFailure),
+}
+
+/// A request. Unless it says otherwise, it is about the child, and its response is an [`ApplyResponse::Server`].
+#[derive(Debug, PartialEq)]
+#[allow(missing_docs)]
+pub enum ApplyRequest {
+    /// Respond with [`ApplyResponse::Cached`].
+    ReadCache,
+    GetChild,
+    GetParent,
+    GetFormerParent(FormerParent),
+    /// Respond as to a GET of the parent with this uid. Only a consistent list can show that there is none.
+    FindFormerParent(String),
+    /// Respond with [`ApplyResponse::Schema`], from a document that was requested at most this long ago.
+    GetSchema {
+        max_age: Duration,
+    },
+    Patch {
+        format: PatchFormat,
+        purpose: Purpose,
+        body: Value,
+    },
+    /// A dry run that fails for an unknown field, as an apply would.
+    DryRunCreate(Value),
+    /// A merge patch.
+    PatchParent(Value),
+    Delete(Deletion),
+    DryRunDelete(Deletion),
+}
+
+/// The format of a patch. An apply is forced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs)]
+pub enum PatchFormat {
+    Apply,
+    Merge,
+    Json,
+}
+
+/// How a patch is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// As the controller's field manager.
+    Write,
+    /// As the parent's `repair_manager`.
+    Repair,
+    /// As a dry run that fails for an unknown field, because it stands in for an apply.
+    Rehearsal,
+    /// As a dry run that ignores unknown fields.
+    Probe,
+}
+
+/// The response to an [`ApplyRequest`].
+pub enum ApplyResponse {
+    /// The response body, or why the request has failed.
+    Server(Result<Vec<u8>, Refusal>),
+    /// The object that [`CacheEntry::Present`] has described.
+    Cached(Value),
+    /// The immutable fields in the schema of the child's kind; `None` if that could not be read.
+    Schema(Option<Vec<ImmutableField>>),
+}
+
+/// A child that is up to date, or whose repair is delayed.
+#[derive(Debug, PartialEq)]
+pub struct Applied {
+    /// The child.
+    pub object: ChildObject,
+    /// This call has created or changed it.
+    pub was_changed: bool,
+    /// Another client has changed it, and its repair is delayed.
+    pub is_contested: bool,
+}
+
+/// A child in the form that is at hand.
+#[derive(Debug, PartialEq)]
+pub enum ChildObject {
+    /// The object that [`CacheEntry::Present`] has described.
+    Cached,
+    /// From the cache or the server.
+    Parsed(Value),
+    /// The response to an apply.
+    Response(Vec<u8>),
+}
+
+/// Why a call has failed.
+#[derive(Debug, PartialEq, Eq)]
+pub enum ApplyFailure {
+    /// The last request has failed.
+    Request,
+    /// The server has refused the apply. Holds advice, if there is any.
+    Refused(Option<String>),
+    /// The server has refused the apply, and the child is not recreated for this reason.
+    NotRecreated(&'static str),
+    /// The server has refused the apply, and then the dry run of a replacement.
+    InvalidReplacement,
+    /// An object of this name is not this parent's, for this reason.
+    NameTaken(String),
+    /// An object of this name is being deleted. The child can be created once it is gone.
+    Terminating,
+    /// The server has a newer parent, or none.
+    ParentChanged,
+    /// Something else has changed, or has to.
+    TryAgain(String),
+    /// The response is not what was requested.
+    BadResponse,
+}
+
+/// Something to report or to arrange.
+#[derive(Debug, PartialEq)]
+pub enum ApplyEvent {
+    /// The child's contents are about to be written.
+    Writing,
+    /// The object was adopted, for this reason.
+    Adopted(String),
+    /// These fields of other clients were removed.
+    Repaired(String),
+    /// The object was deleted, for this reason.
+    Recreated(String),
+    /// The child is written again and again. Describes the rival, if there is one.
+    Rewritten(Option<String>),
+    /// Run the parent again after this delay at the latest.
+    RunAfter(Duration),
+    /// No event will show that the name has become free.
+    NameNotWatched,
+    /// A plan has this write.
+    Planned(PlannedWrite),
+    /// A plan is incomplete, because the last request was refused.
+    Unchecked,
+    /// A plan is incomplete, because a dry run cannot show how nulls are stored.
+    UncheckedNulls,
+}
+
+/// What a run would do to the child.
+#[derive(Debug, PartialEq)]
+#[allow(missing_docs)]
+pub enum PlannedWrite {
+    Create,
+    Change { before: Value, after: Value },
+    UnknownChange,
+    Recreate { before: Value, after: Value, dependents: Dependents },
+}

@@ -1,0 +1,149 @@
+//! A Job that runs once.
+//!
+//! ```text
+//! create without the TTL ─► it succeeds ─► note that on the parent ─► set the TTL ─► the Job is deleted
+//! ```
+//!
+//! Nothing deletes the Job before the note exists, so the result is not missed even if the controller is down.
+
+use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
+use crate::operator::children::marker::ANNOTATION;
+use crate::operator::children::memory::Success;
+use crate::operator::children::note::{Note, Notes};
+use crate::operator::children::relation::Relation;
+use crate::operator::json::{hash, items};
+use alloc::boxed::Box;
+use serde_json::{Value, json};
+
+/// Whether the parent has a note that the desired Job has succeeded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum JobHistory {
+    /// The cached parent shows none, but it may be behind, or may drop annotations.
+    Unknown,
+    HasRun,
+    HasNotRun,
+}
+
+impl Apply<'_> {
+    /// Looks for the note without a request.
+    pub(super) fn recall_job(&mut self) {
+        let parent = self.setting.parent;
+        if let Some(note) = self.success_among(&parent.notes) {
+            self.remember_success(note);
+        } else if self.remembered_success().is_some_and(|success| success.parent_version == parent.version) {
+            self.job = JobHistory::HasRun;
+        }
+    }
+
+    /// The next step if the child runs once, and has succeeded or is gone. `None` if it is applied like any other.
+    pub(super) fn decide_about_job(&mut self) -> Option<ApplyStep> {
+        if !self.desired.runs_once() {
+            return None;
+        }
+        let live = self.stored.object();
+        let is_complete = |condition: &Value| condition["type"] == "Complete" && condition["status"] == "True";
+        let has_succeeded = Relation::of(live, self.setting.parent, false) == Relation::Marked
+            && items(&live["status"]["conditions"]).iter().any(is_complete);
+        let is_applied = live["metadata"]["annotations"][ANNOTATION] == *self.desired.marker();
+        let is_gone = live.is_null() || !live["metadata"]["deletionTimestamp"].is_null();
+        if !has_succeeded && !is_gone {
+            return None;
+        }
+        Some(match self.job {
+            _ if has_succeeded && is_applied && self.setting.mode == ApplyMode::ReadOnly => self.return_stored(),
+            JobHistory::Unknown => self.send(State::ReadingNotes, ApplyRequest::GetParent),
+            JobHistory::HasNotRun if has_succeeded && is_applied => {
+                let options = &self.desired.options;
+                self.note_success(Note::Succeeded {
+                    template: self.template_hash(),
+                    keep: options.keep || options.outlive_parent,
+                })
+            }
+            JobHistory::HasNotRun => return None,
+            // A change that keeps the Pod template does not run it again.
+            JobHistory::HasRun if has_succeeded => match self.ttl_patch() {
+                Some(body) => self.send(
+                    State::SettingTtl,
+                    ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body },
+                ),
+                None if is_applied => self.rest(),
+                None => self.return_stored(),
+            },
+            JobHistory::HasRun => self.succeed(ChildObject::Parsed(self.completed_job())),
+        })
+    }
+
+    /// `parent` is from the server, or null.
+    pub(super) fn notes_read(&mut self, parent: &Value) -> ApplyStep {
+        if parent["metadata"]["uid"] != self.setting.parent.reference.uid {
+            return ApplyStep::Fail(ApplyFailure::TryAgain("its parent was deleted".into()));
+        }
+        match (self.success_in(parent), self.remembered_success()) {
+            (Some(note), _) => self.remember_success(note),
+            // `kubectl replace` of the parent has removed the note.
+            (None, Some(success)) => return self.note_success(success.note.clone()),
+            (None, None) => self.job = JobHistory::HasNotRun,
+        }
+        self.decide()
+    }
+
+    fn note_success(&mut self, note: Note) -> ApplyStep {
+        let patch = self.note_patch(&note);
+        self.send(State::NotingSuccess(note), ApplyRequest::PatchParent(patch))
+    }
+
+    pub(super) fn success_noted(&mut self, note: Note) -> ApplyStep {
+        // It has replaced any note of released values.
+        self.noted = None;
+        self.remember_success(note);
+        self.decide()
+    }
+
+    /// The note on `parent`, an object from the server, that the desired Job has succeeded.
+    pub(super) fn success_in(&self, parent: &Value) -> Option<Note> {
+        self.success_among(&Notes::of_json(parent, &self.setting.parent.manager))
+    }
+
+    fn success_among(&self, notes: &Notes) -> Option<Note> {
+        notes.get(self.setting.parent, self.setting.resource, &self.desired.key).filter(|note| self.has_run(note))
+    }
+
+    fn remembered_success(&self) -> Option<&Success> {
+        let success = self.memory.success.as_deref()?;
+        (success.parent_uid == self.setting.parent.reference.uid && self.has_run(&success.note)).then_some(success)
+    }
+
+    fn remember_success(&mut self, note: Note) {
+        let parent = self.setting.parent;
+        let success =
+            Success { note, parent_uid: parent.reference.uid.clone(), parent_version: parent.version.clone() };
+        self.memory.success = Some(Box::new(success));
+        self.job = JobHistory::HasRun;
+    }
+
+    /// True if `note` means that the desired Job need not run.
+    fn has_run(&self, note: &Note) -> bool {
+        let Note::Succeeded { template, .. } = note else { return false };
+        self.desired.runs_once() && (self.desired.options.create_only || *template == self.template_hash())
+    }
+
+    fn template_hash(&self) -> u64 {
+        hash(&self.desired.stated()["spec"]["template"])
+    }
+
+    /// The merge patch that gives the Job its TTL, unless it has one.
+    fn ttl_patch(&self) -> Option<Value> {
+        let live = self.stored.object();
+        let ttl = self.desired.ttl.as_ref().filter(|_| self.setting.mode != ApplyMode::ReadOnly)?;
+        let patch = json!({"metadata": {"uid": live["metadata"]["uid"]}, "spec": {"ttlSecondsAfterFinished": ttl}});
+        live["spec"]["ttlSecondsAfterFinished"].is_null().then_some(patch)
+    }
+
+    /// What the reconciler receives in place of a Job that has succeeded and is gone.
+    fn completed_job(&self) -> Value {
+        let mut job = self.desired.initial().clone();
+        let succeeded = job["spec"]["completions"].as_i64().unwrap_or(1);
+        job["status"] = json!({"succeeded": succeeded, "conditions": [{"type": "Complete", "status": "True"}]});
+        job
+    }
+}

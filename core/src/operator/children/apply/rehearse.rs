@@ -1,0 +1,112 @@
+//! The writes of a plan: at most one dry run is sent in place of all of them.
+
+use super::{Apply, ApplyEvent, ApplyRequest, ApplyStep, ChildObject, PatchFormat, PlannedWrite, Purpose};
+use super::{RefusedApply, State, Writes};
+use crate::operator::children::child::Dependents;
+use crate::operator::children::refusal::Refusal;
+use crate::operator::children::rehearsal::Rehearsal;
+use crate::operator::children::repair::renamed;
+use crate::operator::children::step::Stored;
+use crate::operator::json::remove;
+use serde_json::Value;
+
+impl Apply<'_> {
+    /// Takes the place of a write.
+    pub(super) fn rehearse(&mut self, format: PatchFormat, body: Value) -> ApplyStep {
+        match (&self.stored, format) {
+            // The fields that a cache omits would look like changes.
+            (Stored::Cached(_), _) => self.read(),
+            (Stored::Missing, _) | (Stored::Read(_), PatchFormat::Apply) => self.rehearse_change(Some(body)),
+            (Stored::Read(_), PatchFormat::Merge | PatchFormat::Json) => {
+                self.rehearse_patch(format, &body);
+                self.decide()
+            }
+        }
+    }
+
+    /// Continues as if the server had stored this patch.
+    pub(super) fn rehearse_patch(&mut self, format: PatchFormat, patch: &Value) {
+        let rehearsal = self.rehearsal.get_or_insert_with(|| Rehearsal::new(self.stored.object().clone()));
+        if format == PatchFormat::Json {
+            rehearsal.replace(patch);
+        } else {
+            rehearsal.merge(patch);
+        }
+        self.stored = Stored::Read(rehearsal.current().clone());
+    }
+
+    /// Sends the dry run of the patches so far, and of an apply of `body` to their result.
+    pub(super) fn rehearse_change(&mut self, body: Option<Value>) -> ApplyStep {
+        let (format, patch) = match &self.rehearsal {
+            Some(rehearsal) => (PatchFormat::Merge, rehearsal.as_patch(self.setting.parent, body.as_ref())),
+            None => (PatchFormat::Apply, body.clone().unwrap_or_default()),
+        };
+        self.send(State::Rehearsing(body), ApplyRequest::Patch { format, purpose: Purpose::Rehearsal, body: patch })
+    }
+
+    pub(super) fn rehearsed(&mut self, result: Result<Value, Refusal>, body: Option<Value>) -> ApplyStep {
+        let is_new = self.stored.object().is_null();
+        match (result, body) {
+            (Ok(created), _) if is_new => self.plan_creation(created),
+            (Ok(after), _) => self.plan_change(after),
+            (Err(Refusal::Conflict), _) => self.retry_after_conflict(),
+            (Err(Refusal::DroppedVersion(_)), _) if is_new => self.read(),
+            // The namespace may be one that the plan creates.
+            (Err(refusal), _) if is_new && (refusal.has_code(403) || refusal.has_code(404)) => {
+                self.events.push(ApplyEvent::Unchecked);
+                self.plan_creation(self.desired.new_object(self.carried()))
+            }
+            (Err(refusal), _) if is_new => self.give_up(&refusal),
+            (Err(refusal), _) if refusal.has_code(403) && !self.may_resolve(&refusal) => {
+                self.events.push(ApplyEvent::Unchecked);
+                self.plan(PlannedWrite::UnknownChange, self.stored.object().clone())
+            }
+            (Err(refusal), Some(body)) => self.resolve(RefusedApply { body, refusal }),
+            (Err(refusal), None) => self.give_up(&refusal),
+        }
+    }
+
+    fn plan_creation(&mut self, mut created: Value) -> ApplyStep {
+        // The server returns the version that was sent, which is the largest possible one.
+        remove(&mut created["metadata"], "resourceVersion");
+        self.plan(PlannedWrite::Create, created)
+    }
+
+    fn plan_change(&mut self, after: Value) -> ApplyStep {
+        if self.rehearsal.is_some() && self.desired.has_nulls() {
+            self.events.push(ApplyEvent::UncheckedNulls);
+        }
+        let before = self.before().clone();
+        // The version stays the same in a dry run.
+        if before == after {
+            return self.succeed(ChildObject::Parsed(after));
+        }
+        self.plan(PlannedWrite::Change { before, after: after.clone() }, after)
+    }
+
+    /// Under its own name, the server would not return the new object.
+    pub(super) fn rehearse_replacement(&mut self, dependents: Dependents) -> ApplyStep {
+        let replacement = renamed(self.desired.new_object(self.carried()));
+        self.send(State::RehearsingReplacement(dependents), ApplyRequest::DryRunCreate(replacement))
+    }
+
+    /// Ends the call, because further steps would find the old object again.
+    pub(super) fn replacement_rehearsed(&mut self, dependents: Dependents, mut after: Value) -> ApplyStep {
+        if let Some(metadata) = after.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.remove("generateName");
+            metadata.insert("name".into(), self.desired.key.name().into());
+        }
+        self.plan(PlannedWrite::Recreate { before: self.before().clone(), after: after.clone(), dependents }, after)
+    }
+
+    /// The object on the server.
+    fn before(&self) -> &Value {
+        self.rehearsal.as_ref().map_or(self.stored.object(), Rehearsal::stored)
+    }
+
+    fn plan(&mut self, write: PlannedWrite, child: Value) -> ApplyStep {
+        self.events.push(ApplyEvent::Planned(write));
+        self.effort.writes = Writes::Effective;
+        self.succeed(ChildObject::Parsed(child))
+    }
+}

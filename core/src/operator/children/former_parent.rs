@@ -1,0 +1,65 @@
+//! [`FormerParent`]: the parent that a kept child was applied for. Another parent gets the child only once that one is gone.
+//!
+//! Such a child may have no owner reference, and its marker has only a uid. So a second annotation says where to find the
+//! parent. It is a stored format; see `docs/stored-formats.md`.
+
+use super::marker::{ANNOTATION, Marker};
+use super::parent::Parent;
+use crate::object::{Key, Meta, Resource};
+use alloc::format;
+use alloc::string::String;
+use serde_json::Value;
+
+pub(super) const PARENT_ANNOTATION: &str = "informer-child-parent";
+
+/// Where the server has a parent, if it still exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormerParent {
+    /// The parent's resource.
+    pub resource: Resource,
+    /// A namespaced parent is in its child's namespace, even if the child is a copy from another one.
+    pub key: Key,
+}
+
+impl FormerParent {
+    /// The annotation for the children of `parent`, which is an object of `resource`.
+    pub(super) fn record(parent: &Parent, resource: &Resource) -> String {
+        let owner = &parent.reference;
+        format!("1 {} {} {} {} {}", owner.uid, owner.api_version, owner.kind, resource.plural, parent.key)
+    }
+
+    /// Reads the annotation of `child`. `None` unless it describes the parent with this `uid`.
+    pub(super) fn of(child: &Value, uid: &str) -> Option<Self> {
+        let record = child["metadata"]["annotations"][PARENT_ANNOTATION].as_str()?;
+        let mut parts = described(record, uid)?.splitn(4, ' ');
+        let api_version = parts.next()?;
+        let kind = parts.next()?;
+        let plural = parts.next()?;
+        let key: Key = parts.next()?.parse().ok()?;
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        if ![group, version, plural].into_iter().all(is_path_segment) {
+            return None;
+        }
+        let is_namespaced = !key.namespace().is_empty();
+        let namespace = if is_namespaced { child["metadata"]["namespace"].as_str()? } else { "" };
+        let resource = Resource::dynamic(group, version, plural, kind, is_namespaced);
+        Some(FormerParent { resource, key: Key::new(namespace, key.name()) })
+    }
+}
+
+/// The uid of the parent of a kept child that does not say where to find that parent.
+pub fn unlocated_parent(child: &impl Meta) -> Option<&str> {
+    let uid = Marker::parse(child.annotation(ANNOTATION)?).filter(|marker| marker.keep)?.parent_uid;
+    child.annotation(PARENT_ANNOTATION).and_then(|record| described(record, uid)).is_none().then_some(uid)
+}
+
+/// What follows the uid. A release that does not write the annotation leaves it outdated when it adopts the child.
+fn described<'a>(record: &'a str, uid: &str) -> Option<&'a str> {
+    record.strip_prefix("1 ")?.strip_prefix(uid)?.strip_prefix(' ')
+}
+
+/// Any client that can edit the child can write the annotation, which becomes part of a URL.
+fn is_path_segment(text: &str) -> bool {
+    !text.starts_with('.')
+        && text.chars().all(|character| character.is_ascii_alphanumeric() || ".-".contains(character))
+}

@@ -1,0 +1,90 @@
+//! [`History`]: whether our own value of an immutable field has changed since it was last applied.
+//!
+//! The marker's hash covers the whole object, so a second annotation has a hash of each immutable field. It is a stored format;
+//! see `docs/stored-formats.md`.
+
+use super::ImmutableField;
+use crate::operator::children::desired::Desired;
+use crate::operator::children::marker::Marker;
+use crate::operator::json::hash;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use serde_json::{Value, json};
+
+pub(in crate::operator::children) const FIELDS_ANNOTATION: &str = "informer-child-fields";
+
+/// How the desired value of a field compares with the one that was last applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::operator::children) enum History {
+    Unchanged,
+    Changed,
+    /// No record shows it.
+    Unknown,
+}
+
+/// The hashes in the annotation, by pointer.
+type Hashes = BTreeMap<String, String>;
+
+impl Desired {
+    /// The annotation that records the desired values of these fields.
+    pub(in crate::operator::children) fn fields_record(&self, fields: &[ImmutableField]) -> String {
+        let recorded = fields.iter().filter(|field| self.may_record(field));
+        let hashes: Hashes = recorded.map(|field| (field.pointer.to_string(), self.hash_of(field))).collect();
+        format!("1 {:016x} {}", marker_hash(self.stated()).unwrap_or_default(), json!(hashes))
+    }
+
+    /// True if `live` has a record of each of these fields.
+    pub(in crate::operator::children) fn is_recorded_in(&self, live: &Value, fields: &[ImmutableField]) -> bool {
+        let mut recorded = fields.iter().filter(|field| self.may_record(field));
+        hashes(live).is_some_and(|hashes| recorded.all(|field| hashes.contains_key(&field.pointer.to_string())))
+    }
+
+    /// `was_applied` is true if this process has applied exactly this child to `live`.
+    pub(in crate::operator::children) fn history(
+        &self,
+        field: &ImmutableField,
+        live: &Value,
+        was_applied: bool,
+    ) -> History {
+        if was_applied {
+            return History::Unchanged;
+        }
+        if !self.may_record(field) {
+            return History::Unknown;
+        }
+        if marker_hash(live) == marker_hash(self.stated()) {
+            return History::Unchanged;
+        }
+        match hashes(live).and_then(|mut hashes| hashes.remove(&field.pointer.to_string())) {
+            Some(recorded) if recorded == self.hash_of(field) => History::Unchanged,
+            // One hash covers all items, and so changes when an item is only added.
+            Some(_) if field.pointer.has_wildcard() => History::Unknown,
+            Some(_) => History::Changed,
+            None => History::Unknown,
+        }
+    }
+
+    /// An annotation must not allow guesses at a Secret's values.
+    fn may_record(&self, field: &ImmutableField) -> bool {
+        !self.is_secret() || field.pointer.is(&["type"]) || field.pointer.is(&["immutable"])
+    }
+
+    /// Empty if the field is not stated.
+    fn hash_of(&self, field: &ImmutableField) -> String {
+        let value = field.value(self.stated());
+        if value.is_null() { String::new() } else { format!("{:016x}", hash(&value)) }
+    }
+}
+
+fn marker_hash(object: &Value) -> Option<u64> {
+    Marker::of(object).map(|marker| marker.hash)
+}
+
+/// `None` if the record is missing, or if a release that does not write it has applied another object since.
+fn hashes(live: &Value) -> Option<Hashes> {
+    let record = live["metadata"]["annotations"][FIELDS_ANNOTATION].as_str()?;
+    let (applied, hashes) = record.strip_prefix("1 ")?.split_once(' ')?;
+    let applied = u64::from_str_radix(applied, 16).ok()?;
+    serde_json::from_str(hashes).ok().filter(|_| marker_hash(live).is_none_or(|hash| hash == applied))
+}

@@ -34,7 +34,7 @@ subjects: [{kind: ServiceAccount, name: children, namespace: default}]
 /// Starts a cluster with the custom resources and the controller's account.
 pub(super) fn new_cluster() -> Cluster {
     let cluster = Cluster::real().unwrap();
-    cluster.apply(&["Atomic", "Map", "Global"].map(|kind| definition(kind).to_string()).concat()).unwrap();
+    cluster.apply(&["Atomic", "Map", "Global", "Volume"].map(|kind| definition(kind).to_string()).concat()).unwrap();
     cluster.apply(RBAC).unwrap();
     cluster
 }
@@ -85,7 +85,7 @@ struct State {
     changes: Vec<String>,
 }
 
-/// The member `option` has the names of the options, and the pointers of released fields.
+/// The member `option` has the names of the options, the pointers of released fields, and `immutable=POINTER`.
 fn child(mut body: Value) -> Child {
     let options = body.as_object_mut().unwrap().remove("option").unwrap_or_default();
     options.as_str().unwrap_or_default().split_whitespace().fold(Child::new(body), |child, option| match option {
@@ -97,7 +97,10 @@ fn child(mut body: Value) -> Child {
         "outlive_parent" => child.outlive_parent(),
         "run_once" => child.run_once(),
         "keep_nulls" => child.keep_nulls(),
-        pointer => child.release(pointer),
+        pointer => match pointer.strip_prefix("immutable=") {
+            Some(pointer) => child.immutable(pointer),
+            None => child.release(pointer),
+        },
     })
 }
 
@@ -108,14 +111,18 @@ fn reconcile(key: &Key, cx: &Context<DynamicObject>, state: &mut State) -> Resul
         return cx.delete_children(&parent);
     }
     state.applied.clear();
+    let mut result = Ok(());
     for body in spec["children"].as_array().into_iter().flatten().chain(&state.large) {
         if body["option"] == "skip" {
             let name = Key::new(key.namespace(), body["metadata"]["name"].as_str().unwrap());
             cx.skip_child(&resource(body["kind"].as_str().unwrap()), &name)?;
         } else {
-            state.applied.push(cx.apply_child(&parent, child(body.clone()))?.parse().unwrap_or_default());
+            // A child that fails does not keep the later ones from being tried.
+            let applied = cx.apply_child(&parent, child(body.clone()));
+            result = result.and(applied.map(|applied| state.applied.push(applied.parse().unwrap_or_default())));
         }
     }
+    result?;
     cx.prune_children(&parent)?;
     let Some(ready) = spec["ready"].as_bool() else { return Ok(()) };
     cx.set_status(&parent, &spec["status"], [Condition::new("Ready", ready, "Test", "")]).map(drop)
@@ -150,6 +157,12 @@ impl Scene {
 
     pub(super) fn namespace(&self) -> &str {
         &self.proxy.config.namespace
+    }
+
+    /// Adds a kind of children, and restarts.
+    pub(super) fn also_manage(&mut self, kind: &str) {
+        self.kinds.push(resource(kind));
+        self.restart();
     }
 
     pub(super) fn stop(&mut self) {

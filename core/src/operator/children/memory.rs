@@ -46,7 +46,7 @@ pub(super) struct Rejection {
     pub(super) circumstances: Circumstances,
     pub(super) refusal: Refusal,
     pub(super) diagnosis: Diagnosis,
-    pub(super) at: Time,
+    pub(super) expires: Time,
 }
 
 /// What a diagnosis depends on, besides the refusal.

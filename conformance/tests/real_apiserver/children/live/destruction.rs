@@ -89,7 +89,6 @@ fn edit_that_cannot_be_undone_is_an_error_and_no_recreation() {
     scene.send("PATCH", "PersistentVolumeClaim", "backup/status", json!({"status": {"capacity": {"storage": "2Gi"}}}));
     scene.edit(&settings, &[("/data/v", json!("2")), ("/immutable", json!(true))]);
     // An unrelated change of ours must not be taken for the cause.
-    let labelled = |child: &Value| with(child.clone(), &[("/metadata/labels", json!({"a": "b"}))]);
     assert_refused(
         scene.want(&[labelled(&volume)]),
         ErrorKind::Invalid,
@@ -107,13 +106,8 @@ fn edit_that_cannot_be_undone_is_an_error_and_no_recreation() {
 fn own_immutable_change_recreates_each_kind() {
     let scene = live("destroy-immutable");
     let role = |name: &str| json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name});
-    let job = object(
-        "Job",
-        "job",
-        json!({"spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "runs"}]}}}}),
-    );
     let cases = [
-        (job, ("APP/args", json!(["new"]))),
+        (running_job(), ("APP/args", json!(["new"]))),
         (object("RoleBinding", "db", json!({"roleRef": role("view")})), ("/roleRef", role("edit"))),
         (with(secret("a"), &[("/immutable", json!(true))]), ("/stringData/pw", json!("b"))),
         (service(), ("/spec/clusterIP", json!("None"))),
@@ -160,7 +154,12 @@ fn stateful_set_is_recreated_around_its_pods_and_claims() {
     let other_labels = json!({"app": "other"});
     let relabelled =
         [("/spec/selector/matchLabels", other_labels.clone()), ("/spec/template/metadata/labels", other_labels)];
-    assert_refused(scene.want(&[with(set.clone(), &relabelled)]), ErrorKind::Refused, "would not match the Pods");
+    let expression = json!([{"key": "tier", "operator": "Exists"}]);
+    let narrowed =
+        [("/spec/selector/matchExpressions", expression), ("/spec/template/metadata/labels/tier", json!("a"))];
+    for changes in [relabelled, narrowed] {
+        assert_refused(scene.want(&[with(set.clone(), &changes)]), ErrorKind::Refused, "would not match the Pods");
+    }
 
     // The finalizer makes sure that the controller restarts between the delete and the create.
     scene.edit(&set, &[("/metadata/finalizers", json!(["example.com/hold"]))]);
@@ -282,6 +281,49 @@ fn restored_child_keeps_its_uid_and_all_other_fields() {
         );
         scene.reach(&[]);
     }
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn deleted_child_comes_back_with_the_replicas_that_the_controller_has_seen() {
+    let mut scene = live("destroy-seen");
+    let set = with(stateful_set(), &[("/spec/replicas", Value::Null), ("/spec/volumeClaimTemplates", Value::Null)]);
+    scene.reach(std::slice::from_ref(&set));
+    let replicas_after_deletion = |scene: &Scene| {
+        scene.kubectl("delete statefulset/db");
+        scene.converge();
+        scene.stored(&set)["spec"]["replicas"].take()
+    };
+    scene.kubectl("scale statefulset/db --replicas=5");
+    scene.restore(std::slice::from_ref(&set), "create");
+    scene.run().unwrap();
+    assert_eq!(replicas_after_deletion(&scene), 5);
+
+    // Only its informer sees this value.
+    scene.kubectl("scale statefulset/db --replicas=3");
+    assert_eq!(replicas_after_deletion(&scene), 3);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn adoption_keeps_what_a_bystander_has_applied() {
+    let scene = live("destroy-bystander");
+    let old = with(deployment(), &[("POD/nodeSelector", json!({"old": "x"}))]);
+    scene.kubectl_with("apply", &[old]);
+    let theirs = json!({"name": "THEIRS", "value": "1"});
+    for (manager, container) in [
+        ("bystander", json!({"name": "db", "env": [theirs], "resources": {}})),
+        ("tuner", json!({"name": "db", "image": "db:1", "workingDir": "/tuned"})),
+    ] {
+        let part = object("Deployment", "pool", json!({"spec": {"template": {"spec": {"containers": [container]}}}}));
+        scene.kubectl_with(&format!("apply --server-side --field-manager={manager}"), &[part]);
+    }
+    scene.reach(&[option(with(deployment(), &[("APP/env", Value::Null)]), "adopt")]);
+    let stored = scene.stored(&deployment());
+    assert_eq!(
+        [at(&stored, "APP/env"), at(&stored, "APP/workingDir"), at(&stored, "POD/nodeSelector")],
+        [json!([theirs]), json!("/tuned"), Value::Null]
+    );
 }
 
 #[test]

@@ -1,7 +1,9 @@
-//! Random histories of spec changes, edits, replaces, restores and restarts, while the controller runs.
+//! Random histories of spec changes, edits, replaces, restores, restarts, webhooks and quotas, while the controller runs.
 //!
-//! `INFORMER_FAULT_SEED` sets the seed, and `INFORMER_ROUNDS` the length.
+//! No uid may change unless the test has changed an immutable field. `INFORMER_FAULT_SEED` sets the first seed, `INFORMER_SEEDS`
+//! their number, and `INFORMER_ROUNDS` the length of each history.
 
+use super::hostility::{Hostility, remove_mutations};
 use super::*;
 use informer_core::rng::Rng;
 use std::collections::BTreeMap;
@@ -61,7 +63,12 @@ fn children(rng: &mut Rng) -> Vec<Value> {
     let verbs = choose(rng, json!([["get"], ["get", "list"]]));
     let role = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": pick(rng, &["db", "db", "db", "other"])});
     let values = choose(rng, json!([{"tls": {"enabled": false}}, {"tls": {"enabled": true, "port": 1}, "list": []}]));
-    vec![
+    let job = with(running_job(), &[("APP/args", choose(rng, json!([null, null, null, null, ["other"]])))]);
+    let volume_changes = [
+        ("/spec/class", choose(rng, json!(["fast", "fast", "fast", "fast", "slow"]))),
+        ("/spec/zone", choose(rng, json!(["a", "a", "a", "a", "b"]))),
+    ];
+    let mut children = vec![
         option(set, "recreate_orphaning"),
         option(pool, "recreate"),
         option(with(service(), &[("/spec/ports", ports), ("/spec/clusterIP", json!("None"))]), "recreate"),
@@ -78,7 +85,13 @@ fn children(rng: &mut Rng) -> Vec<Value> {
             "recreate",
         ),
         option(object("Atomic", "values", json!({"spec": values})), "recreate"),
-    ]
+        option(with(volume(), &volume_changes), "recreate immutable=/spec/zone"),
+        option(job, "recreate"),
+    ];
+    for child in &mut children {
+        child["metadata"]["labels"] = json!({"release": rng.below(3).to_string()});
+    }
+    children
 }
 
 /// Each changes something that the controller always states. Some do not fit the current object, and are rejected.
@@ -110,12 +123,18 @@ fn kind(child: &Value) -> &str {
     child["kind"].as_str().unwrap()
 }
 
-fn immutable_part(child: &Value) -> [Value; 2] {
-    [at(child, "/spec/volumeClaimTemplates"), at(child, "/roleRef")]
+fn immutable_part(child: &Value) -> [Value; 5] {
+    ["/spec/volumeClaimTemplates", "/roleRef", "/spec/class", "/spec/zone", "APP/args"]
+        .map(|pointer| at(child, pointer))
 }
 
-/// The contents, without what belongs to other clients.
+/// The contents, without what belongs to other clients and to admission.
 fn contents(mut object: Value, child: &Value) -> Value {
+    remove_mutations(&mut object);
+    if kind(child) == "Job" {
+        // The server derives the selector and the labels from the uid.
+        return json!([at(&object, "POD"), at(&object, "/metadata/labels/release")]);
+    }
     if let Some(containers) = object.pointer_mut("/spec/template/spec/containers") {
         containers.as_array_mut().unwrap().retain(|container| container["name"] != "theirs");
     }
@@ -136,6 +155,7 @@ struct Expected {
 struct History {
     scene: Scene,
     rng: Rng,
+    hostility: Hostility,
     children: Vec<Value>,
     expected: BTreeMap<String, Expected>,
     steps: Vec<String>,
@@ -191,8 +211,12 @@ impl History {
         let command = pick(&mut self.rng, &["create", "apply", "apply --server-side"]);
         // A restore must not race with the controller, or the test would not know the new uids.
         self.scene.set_automatic(false);
-        self.scene.restore(&self.children, command);
-        for child in &self.children {
+        // The server does not accept a Job with the selector of an earlier one, so that is collected with its parent.
+        let restored = Vec::from_iter(self.children.iter().filter(|child| kind(child) != "Job").cloned());
+        self.scene.restore(&restored, command);
+        until("the collection of the Job", || self.scene.stored(&running_job()).is_null());
+        self.expected.remove("Job");
+        for child in &restored {
             self.expected.entry(kind(child).into()).or_default().uid =
                 Some(self.scene.stored(child)["metadata"]["uid"].take());
         }
@@ -230,6 +254,24 @@ impl History {
             self.scene.restart();
             self.steps.push("restart".into());
         }
+        if self.rng.below(2) == 0 {
+            self.change_spec_under_hostility();
+        }
+    }
+
+    /// The reconciles may fail. The next check shows whether they have done harm.
+    fn change_spec_under_hostility(&mut self) {
+        let rules = self.hostility.begin(&self.scene, &mut self.rng);
+        self.change_spec();
+        let shrink = |child: &Value| {
+            if kind(child) == "Volume" { with(child.clone(), &[("/spec/size", json!(10))]) } else { child.clone() }
+        };
+        let results = [self.scene.run(), self.scene.want(&Vec::from_iter(self.children.iter().map(shrink)))];
+        self.steps.push(format!("under {rules}: {results:?}"));
+        self.scene.stop();
+        self.scene.set_spec(json!({"children": self.children}));
+        self.hostility.end(&self.scene);
+        self.scene.restart();
     }
 
     fn difference(&self, child: &Value) -> Option<String> {
@@ -288,20 +330,32 @@ impl History {
 #[ignore = "needs a live cluster"]
 fn children_converge_keep_their_uids_and_rest_after_any_history() {
     let variable = |name: &str, default: u64| std::env::var(name).map_or(default, |value| value.parse().unwrap());
-    let mut history = History {
-        scene: live("histories"),
-        rng: Rng::new(variable("INFORMER_FAULT_SEED", 1)),
-        children: Vec::new(),
-        expected: BTreeMap::new(),
-        steps: Vec::new(),
-    };
-    history.scene.set_automatic(true);
-    history.change_spec();
-    history.check();
-    for round in 0..variable("INFORMER_ROUNDS", 20) {
-        history.steps.drain(..history.steps.len().saturating_sub(20));
-        history.steps.push(format!("round {round}"));
-        history.play_round();
+    let first = variable("INFORMER_FAULT_SEED", 1);
+    for seed in first..first + variable("INFORMER_SEEDS", 3) {
+        let mut scene = live(&format!("histories-{seed}"));
+        scene.also_manage("Volume");
+        scene.set_automatic(true);
+        let hostility = Hostility::new(&scene);
+        let mut history = History {
+            scene,
+            rng: Rng::new(seed),
+            hostility,
+            children: Vec::new(),
+            expected: BTreeMap::new(),
+            steps: Vec::new(),
+        };
+        history.change_spec();
         history.check();
+        for round in 0..variable("INFORMER_ROUNDS", 8) {
+            history.steps.drain(..history.steps.len().saturating_sub(20));
+            history.steps.push(format!("seed {seed}, round {round}"));
+            history.play_round();
+            history.check();
+        }
+        println!(
+            "seed {seed}: {} recreations",
+            history.scene.take_changes().iter().filter(|line| line.starts_with("recreated")).count()
+        );
+        history.scene.reach(&[]);
     }
 }

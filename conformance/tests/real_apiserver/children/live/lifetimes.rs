@@ -43,6 +43,55 @@ fn child_outlives_its_parent_and_returns_to_the_next_one() {
 
 #[test]
 #[ignore = "needs a live cluster"]
+fn kept_child_stays_with_a_living_parent_that_is_not_cached() {
+    let scene = live("lifetime-uncached");
+    let children = ["a", "b", "c"].map(|name| map(name, "ours", "create_only outlive_parent"));
+    // The watch is held, so the cache lacks the other parents as it would lack those of another shard.
+    scene.set_spec(json!({"children": children}));
+    scene.catch_up();
+    scene.proxy.hold();
+    for (name, kind, plural) in [("a", "Atomic", "atomics"), ("b", "Map", ""), ("c", "Map", "")] {
+        let uid = scene.create(&object(kind, name, json!({})))["metadata"]["uid"].take();
+        let uid = uid.as_str().unwrap();
+        let mut annotations = json!({"informer-child": format!("1 {uid} 0 keep test")});
+        if !plural.is_empty() {
+            annotations["informer-child-parent"] =
+                format!("1 {uid} children.test/v1 {kind} {plural} elsewhere/{name}").into();
+        }
+        scene.create(&with(map(name, "theirs", ""), &[("/metadata/annotations", annotations)]));
+    }
+    let stored = || children.each_ref().map(|child| scene.stored(child));
+    let before = stored();
+    assert_refused(scene.run_stale(), ErrorKind::NameTaken, r#"the Atomic "a""#);
+    assert_eq!(stored(), before);
+
+    scene.proxy.release();
+    scene.kubectl("delete atomic/a map/b map/c");
+    scene.converge();
+    let marker = |child: Value| child["metadata"]["annotations"]["informer-child"].as_str().unwrap().to_string();
+    assert!(stored().map(marker).iter().all(|marker| marker.contains(&scene.uid("Map", "parent"))));
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn adoptions_of_children_without_a_record_of_their_parent_share_one_list() {
+    let scene = live("lifetime-list");
+    let children =
+        Vec::from_iter((0..10).map(|number| map(&format!("kept{number}"), "", "create_only outlive_parent")));
+    for (number, child) in children.iter().enumerate() {
+        let marker = json!({"informer-child": format!("1 gone-{number} 0 keep test")});
+        scene.create(&with(child.clone(), &[("/metadata/annotations", marker)]));
+    }
+    scene.set_spec(json!({"children": children}));
+    scene.catch_up();
+    let start = scene.proxy.requests().len();
+    scene.run_stale().unwrap();
+    let lists = scene.proxy.requests().split_off(start).into_iter().filter(|line| line.contains("/maps?limit="));
+    assert_eq!((lists.count(), scene.take_changes().len()), (1, 10));
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
 fn skipped_child_is_neither_repaired_nor_pruned() {
     let scene = live("lifetime-skip");
     scene.reach(&[map("skipped", "1", ""), map("pruned", "1", "")]);

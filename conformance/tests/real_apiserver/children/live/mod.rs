@@ -1,25 +1,29 @@
 //! Children beside kube-controller-manager and kubectl.
 
+mod admission;
 mod destruction;
 mod histories;
+mod hostility;
 mod lifetimes;
 mod releases;
 mod repair;
+mod versions;
 
 use super::*;
 use crate::failover::until;
-use informer_testkit::PodState;
+use informer_testkit::{Denial, PodState, Webhook};
 
 /// A scene whose Pods become ready. Those of Jobs succeed, unless their image is `fails` or `runs`.
 fn live(namespace: &str) -> Scene {
     let assets = std::path::PathBuf::from(std::env::var_os("KUBEBUILDER_ASSETS").unwrap_or_default());
     assert!(assets.join("kube-controller-manager").is_file(), "KUBEBUILDER_ASSETS has no kube-controller-manager");
-    let state = |pod: &Value| match pod["spec"]["containers"][0]["image"].as_str() {
-        _ if pod["spec"]["restartPolicy"] != "Never" => PodState::Ready,
-        Some("fails") => PodState::Failed,
-        Some("runs") => PodState::Ready,
-        _ => PodState::Succeeded,
-    };
+    let state =
+        |pod: &Value| match pod["spec"]["containers"][0]["image"].as_str().and_then(|image| image.split('@').next()) {
+            _ if pod["spec"]["restartPolicy"] != "Never" => PodState::Ready,
+            Some("fails") => PodState::Failed,
+            Some("runs") => PodState::Ready,
+            _ => PodState::Succeeded,
+        };
     scene::cluster().run_pods(state).unwrap();
     let scene = Scene::new(namespace, "Map");
     until("the default account", || scene.try_kubectl("get serviceaccount default", "").is_ok());
@@ -96,6 +100,30 @@ fn secret(password: &str) -> Value {
     object("Secret", "db", json!({"stringData": {"pw": password}}))
 }
 
+/// A Job that keeps running.
+fn running_job() -> Value {
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "runs"}]});
+    object("Job", "job", json!({"spec": {"template": {"spec": pod}}}))
+}
+
+fn volume() -> Value {
+    object("Volume", "data", json!({"spec": {"class": "fast", "size": 100, "zone": "a"}}))
+}
+
+fn labelled(child: &Value) -> Value {
+    with(child.clone(), &[("/metadata/labels", json!({"a": "b"}))])
+}
+
+/// Adds a digest to each image of a Pod template that has none.
+fn pin_images(workload: &mut Value, digest: u64) {
+    for container in workload["spec"]["template"]["spec"]["containers"].as_array_mut().unwrap() {
+        let image = container["image"].as_str().unwrap();
+        if !image.contains('@') {
+            container["image"] = format!("{image}@sha256:{digest:064x}").into();
+        }
+    }
+}
+
 fn budget() -> Value {
     object(
         "PodDisruptionBudget",
@@ -121,6 +149,35 @@ impl Scene {
     #[track_caller]
     fn edit(&self, child: &Value, changes: &[(&str, Value)]) {
         self.try_edit(child, changes).unwrap();
+    }
+
+    fn stored_uid(&self, child: &Value) -> Value {
+        self.stored(child)["metadata"]["uid"].take()
+    }
+
+    /// Runs `mutate` as a webhook in this namespace. Its second argument is true for an update.
+    fn mutate(&self, resource: &str, mutate: impl Fn(&mut Value, bool) + Send + Sync + 'static) -> Webhook {
+        let namespace = self.namespace().to_string();
+        let webhook = scene::cluster().mutating_webhook(resource, move |request, object| {
+            if request.namespace == namespace {
+                mutate(object, request.old.is_some());
+            }
+        });
+        webhook.unwrap()
+    }
+
+    /// Runs `validate` as a webhook for the updates in this namespace. It receives the new and the old object.
+    fn validate(
+        &self,
+        resource: &str,
+        validate: impl Fn(&Value, &Value) -> Option<Denial> + Send + Sync + 'static,
+    ) -> Webhook {
+        let namespace = self.namespace().to_string();
+        let webhook = scene::cluster().validating_webhook(resource, move |request, new| {
+            let old = request.old.as_ref().filter(|_| request.namespace == namespace);
+            old.and_then(|old| validate(new, old)).map_or(Ok(()), Err)
+        });
+        webhook.unwrap()
     }
 
     /// Restarts the controller, and checks that it sends nothing.

@@ -18,6 +18,8 @@ use serde_json::Value;
 
 /// A diagnosis is repeated after this time, because it also depends on admission.
 const DIAGNOSIS_LIFETIME: Duration = Duration::from_secs(600);
+/// Replaces it if admission or a quota has refused a dry run, as during a change freeze.
+const OBSTRUCTED_LIFETIME: Duration = Duration::from_secs(15);
 
 /// How old the schema may be for the first refusal of a desired object, and for its retries. A document can have megabytes.
 const SCHEMA_AGE_FOR_DIAGNOSIS: Duration = Duration::from_secs(1);
@@ -90,9 +92,7 @@ impl Apply<'_> {
             immutable_fields,
         };
         let is_current = |earlier: &&Rejection| {
-            earlier.circumstances == circumstances
-                && earlier.refusal.is_like(&refusal)
-                && self.now.since(earlier.at) < DIAGNOSIS_LIFETIME
+            earlier.circumstances == circumstances && earlier.refusal.is_like(&refusal) && self.now < earlier.expires
         };
         if let Some(earlier) = self.memory.rejection.as_deref().filter(is_current) {
             return self.act_on(earlier.diagnosis.clone());
@@ -125,7 +125,13 @@ impl Apply<'_> {
             }
             DiagnosisStep::Done(diagnosis) => {
                 if !matches!(diagnosis, Diagnosis::Repair(_)) {
-                    let rejection = Rejection { circumstances, refusal, diagnosis: diagnosis.clone(), at: self.now };
+                    let lifetime = if diagnoser.was_obstructed { OBSTRUCTED_LIFETIME } else { DIAGNOSIS_LIFETIME };
+                    let rejection = Rejection {
+                        circumstances,
+                        refusal,
+                        diagnosis: diagnosis.clone(),
+                        expires: self.now + lifetime,
+                    };
                     self.memory.rejection = Some(Box::new(rejection));
                 }
                 return self.act_on(diagnosis);

@@ -298,7 +298,8 @@ pub(super) fn with_stored_values(
             };
             return items(body).iter().zip(stored.into_iter().zip(new)).map(item).collect();
         }
-        let is_from_admission = !node.ours.is_null() || (!created.is_null() && !includes(created, body));
+        let is_mutated = !created.is_null() && !includes(created, body);
+        let is_from_admission = !node.ours.is_null() || is_mutated || includes(node.live, body);
         let is_no_change = created == node.live || (is_from_admission && is_settled(path));
         if is_no_change && !node.live.is_null() { node.live.clone() } else { body.clone() }
     }

@@ -106,6 +106,8 @@ pub(super) struct Diagnoser {
     refusal: Refusal,
     /// The causes that a new object with the draft's contents has too.
     also_new: Vec<Cause>,
+    /// Admission or a quota has refused a dry run, which may not last.
+    pub(super) was_obstructed: bool,
 }
 
 /// The dry run in flight. The module's diagram explains them.
@@ -135,12 +137,14 @@ impl Diagnoser {
             draft: Draft::default(),
             refusal,
             also_new: Vec::new(),
+            was_obstructed: false,
         };
         (diagnoser, renamed(subject.desired.initial().clone()))
     }
 
     /// Continues with the result of the last dry run: an object, or the server's [judgement](Refusal::is_judgement).
     pub(super) fn resume(&mut self, subject: Subject<'_>, result: Result<Value, Refusal>) -> DiagnosisStep {
+        self.was_obstructed |= !matches!(result, Ok(_) | Err(Refusal::Invalid(_)));
         match (&mut self.stage, result) {
             (Stage::NewObject, Err(own)) if own.causes().iter().any(|cause| self.refusal.causes().contains(cause)) => {
                 DiagnosisStep::Done(Diagnosis::Invalid)

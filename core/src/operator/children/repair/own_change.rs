@@ -153,14 +153,10 @@ impl Subject<'_> {
                 }
             }
             // The hash is gone. But an entry with the anchor is from an apply, so its fields have the values that we applied.
-            Relation::Unmarked => managed_fields(live).iter().any(|entry| {
+            Relation::Unmarked | Relation::Legacy => managed_fields(live).iter().any(|entry| {
                 is_apply_of(entry, &parent.manager) && !field(&entry["fieldsV1"]["f:metadata"], ANCHOR).is_null()
             }),
-            Relation::Legacy
-            | Relation::Inherited(_)
-            | Relation::OtherManager(_)
-            | Relation::Unowned
-            | Relation::Controlled(_) => false,
+            Relation::Inherited(_) | Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => false,
         }
     }
 }

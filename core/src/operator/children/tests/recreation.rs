@@ -166,7 +166,10 @@ fn records_have_a_stable_format_and_no_value_of_a_secret() {
     server
         .apply(server.child(json!({"type": "Opaque", "stringData": {"a": "b"}})).recreate().immutable("/stringData/a"))
         .unwrap();
-    assert_eq!(server.child["metadata"]["annotations"]["informer-child-fields"], r#"1 ec681bf6ed0fafb4 {"/immutable":"","/type":"3f259b6357823af5"}"#);
+    assert_eq!(
+        server.child["metadata"]["annotations"]["informer-child-fields"],
+        r#"1 ec681bf6ed0fafb4 {"/immutable":"","/type":"3f259b6357823af5"}"#
+    );
 
     let mut server = Server::new(KINDS[0].clone(), |_, _| None);
     server.apply(server.child(json!({})).outlive_parent()).unwrap();

@@ -364,7 +364,7 @@ impl Cluster {
         }
     }
 
-    fn require_real(&self, method: &str) -> Result<&Real, Error> {
+    pub(crate) fn require_real(&self, method: &str) -> Result<&Arc<Real>, Error> {
         match &self.backend {
             Backend::Real(real) => Ok(real),
             Backend::Simulated(_) => Err(Error::Setup(format!(

@@ -72,8 +72,8 @@ impl Cluster {
     ///
     /// [`Error::NeverSettles`] after [`max_writes`](Self::max_writes), [`Error::Timeout`] with what was still busy after
     /// the [`timeout`](Self::timeout), and [`Error::Setup`] if the factory is empty, has stopped or watches an unknown
-    /// resource. On a real server, also if RBAC denies an informer or a Lease, or a deletion needs garbage collection
-    /// and there is no controller manager.
+    /// resource. On a real server, also if RBAC denies an informer or a Lease, a webhook has panicked, or a deletion needs
+    /// garbage collection and there is no controller manager.
     pub fn wait_idle(&self, factory: &impl AnyFactory) -> Result<Idle, Error> {
         start(factory)?;
         self.wait(factory.core(), || false)
@@ -129,6 +129,7 @@ impl Cluster {
             idle.problems.extend((!is_listed).then(|| format!("{subject}: {panic}")));
         }
         if let Backend::Real(real) = &self.backend {
+            real.check_webhooks()?;
             real.check_garbage()?;
             if testing::is_managed(factory) {
                 real.gateway.check_lease_renewal(factory.config())?;

@@ -2,7 +2,7 @@
 //!
 //! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
 //!   controllers are idle, so that tests need no sleeps. If kube-controller-manager is available, the real server also
-//!   rolls out workloads.
+//!   rolls out workloads. A real server can call closures as admission [`Webhook`]s.
 //! - [`Explorer`] checks that the same inputs produce the same cluster state, and then runs a list of steps many times,
 //!   each time with one crash, failed request, stale cache or missed change. `docs/exploration.md` describes it.
 //!
@@ -19,6 +19,7 @@ mod pod_state;
 mod real;
 mod script;
 mod state;
+mod webhook;
 mod yaml;
 
 pub use cluster::Cluster;
@@ -27,3 +28,4 @@ pub use explore::{Explorer, Finding, Objects, Report};
 pub use idle::Idle;
 pub use informer_sim::{Fault, Server};
 pub use pod_state::PodState;
+pub use webhook::{Admission, Denial, Webhook};

@@ -3,6 +3,7 @@
 use informer_runtime::__private::{PanicSite, take_panics};
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::testing;
+use std::any::Any;
 use std::fmt;
 
 #[derive(Clone)]
@@ -14,6 +15,12 @@ pub(crate) struct Panic {
 /// The panics in a factory and its shards since the last call.
 pub(crate) fn take(factory: &FactoryCore) -> Vec<Panic> {
     testing::with_shards(factory, take_panics).into_iter().map(|(site, text)| Panic { site, text }).collect()
+}
+
+/// The message in the payload of a panic.
+pub(crate) fn message(payload: &(dyn Any + Send)) -> &str {
+    let message = payload.downcast_ref::<String>().map(String::as_str).or(payload.downcast_ref::<&str>().copied());
+    message.unwrap_or("no message")
 }
 
 impl fmt::Display for Panic {

@@ -19,9 +19,11 @@ mod process;
 mod proxy;
 mod rbac;
 mod resources;
+mod webhooks;
 
 pub(crate) use live::Activity;
 pub(crate) use rbac::Identity;
+pub(crate) use webhooks::{Hook, Registration};
 
 use crate::error::Error;
 use crate::objects::{Objects, Refusal, encode, items, key_of, path};
@@ -58,6 +60,8 @@ pub(crate) struct Real {
     /// How many service account tokens were issued.
     tokens: AtomicU64,
     pub(crate) kubelet: Arc<Kubelet>,
+    /// Started for the first webhook.
+    webhooks: Mutex<Option<Arc<webhooks::Listener>>>,
     controller_manager: Option<ControllerManager>,
     servers: Mutex<Servers>,
 }
@@ -75,6 +79,7 @@ impl Real {
             resources: Mutex::default(),
             namespaces: Mutex::default(),
             tokens: AtomicU64::new(0),
+            webhooks: Mutex::default(),
             controller_manager,
             servers: Mutex::new(servers),
         })

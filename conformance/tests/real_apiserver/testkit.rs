@@ -2,6 +2,7 @@
 
 mod live;
 mod process;
+mod webhooks;
 
 use informer_blocking::prelude::*;
 use informer_blocking::{DeleteOptions, PropagationPolicy};
@@ -77,6 +78,8 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
     );
     let problems = without(secret_verbs, "[secrets], verbs: [list, watch]").unwrap();
     assert!(problems.last().unwrap().contains("cannot get resource \"secrets\""), "{problems:?}");
+    let problems = without("[apps/finalizers], verbs: [update]", "[apps/finalizers], verbs: [get]").unwrap();
+    assert!(problems.last().unwrap().contains("cannot set blockOwnerDeletion"), "{problems:?}");
     let problems = without("[apps/status], verbs: [patch]", "[apps/status], verbs: [get]").unwrap();
     assert!(problems.last().unwrap().contains("cannot patch resource \"apps/status\""), "{problems:?}");
 

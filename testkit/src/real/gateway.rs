@@ -8,10 +8,11 @@ use informer_core::wire::{percent_decode, query_pairs};
 use informer_core::{Key, Resource};
 use informer_sim::__private::ClientWarning;
 use informer_sim::HttpRequest;
+use rustls::crypto::CryptoProvider;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Asks for a list without specs and data.
 pub(super) const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
@@ -95,6 +96,10 @@ impl Target {
 impl Gateway {
     pub(super) fn new(upstream: Upstream, token: String) -> Self {
         Gateway { upstream, token, record: Mutex::default() }
+    }
+
+    pub(super) fn crypto_provider(&self) -> Arc<CryptoProvider> {
+        self.upstream.crypto_provider()
     }
 
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {

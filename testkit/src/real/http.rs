@@ -1,7 +1,8 @@
-//! Blocking HTTP/1.1 for the proxy. Headers and bodies pass unchanged, so protobuf and gzip need no support.
+//! Blocking HTTP/1.1 for the proxy and the webhooks. Headers and bodies pass unchanged, so protobuf and gzip need no support.
 
 use super::{SERVER_TIMEOUT, lock};
 use informer_sim::HttpRequest;
+use rustls::crypto::CryptoProvider;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -42,6 +43,10 @@ enum Framing {
 impl Upstream {
     pub(super) fn new(address: SocketAddr, tls: Arc<ClientConfig>) -> Self {
         Upstream { address, tls, idle: Mutex::default() }
+    }
+
+    pub(super) fn crypto_provider(&self) -> Arc<CryptoProvider> {
+        Arc::clone(self.tls.crypto_provider())
     }
 
     pub(super) fn send(&self, request: &HttpRequest) -> io::Result<Response<'_>> {
@@ -138,7 +143,7 @@ impl Framing {
 
 /// Sends each piece of the body as soon as it has been read.
 pub(super) fn respond(
-    mut client: &TcpStream,
+    mut client: impl Write,
     request: &HttpRequest,
     status: u16,
     headers: &Headers,

@@ -4,6 +4,7 @@ use super::gateway::Gateway;
 use super::lock;
 use crate::error::Error;
 use crate::objects::{Refusal, key_of, path};
+use crate::panics;
 use crate::pod_state::PodState;
 use informer_core::Resource;
 use informer_core::wire::rfc3339;
@@ -69,8 +70,7 @@ impl Kubelet {
             State::Panicked(message) => return Err(rule_panicked(message)),
         };
         catch_unwind(AssertUnwindSafe(|| self.apply(rule))).unwrap_or_else(|panic| {
-            let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-            let message = message.unwrap_or("no message");
+            let message = panics::message(&*panic);
             *state = State::Panicked(message.into());
             Err(rule_panicked(message))
         })

@@ -36,7 +36,7 @@ const APISERVER_FLAGS: &str = "--etcd-servers=unix://client:0 --cert-dir=. --bin
     --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --token-auth-file=tokens.csv --authorization-mode=RBAC \
     --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=accounts.pub \
     --service-account-signing-key-file=accounts.key --service-cluster-ip-range=10.96.0.0/16 --allow-privileged=true \
-    --enable-aggregator-routing=true --profiling=false";
+    --enable-aggregator-routing=true --profiling=false --enable-admission-plugins=OwnerReferencesPermissionEnforcement";
 
 /// These plugins rely on a controller manager: one rejects Pods until their ServiceAccount exists, and the other adds a
 /// finalizer to volumes and claims.
@@ -71,6 +71,10 @@ impl Servers {
 
     pub(super) fn has_controller_manager(&self) -> bool {
         self.assets.join("kube-controller-manager").is_file()
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
     }
 
     /// The administrator's kubeconfig file.

@@ -21,6 +21,10 @@ const LEASE_GROUP: &str = "coordination.k8s.io";
 
 const MAX_DENIALS: usize = 100;
 
+/// What the authorizer, the escalation check and the two checks of owner references say.
+const DENIAL_PHRASES: [&str; 4] =
+    ["\" cannot ", "attempting to grant RBAC permissions", "cannot set an ownerRef", "cannot set blockOwnerDeletion"];
+
 /// The start of the names of the objects that [`Real::await_rbac`] creates.
 pub(super) const MARKER: &str = "informer-testkit-marker-";
 
@@ -82,7 +86,7 @@ impl Gateway {
     pub(super) fn note_denial(&self, body: &[u8]) {
         let status: Value = serde_json::from_slice(body).unwrap_or_default();
         let (message, mut record) = (text(&status, "/message"), self.record());
-        let is_rbac = message.contains("\" cannot ") || message.contains("attempting to grant RBAC permissions");
+        let is_rbac = DENIAL_PHRASES.iter().any(|phrase| message.contains(phrase));
         if is_rbac && record.denied.len() < MAX_DENIALS {
             record.denied.insert(format!("403 Forbidden: {message}"));
         }

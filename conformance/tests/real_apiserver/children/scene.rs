@@ -13,7 +13,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
 
-/// The verbs that `docs/children.md` lists. In particular, there is no `update`.
+/// The verbs that `docs/children.md` lists. In particular, `update` is only for `finalizers`.
 const RBAC: &str = "
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: children}}
 ---
@@ -22,6 +22,7 @@ kind: ClusterRole
 metadata: {name: children}
 rules:
 - {apiGroups: ['*'], resources: ['*'], verbs: [get, list, watch, create, patch, delete]}
+- {apiGroups: ['*'], resources: ['*/finalizers'], verbs: [update]}
 - {apiGroups: [rbac.authorization.k8s.io], resources: [roles, clusterroles], verbs: [bind, escalate]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -5,6 +5,7 @@ pub use crate::controller::admission::{EarlyRuns, Rerun};
 pub use crate::controller::backoff::Backoff;
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
+pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite};
 pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
 pub use crate::object::json::decode_json;

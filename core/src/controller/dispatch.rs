@@ -310,7 +310,20 @@ impl Controller {
     /// returns. Low-priority keys are not debounced.
     #[doc(hidden)]
     pub fn enqueue_event(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
-        if self.debounce.is_zero() || priority == Priority::Low {
+        self.enqueue_past_event(now, now, key, priority, source)
+    }
+
+    /// Like [`enqueue_event`](Self::enqueue_event), for an event whose debounce has begun at `at`.
+    pub(super) fn enqueue_past_event(
+        &mut self,
+        now: Time,
+        at: Time,
+        key: Key,
+        priority: Priority,
+        source: u16,
+    ) -> bool {
+        let debounce = self.debounce.saturating_sub(now.since(at));
+        if debounce.is_zero() || priority == Priority::Low {
             return self.enqueue_from(now, key, priority, source);
         }
         let now = self.clock.advance(now);
@@ -319,7 +332,7 @@ impl Controller {
         if self.queue.state(&key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain)) {
             return self.enqueue_from(now, key, priority, source);
         }
-        let added = self.queue.add_after(now, key.clone(), self.debounce);
+        let added = self.queue.add_after(now, key.clone(), debounce);
         if added {
             self.debounced.entry(key).or_insert(source);
         }

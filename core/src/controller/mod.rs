@@ -89,6 +89,7 @@ pub(crate) mod admission;
 pub(crate) mod backoff;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;
+pub(crate) mod echoes;
 pub(crate) mod outcome;
 mod overdue;
 mod predicate;

@@ -341,6 +341,7 @@ impl<R> Execution<R> {
         for scope in self.scopes.iter() {
             scope.report(&report);
             if let (Some(written), Some(response)) = (&report.written, response) {
+                scope.report_request(written, &request.body);
                 scope.report_body(written, &response.body);
             }
         }

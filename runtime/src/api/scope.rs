@@ -15,6 +15,8 @@ pub trait RequestScope: Send + Sync {
     fn report(&self, report: &RequestReport);
     /// Called after [`report`](Self::report) for a successful write, with the body of its response.
     fn report_body(&self, _written: &Written, _body: &[u8]) {}
+    /// Called after [`report`](Self::report) for a successful write, with the body of its request.
+    fn report_request(&self, _written: &Written, _body: &[u8]) {}
     /// Called when a write starts. The callback receives its outcome, even if the call is cancelled.
     fn track_write(&self) -> Option<WriteCallback> {
         None

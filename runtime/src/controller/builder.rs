@@ -341,7 +341,6 @@ impl<T: Object> ControllerBuilder<T> {
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
             selection,
-            debounces: !self.debounce.is_zero(),
             adapter: OnceLock::new(),
             limiter: Quiet::new(self.limiter),
             is_for_kube: self.is_for_kube,

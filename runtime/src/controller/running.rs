@@ -23,7 +23,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::{
-    Admission, Backoff, Conditions, EarlyRuns, HoldReason, KeyEvent, cancel_delay, enqueue_after,
+    Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, cancel_delay, enqueue_after,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -58,7 +58,6 @@ pub struct ControllerCore {
     pub(super) name: Arc<str>,
     pub(super) source_names: Vec<String>,
     pub(super) selection: Selection,
-    pub(super) debounces: bool,
     /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
     pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
     pub(super) limiter: Quiet<RateLimiter<Key>>,
@@ -94,6 +93,7 @@ pub(super) struct State {
     operator: Option<Arc<OperatorState>>,
     pub(super) failing: Failures,
     pub(super) early_runs: EarlyRuns,
+    pub(super) echoes: Echoes,
     pub(super) running: Vec<Running>,
     pub(super) started: bool,
     /// The workers that were added to the permanent ones.
@@ -141,6 +141,7 @@ impl State {
             operator,
             failing: Failures::default(),
             early_runs: EarlyRuns::default(),
+            echoes: Echoes::default(),
             running: Vec::new(),
             started: false,
             extra_workers: 0,
@@ -155,6 +156,7 @@ impl State {
         let _namespaces = std::mem::take(&mut caches.guards);
         if let Some(run) = &run {
             self.early_runs.run_started(run.key());
+            self.echoes.run_started(run.key());
             self.running.push(Running {
                 key: run.key().clone(),
                 since: now,
@@ -167,7 +169,10 @@ impl State {
         };
         for (key, event) in admission.take_events() {
             match event {
-                KeyEvent::Dropped(_) => self.failing.forget(&key),
+                KeyEvent::Dropped(_) => {
+                    self.failing.forget(&key);
+                    self.echoes.forget(&key);
+                }
                 KeyEvent::WritesTimedOut => reports.push(Report::WritesTimedOut(key)),
                 KeyEvent::Held(HoldReason::Namespace) => reports.extend(unwatched(caches, &key)),
                 KeyEvent::Held(HoldReason::Undecodable) => {
@@ -254,20 +259,28 @@ impl ControllerCore {
     }
 
     pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
+        self.enqueue_with(keys, |state, now, key| _ = state.machine.enqueue_event(now, key, priority, trigger));
+    }
+
+    /// Enqueues the key of a primary object that a watch event has updated, unless that is the echo of a failed reconcile.
+    pub(super) fn enqueue_update(&self, key: Key, update: &ParentUpdate) {
+        self.enqueue_with([key], |state, now, key| state.echoes.updated(now, &mut state.machine, key, update.clone()));
+    }
+
+    fn enqueue_with(&self, keys: impl IntoIterator<Item = Key>, enqueue: impl Fn(&mut State, Time, Key)) {
         let now = self.clock.now();
         self.update(|state| {
-            let timer = |state: &State| state.machine.queue().next_deadline().map(|deadline| deadline.at);
-            let before = self.debounces.then(|| timer(state));
+            let before = next_timer(&state.machine);
             for key in keys {
                 // With a namespace, a cluster-scoped object would have two keys and could be reconciled twice at once.
                 let key =
                     if self.cluster_scoped && !key.namespace().is_empty() { Key::new("", key.name()) } else { key };
                 // Admission would drop the keys of other shards too, but only after they have filled the queue.
                 if self.shard.and_then(|shard| shard.contains(key.namespace(), key.name(), None)) != Some(false) {
-                    state.machine.enqueue_event(now, key, priority, trigger);
+                    enqueue(state, now, key);
                 }
             }
-            !state.machine.queue().is_empty() || before.is_some_and(|before| before != timer(state))
+            !state.machine.queue().is_empty() || before != next_timer(&state.machine)
         });
     }
 
@@ -442,11 +455,15 @@ impl ControllerCore {
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
             state.running.remove(position);
         }
-        let mut finished = state.machine.finished(now, run, verdict);
+        let State { echoes, machine, .. } = &mut *state;
+        let timer = next_timer(machine);
+        echoes.run_ended(now, machine, &mut run, &verdict);
+        let has_new_timer = timer != next_timer(machine);
+        let mut finished = machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
         let stopped = state.machine.is_stopped();
         state.operator.take_if(|_| stopped);
-        let has_work = finished.due.is_some() || !state.machine.queue().is_empty();
+        let has_work = finished.due.is_some() || has_new_timer || !state.machine.queue().is_empty();
         let wake = stopped || (has_work && std::mem::take(&mut state.parked));
         drop(state);
         if wake {
@@ -516,6 +533,11 @@ impl ControllerCore {
         let state = self.state.lock();
         state.machine.is_idle() && (self.is_stopping() || !state.awaits_writes())
     }
+}
+
+/// When the first delayed key is due.
+fn next_timer(machine: &Controller) -> Option<Time> {
+    machine.queue().next_deadline().map(|deadline| deadline.at)
 }
 
 impl Host for ControllerCore {

@@ -4,7 +4,8 @@
 //! reconcile is cancelled. It also records:
 //!
 //! - `Retry-After`, for the delay before the next attempt;
-//! - writes to the parent (the reconciled object), so that later calls know its newest version;
+//! - writes to the parent (the reconciled object), so that later calls know its newest version, and their echoes are
+//!   recognised;
 //! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
 
 use super::own_writes::ExpectedWrite;
@@ -17,7 +18,7 @@ use crate::operator::progress::Progress;
 use crate::operator::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::HoldReason;
+use informer_core::__private::{HoldReason, ParentWrite};
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -145,6 +146,17 @@ impl RequestScope for ReconcileScope {
     fn report_body(&self, written: &Written, body: &[u8]) {
         if !written.is_delete && self.is_parent(written) {
             self.progress.lock().parent_response = Some(body.into());
+        }
+    }
+
+    fn report_request(&self, written: &Written, body: &[u8]) {
+        if written.is_delete || written.key != self.key || self.progress.lock().has_ended {
+            return;
+        }
+        let (Some(controller), Some(version)) = (self.controller.upgrade(), &written.version) else { return };
+        if controller.primary().is_some_and(|cache| is_same_collection(&cache.scope().resource, &written.resource)) {
+            let write = ParentWrite::new(body, version.clone());
+            controller.state.lock().echoes.written(&self.key, write);
         }
     }
 

@@ -9,13 +9,13 @@ use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::observe::panics::PanicSite;
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::__private::Dependencies;
+use informer_core::__private::{Dependencies, ParentUpdate};
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
-use informer_core::{Key, LossyObjectMeta, Object, Resource};
+use informer_core::{Key, LossyObjectMeta, Object, Resource, Version};
 
 /// Notifications that may wait for a source of a manually populated informer. Backpressure is an error for a feeder, so this
 /// limit only guards against running out of memory.
@@ -41,6 +41,24 @@ pub(super) struct Sink {
 impl Sink {
     pub(super) fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
         self.core.enqueue_from(keys, priority, self.trigger);
+    }
+
+    /// Describes an event that may be the echo of a write to a primary object. After a deletion or a relist, none is expected.
+    fn parent_update<T: Object>(&self, event: &Notification<T>) -> Option<ParentUpdate> {
+        match event {
+            _ if self.trigger != PRIMARY => None,
+            Notification::Updated { old, new, cause: Cause::Watch } if old.uid() == new.uid() => Some(ParentUpdate {
+                old: Version::new(old.version().as_str()),
+                new: Version::new(new.version().as_str()),
+                changes_generation: old.metadata().generation() != new.metadata().generation(),
+                source: self.trigger,
+            }),
+            Notification::Added { .. } | Notification::Updated { cause: Cause::Resync, .. } => None,
+            Notification::Updated { .. } | Notification::Deleted { .. } | _ => {
+                self.core.state.lock().echoes.forget(&event.key().to_key());
+                None
+            }
+        }
     }
 
     /// For a kind of children: keeps the last state of a deleted one, and enqueues the keys that wait for the object.
@@ -207,7 +225,11 @@ fn attach<T: Object>(
             }
         }
         sink.child_changed(&resource, event);
+        let update = sink.parent_update(event);
         if predicates.iter().all(|predicate| predicate.passes(event)) {
+            if let Some(update) = &update {
+                return sink.core.enqueue_update(event.key().to_key(), update);
+            }
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);
             keys.faults().iter().for_each(|fault| sink.core.observe(&Observed::OwnerScope(fault)));

@@ -136,3 +136,38 @@ fn outdated_cache_conflicts_and_loses_no_condition() {
         assert_eq!(conditions[0]["type"], "Later");
     });
 }
+
+#[test]
+fn failed_reconcile_is_run_by_changes_of_others_but_not_by_its_own_status() {
+    with_cluster(|cluster| {
+        cluster.put::<Widget>("a", json!({}));
+        let runs = Log::default();
+        let log = runs.clone();
+        let children = cluster.factory.informer::<ConfigMap>();
+        let widgets = Controller::new(cluster.factory.informer::<Widget>()).workers(1).owns(&children);
+        let running = widgets.field_manager("test").start(move |key, cx| {
+            log.add(key.name().to_string());
+            let condition = Condition::new("Ready", false, "Failed", &format!("error {}", log.len()));
+            reconcile!({
+                if key.name() != "a" {
+                    return Ok(Outcome::done());
+                }
+                wait!(cx.set_status(&cx.get(&key).unwrap(), (), [condition]))?;
+                Err(ReconcileError::retry_after("no", HOUR))
+            })
+        });
+        cluster.factory.start();
+        // A new object's event comes after the echo.
+        let assert_runs = |failures: u64, marker: &str| {
+            until(|| running.counts().failures >= failures);
+            cluster.put::<Widget>(marker, json!({}));
+            until(|| runs.lines().contains(&marker.to_string()) && running.is_idle());
+            assert_eq!(running.counts().failures, failures);
+        };
+        assert_runs(1, "first");
+        cluster.put::<Widget>("a", json!({"metadata": {"labels": {"changed": "yes"}}}));
+        assert_runs(2, "second");
+        cluster.child("a", "1");
+        assert_runs(3, "third");
+    });
+}

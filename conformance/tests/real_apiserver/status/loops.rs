@@ -1,0 +1,57 @@
+//! Status writes that run their own key, or another controller's, again and again. A slow machine only lowers the counts.
+
+use super::*;
+use k8s_openapi::api::batch::v1::Job;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+fn cluster_with_site() -> Cluster {
+    let cluster = Cluster::real().unwrap();
+    cluster.apply(&definition().to_string()).unwrap();
+    cluster.apply("{apiVersion: status.test/v1, kind: Site, metadata: {name: a}, spec: {}}").unwrap();
+    cluster
+}
+
+/// Returns a client, and the number of its API calls.
+fn counting_client(cluster: &Cluster) -> (Client, Arc<AtomicUsize>) {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let count = Arc::clone(&requests);
+    let hook = Arc::new(move |_: &informer_runtime::api::RequestReport| _ = count.fetch_add(1, SeqCst));
+    (Client::connect(cluster.config()).unwrap().with_request_hook(hook), requests)
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn error_with_a_varying_text_sends_under_20_requests_in_10_s() {
+    let cluster = cluster_with_site();
+    let (client, requests) = counting_client(&cluster);
+    let factory = Factory::new(client);
+    let sites = Controller::new(factory.informer_of::<DynamicObject>(SITES));
+    let running = sites.field_manager("test").manages_kind::<Job>().start_with_object(|site, cx| {
+        // The server's message has the uid that it has generated for the Job.
+        let labels = json!({"app": "a"});
+        let pod = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
+        let spec =
+            json!({"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
+        let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": spec});
+        let result = cx.apply_child(&site, job);
+        cx.set_status(&site, json!({}), [cx.ready_condition(&result)])?;
+        result?;
+        Ok(Outcome::done())
+    });
+    let message = || cluster.get("sites", "a").unwrap().unwrap()["status"]["conditions"][0]["message"].to_string();
+    let start = std::time::Instant::now();
+    factory.start();
+    let mut in_time = 0;
+    let mut messages = std::collections::BTreeSet::new();
+    until("10 s and two errors", || {
+        let count = requests.load(SeqCst);
+        let is_over = start.elapsed() >= Duration::from_secs(10);
+        if !is_over {
+            in_time = count;
+        }
+        messages.extend(Some(message()).filter(|message| message.contains("spec.selector")));
+        is_over && messages.len() > 1
+    });
+    println!("{in_time} requests, {} reconciles", running.counts().reconciles);
+    assert!(in_time < 20, "{in_time}");
+}
